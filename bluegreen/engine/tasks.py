@@ -18,12 +18,15 @@ from bluegreen.core.snapshot import ActionFailure, Key, Outcome
 from bluegreen.core.spec import JSON
 from bluegreen.engine.clock import Clock
 from bluegreen.engine.providers import find_provider
-from bluegreen.engine.secrets import in_result, redacted, secrets_of
+from bluegreen.engine.secrets import secrets_of
 from bluegreen.engine.unexpected_errors import UnexpectedErrors
 from bluegreen.errors import BackendError, PermanentBackendError, error_text, is_permanent
 from bluegreen.plugins import secret_refs_of
 from bluegreen.ports import Backend, MetricProvider, NoData, Reading
 from bluegreen.ports.functions import call_function
+from bluegreen.ports.hook_secrets import collect_secrets
+from bluegreen.ports.masking import in_result, redacted
+from bluegreen.ports.measured_release import set_measured_release
 from bluegreen.ports.metric_secrets import allow_secrets
 from bluegreen.ports.task_obstacles import listen_for_obstacles
 
@@ -194,6 +197,7 @@ class Tasks:
         read = self._secrets_read_by.setdefault(task.provider, {})
         named = {*task.secrets.values(), *secret_refs(task.query), *secret_refs_of(provider, task.query)}
         allow_secrets(self._backend.secrets, named, read)
+        set_measured_release(task.release)
         try:
             answer = await answer_of(provider, query, task.timeout_s)
         finally:
@@ -206,11 +210,14 @@ class Tasks:
         empty = isinstance(reading, NoData)
         return Outcome(task.key, started_at, self._clock.now(), value, no_data=empty, labels=labels)
 
-    async def _run_hook(self, task: RunHook, secrets: Mapping[str, str]) -> Outcome:
+    async def _run_hook(self, task: RunHook, secrets: dict[str, str]) -> Outcome:
         hooks = self._backend.hooks
         if hooks is None:
             raise LookupError("this backend does not support hooks")
-        await hooks.start(task.key, filled(task.hook, secrets))
+        collect_secrets(secrets)
+        # An image is data: a placeholder in it must not put a secret into a command's arguments.
+        hook = {name: value if name == "release" else filled(value, secrets) for name, value in task.hook.items()}
+        await hooks.start(task.key, hook)
         while (ended := await hooks.poll(task.key)) is None:  # noqa: ASYNC110 (polls another process)
             await asyncio.sleep(POLL_S)
         return evolve(ended, value=encoded(ended.value))

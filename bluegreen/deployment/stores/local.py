@@ -3,19 +3,21 @@
 from __future__ import annotations
 
 import re
-from collections.abc import AsyncGenerator, AsyncIterator, Collection, Iterable, Iterator, Mapping
+from collections.abc import AsyncGenerator, AsyncIterator, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager, asynccontextmanager
 from datetime import datetime
 from pathlib import Path
 
 from bluegreen.backends import local
+from bluegreen.backends.local.declare.sources import SecretSources
 from bluegreen.backends.local.state import access, inventory
+from bluegreen.backends.local.state.declarations import SecretCopies
 from bluegreen.backends.local.state.state_dir import has_state
 from bluegreen.backends.local.workloads import LocalWorkloads
 from bluegreen.core.snapshot import Key
 from bluegreen.core.spec import RevisionId, Rollout
-from bluegreen.deployment.stores.base import PrintedLine, RolloutHandle, RolloutStore
-from bluegreen.deployment.stores.secrets import check_rollout_secrets, secrets_in
+from bluegreen.deployment.stores.base import ManifestObject, PrintedLine, RolloutHandle, RolloutStore
+from bluegreen.deployment.stores.secrets import required_secrets, secrets_in
 from bluegreen.errors import PermanentBackendError
 from bluegreen.ports import Backend, Stored
 from bluegreen.ports.functions import MetricSource
@@ -44,7 +46,8 @@ class LocalRollout(RolloutHandle):
         self.plain = place.name
         self.namespace = place.namespace
         self._place = place
-        self._secrets = secrets
+        self._secrets = secrets_in(secrets)
+        self._objects: Sequence[ManifestObject] = ()
         self._is_release = is_release
         self._supervised: LocalWorkloads | None = None
 
@@ -69,27 +72,45 @@ class LocalRollout(RolloutHandle):
         The check is skipped if another process supervises the rollout, because that process reads the secrets itself.
         """
         if await self.driver() is None:
-            await check_rollout_secrets(rollout, self._secrets)
+            sources = self._sources(rollout)
+            for secret in required_secrets(rollout):
+                await sources.read(secret.name, secret.key)
+
+    async def use_manifest(self, rollout: Rollout, objects: Sequence[ManifestObject]) -> None:
+        from bluegreen.backends.local.declare.declarer import check_first_declaration
+
+        self._objects = objects
+        if not self._place.database.exists():  # connecting would create the state and start the proxy
+            await check_first_declaration(self._sources(rollout))
+
+    def _sources(self, rollout: Rollout) -> SecretSources:
+        return SecretSources(SecretCopies(self._place), rollout, self._secrets, self._objects)
 
     def connect(self, rollout: Rollout) -> AbstractAsyncContextManager[Backend]:
-        secrets = secrets_in(self._secrets)  # a webhook router needs its token to be observed
-        state_dir = self._place.state_dir
-        return local.connect(rollout, state_dir=state_dir, drive=False, metrics=self._metrics, secrets=secrets)
+        return self._connect(rollout, drive=False)
 
     @asynccontextmanager
     async def connect_as_driver(self, rollout: Rollout) -> AsyncGenerator[Backend]:
         inventory.require_not_half_deleted(self._place)
         if not self._is_release:  # only a manifest may replace a lost database
             await self.stored()
-        secrets = secrets_in(self._secrets)
-        state_dir = self._place.state_dir
-        async with local.connect(rollout, state_dir=state_dir, metrics=self._metrics, secrets=secrets) as backend:
+        async with self._connect(rollout, drive=True) as backend:
             self._is_release = False
             self._supervised = backend.workloads if isinstance(backend.workloads, LocalWorkloads) else None
             try:
                 yield backend
             finally:
                 self._supervised = None
+
+    def _connect(self, rollout: Rollout, *, drive: bool) -> AbstractAsyncContextManager[Backend]:
+        return local.connect(
+            rollout,
+            state_dir=self._place.state_dir,
+            drive=drive,
+            metrics=self._metrics,
+            secrets=self._secrets,
+            objects=self._objects,
+        )
 
     async def exists(self) -> bool:
         """Return True also if the state is damaged or lost, so that the next step reports the cause."""

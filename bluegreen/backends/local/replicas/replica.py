@@ -214,11 +214,12 @@ class ReplicaSupervisor:
 
     async def _record_crash(self, row: ReplicaRow, cause: str) -> None:
         """Record why the replica is not running, and schedule a restart."""
+        mask = await self._launcher.masking(self._revision, self._pod)
         before = (self._row() or row).crashes  # a retry may have reset the count in the meantime
         crashes = 1 if age_s(row.started_at) > BACKOFF_RESET_AFTER_S else before + 1
-        reason = cause + (f", {crashes} times in a row" if crashes > 1 else "")
-        last = logs.last_line(self._log)
-        output = logs.last_lines(self._log, self._log_from)
+        reason = (mask(cause) or cause) + (f", {crashes} times in a row" if crashes > 1 else "")
+        last = logs.last_line(self._log, mask)
+        output = logs.last_lines(self._log, self._log_from, mask=mask)
         report = f"{reason}; its last output:\n{output}" if output else f"{reason}, with no output"
         if crashes > 1:
             reason = f"crash loop: {reason}"

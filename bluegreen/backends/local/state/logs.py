@@ -6,7 +6,7 @@ import asyncio
 import os
 import re
 import shutil
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Callable
 from contextlib import suppress
 from pathlib import Path
 
@@ -54,23 +54,26 @@ def tail(path: Path, lines: int) -> list[str]:
         return []
 
 
-def last_line(path: Path) -> str:
+def last_line(path: Path, mask: Callable[[str], str] = str) -> str:
     """Return a log's last non-blank line, or "". Control characters are removed, and it is cut to 200 characters."""
     written = [line for line in tail(path, 20) if line.strip()]
-    return _UNPRINTABLE.sub("", written[-1]).strip()[:200] if written else ""
+    return mask(_UNPRINTABLE.sub("", written[-1])).strip()[:200] if written else ""
 
 
-def last_lines(path: Path, start: int, lines: int = 20, characters: int = 2000) -> str:
+def last_lines(
+    path: Path, start: int, lines: int = 20, characters: int = 2000, mask: Callable[[str], str] = str
+) -> str:
     """Return the end of a log, without blank lines and control characters.
 
     Only text after byte offset `start` is used. The result is limited to `lines` lines and `characters` characters.
+    `mask` hides secrets, before a cut could make them unrecognizable.
     """
     with suppress(FileNotFoundError), path.open("rb") as file:
         size = file.seek(0, os.SEEK_END)
         start = start if start <= size else 0  # the log was truncated
         file.seek(max(start, size - 65536))
         written = [_UNPRINTABLE.sub("", line).rstrip() for line in file.read().decode(errors="replace").splitlines()]
-        return "\n".join([line for line in written if line.strip()][-lines:])[-characters:]
+        return mask("\n".join([line for line in written if line.strip()][-lines:]))[-characters:]
     return ""
 
 
