@@ -9,6 +9,7 @@ from pathlib import Path
 from attrs import evolve, frozen
 
 from bluegreen.backends.local.gateways import SERVICE, make_gateways, uses_proxy
+from bluegreen.backends.local.proxy.protocols import protocol_warnings
 from bluegreen.backends.local.runtime.pod import LocalPod, container_port, read_pod
 from bluegreen.backends.local.runtime.pod_support import CLUSTER_ONLY, USE_A_CLUSTER, FieldPath, Findings
 from bluegreen.backends.local.runtime.program_check import program_warnings
@@ -77,6 +78,7 @@ def plan(rollout: Rollout, *, lowest_port: int | None = None) -> tuple[LocalPlan
             findings.warnings.append(Problem(path, CLUSTER_ONLY))
     if rollout.restart_at is not None:
         findings.warnings.append(Problem(("spec", "restartAt"), CLUSTER_ONLY))
+    findings.warnings.extend(protocol_warnings(rollout) if uses_proxy(rollout) else ())
     probe = _check_routers(rollout, findings)
     if pod is None or findings.problems:
         return None, findings
