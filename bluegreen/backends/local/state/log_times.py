@@ -192,7 +192,7 @@ def _read_times(path: Path) -> list[tuple[int, float, bool]]:
     """Return the entries of a log's `.times` file as (offset, Unix time, whether the time is approximate)."""
     entries: list[tuple[int, float, bool]] = []
     with suppress(FileNotFoundError):
-        for line in times_path(path).read_text().splitlines():
+        for line in times_path(path).read_text(errors="replace").splitlines():
             with suppress(ValueError):  # a full disk or a power failure can leave a partial entry
                 offset, moment = line.split(" ")
                 entries.append((int(offset), float(moment.lstrip("~")), moment.startswith("~")))
