@@ -15,7 +15,7 @@ from bluegreen.codec import dump_record, dump_rollout, load_record, load_rollout
 from bluegreen.core.gates import Gate
 from bluegreen.core.record import Record
 from bluegreen.core.spec import Rollout
-from bluegreen.errors import BluegreenError, RecordConflict
+from bluegreen.errors import BluegreenError, RecordConflict, RecordDamaged
 from bluegreen.ports import Stored
 
 
@@ -46,8 +46,11 @@ class LocalRecords:
             raise damaged(self._path, "its stored state is missing or is not text")
         version = str(row["version"])
         self._seen.observe(version)
-        record = load_record(row["record"]) if row["record"] is not None else None
-        rollout = load_rollout(row["rollout"], self._gates) if row["rollout"] is not None else None
+        try:
+            record = load_record(row["record"]) if row["record"] is not None else None
+            rollout = load_rollout(row["rollout"], self._gates) if row["rollout"] is not None else None
+        except RecordDamaged as error:
+            raise damaged(self._path, error) from error
         return Stored(version, record, rollout)
 
     async def save(self, record: Record | None, rollout: Rollout | None, *, if_version: str) -> str:

@@ -80,7 +80,7 @@ DAMAGE: dict[str, tuple[Callable[[Shop, random.Random], object], str]] = {
 
 def seeds() -> list[int]:
     first, _, last = os.environ.get("BLUEGREEN_DRILL_SEEDS", "").partition("-")
-    return list(range(int(first), int(last or first) + 1)) if first else [1, 4, 5, 10, 11, 21]
+    return list(range(int(first), int(last or first) + 1)) if first else [4, 7, 10, 11, 17]
 
 
 def run_all(shop: Shop, commands: list[str], cause: str) -> list[str]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import sqlite3
 from typing import Final
 
@@ -32,7 +33,8 @@ _LATER_COLUMNS: Final = (
 _COUNT_WRITES: Final = "".join(
     f"CREATE TRIGGER IF NOT EXISTS count_{event}_{table} AFTER {event} ON {table} BEGIN "
     "INSERT INTO writes VALUES (1, 1) ON CONFLICT (id) DO UPDATE SET count = count + 1; END;"
-    for table in ("stored", "revisions", "replicas")
+    for table in re.findall(r"EXISTS (\w+)", _SCHEMA)
+    if table != "writes"
     for event in ("insert", "update", "delete")
 )
 """The count only grows, so a lower count shows that an older copy was written over the file."""

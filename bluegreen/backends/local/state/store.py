@@ -312,5 +312,6 @@ def _parsing_row(kind: str) -> Generator[None]:
         yield
     except (IndexError, TypeError, ValueError, RecursionError) as error:
         raise RecordDamaged(
-            f"cannot read a stored {kind} from the rollout's database: {error}; nothing was changed"
+            f"cannot read a stored {kind} from the rollout's database: {error}; nothing was changed. "
+            "Restore state.db from a backup, or remove it and release again with `bluegreen run -f FILE`"
         ) from error

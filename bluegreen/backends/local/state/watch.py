@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import os
-import sqlite3
 import threading
 import time
 from contextlib import suppress
@@ -13,7 +12,7 @@ from pathlib import Path
 from attrs import define
 
 from bluegreen.backends.last_observed import LastObserved
-from bluegreen.backends.local.state.database import connect
+from bluegreen.backends.local.state.database import Database, connect
 from bluegreen.io.file_watch import FileWatch
 
 POLL_S = 0.1
@@ -28,7 +27,7 @@ RESYNC_S = 60.0
 
 @define
 class _SharedConnection:
-    connection: sqlite3.Connection
+    connection: Database
     users: int = 0
 
 
