@@ -12,6 +12,7 @@ import random
 import re
 import shutil
 import subprocess
+import sys
 import time
 from collections.abc import Callable
 from contextlib import suppress
@@ -155,4 +156,4 @@ def test_damaged_state_never_interrupts_live_traffic(shop: Shop, seed: int) -> N
     for text in [*outputs, released.stdout, released.stderr, *(file.read_text() for _, file in serves)]:
         assert not re.search("Traceback|internal error", text), text
     supervisor = "with serve" if with_serve else "without serve"
-    print(f"\nseed {seed}: {kind}, {supervisor}, at {moment_s:.2f} s: 0 of {answers.total()} requests failed")
+    sys.stdout.write(f"\nseed {seed}: {kind}, {supervisor}, at {moment_s:.2f} s: all {answers.total()} requests ok\n")
