@@ -162,10 +162,7 @@ async def connect(
     secrets = sources = SecretSources(SecretCopies(location), rollout, secrets, objects)
     with ExitStack() as cleanup:
         if not drive:
-            if not has_state(location):
-                inventory.require_state(location)
-                access.require_own(location)
-                location.create()
+            _create_if_new(location)
             workloads, records, proxy = _open_state(location, sources, cleanup)
             gateways = make_gateways(rollout, secrets)[0]  # `prepare` reports any problems
             service = _make_router(rollout, workloads.store, proxy, drives=False)
@@ -191,6 +188,14 @@ async def connect(
                 yield backend
         finally:
             await proxy.close()
+
+
+def _create_if_new(location: Place) -> None:
+    """Create the folder of a rollout that has never had state. Lost state is an error, which names the cause."""
+    if not has_state(location):
+        inventory.require_state(location)
+        access.require_own(location)
+        location.create()
 
 
 def _take_over(location: Place, cleanup: ExitStack) -> DriverLock:
