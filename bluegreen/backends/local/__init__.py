@@ -162,10 +162,7 @@ async def connect(
     secrets = sources = SecretSources(SecretCopies(location), rollout, secrets, objects)
     with ExitStack() as cleanup:
         if not drive:
-            if not has_state(location):
-                inventory.require_state(location)
-                access.require_own(location)
-                location.create()
+            _create_if_new(location)
             workloads, records, proxy = _open_state(location, sources, cleanup)
             gateways = make_gateways(rollout, secrets)[0]  # `prepare` reports any problems
             service = _make_router(rollout, workloads.store, proxy, drives=False)
@@ -186,12 +183,19 @@ async def connect(
         try:
             workloads.store.pin(partial(require_held, lock))
             pin_records(records, partial(require_held, lock))
-            members.claim(location.folder)
             parts = Backend(workloads, (), records, {} if metrics is None else metrics, hooks, secrets)
             async with _supervised(sources, local_plan, location, workloads, proxy, parts) as backend:
                 yield backend
         finally:
             await proxy.close()
+
+
+def _create_if_new(location: Place) -> None:
+    """Create the folder of a rollout that has never had state. Lost state is an error, which names the cause."""
+    if not has_state(location):
+        inventory.require_state(location)
+        access.require_own(location)
+        location.create()
 
 
 def _take_over(location: Place, cleanup: ExitStack) -> DriverLock:
@@ -231,6 +235,7 @@ async def _supervised(
         watch = GatewayWatch(watched, rollout.policy) if watched else None
         orphans = Orphans(location.folder, store, proxy, watched, rollout.policy)
         await orphans.adopt()
+        members.claim(location.folder)
         await stack.enter_async_context(
             supervision.supervised(location, store, proxy, listen, trusted, watch, secrets=sources.own)
         )

@@ -107,6 +107,8 @@ class StateStore:
 
     def __init__(self, place: Place) -> None:
         self._connection = open_database(place, durable=False)
+        self.on_new_replica: Callable[[RevisionId, int], None] = lambda _revision, _number: None
+        """Called with each new replica's revision and number, before another connection can see its row."""
 
     def pin(self, require_lock: Callable[[], None]) -> None:
         """Make every later call fail once the database or the supervisor's lock has been replaced."""
@@ -213,6 +215,7 @@ class StateStore:
             for number in range(first, first + wanted - staying):
                 values = (revision, number, "is about to start")
                 self._connection.execute("INSERT INTO replicas (revision, number, reason) VALUES (?, ?, ?)", values)
+                self.on_new_replica(revision, number)
             self._set_desired(revision, wanted)
 
     def retire(self, revision: RevisionId, replicas: int, if_version: str) -> None:
@@ -339,5 +342,6 @@ def _parsing_row(kind: str) -> Generator[None]:
         yield
     except (IndexError, TypeError, ValueError, RecursionError) as error:
         raise RecordDamaged(
-            f"cannot read a stored {kind} from the rollout's database: {error}; nothing was changed"
+            f"cannot read a stored {kind} from the rollout's database: {error}; nothing was changed. "
+            "Restore state.db from a backup, or remove it and release again with `bluegreen run -f FILE`"
         ) from error
