@@ -70,13 +70,12 @@ class DatabaseWatch:
             async with asyncio.timeout(timeout_s):
                 while self._version() == seen:
                     with FileWatch([self._path, self._wal]) as files:
-                        if self._version() != seen:
-                            return
                         is_polling = files.changed.done()
-                        await asyncio.wait([files.changed], timeout=self._next_check_s())
-                        is_written = files.changed.done()
-                    if is_written:
-                        await asyncio.sleep(POLL_S if is_polling else FIRST_CHECK_S)
+                        while not files.changed.done():
+                            if self._version() != seen:
+                                return
+                            await asyncio.wait([files.changed], timeout=self._next_check_s())
+                    await asyncio.sleep(POLL_S if is_polling else FIRST_CHECK_S)
 
     def close(self) -> None:
         """Release the watch's database connection."""
