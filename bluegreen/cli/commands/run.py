@@ -98,6 +98,8 @@ async def run(
             rollouts = [with_image(only_rollout(rollouts, "name the one that gets --image"), image, container)]
     screen.echo(backend_line(common))
     show_warnings(loaded, screen)
+    if store_of(common).backend == "local":
+        DescriptorLimit(screen.echo).make_room(len(rollouts))
     if abort_on_stop and rollback_timeout_s is None:
         rollback_timeout_s = ROLLBACK_TIMEOUT_S
     options = JobOptions(user(), None, abort_on_stop, rollback_timeout_s, Until(until), retry_changed=True)
