@@ -123,10 +123,10 @@ async def serve(common: CommonOptions, screen: Screen, names: tuple[str, ...]) -
     screen.echo(backend_line(common))
     with StopSignal() as stop:
         served: dict[str, asyncio.Task[None]] = {}
+        store = store_of(common)
         limit = DescriptorLimit(screen.echo)
         async with asyncio.TaskGroup() as group:
             while stop.received is None:
-                store = store_of(common)
                 with FileWatch(store.watched_paths()) as files:
                     known = await store.all()
                     selected = [handle for handle in known if not names or {handle.name, handle.plain} & set(names)]
