@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 import yaml
 
+from tests.cli.support import BLUEGREEN, environment, read_until
 from tests.cluster.cluster import Cluster
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(400)]
@@ -103,3 +104,19 @@ def test_it_needs_no_more_rights_than_it_prints(
     for image in ("shop:v1", "shop:v2"):
         assert "Healthy" in bluegreen(tmp_path / "kubeconfig", namespace, "run", "-f", shop(image))
     bluegreen(tmp_path / "kubeconfig", "default", "list", code=6)
+
+
+def test_serve_supervises_a_rollout_that_is_declared_later(
+    cluster: Cluster, namespace: str, shop: Callable[..., str]
+) -> None:
+    command = [*BLUEGREEN, "serve", "--backend", "kubernetes", "--namespace", namespace]
+    env = {**environment(), "KUBECONFIG": str(cluster.kubeconfig)}
+    with subprocess.Popen(command, cwd=ROOT, env=env, stdout=subprocess.PIPE, text=True) as serve:
+        try:
+            read_until(serve, "Waiting for a rollout")
+            bluegreen(cluster.kubeconfig, namespace, "run", "-f", shop("shop:v1"))
+            read_until(serve, "Healthy")
+        finally:
+            serve.terminate()
+            serve.communicate(timeout=100)
+    assert serve.returncode == 0
