@@ -29,10 +29,7 @@ from bluegreen.io import file_watch
 
 router.RESYNC_S = proxy.SAFETY_CHECK_S = file_watch.SAFETY_CHECK_S = 3600
 driver.POLL_SETTLED_S = 1  # would keep the process awake, if the engine used it while it is idle
-watch.DatabaseWatch._next_check_s = lambda self, real=watch.DatabaseWatch._next_check_s: (
-    seconds if (seconds := real(self)) < watch.COMMIT_S else 3600
-)
-watch.COMMIT_S = 0.5
+watch.COMMIT_S = 0.2
 resource.setrlimit(resource.RLIMIT_NOFILE, {limits})
 runpy.run_module("bluegreen", run_name="__main__")
 """
@@ -84,7 +81,7 @@ def test_an_idle_serve_never_wakes_up_but_reacts_to_every_event(cli: Cli, manife
 
     cli("run", "-f", manifest.write(container=RARE_PROBE))
     eventually(lambda: local.DriverLock(place).holder() == serve.pid)
-    wait_until_asleep(serve, 2.2)
+    wait_until_asleep(serve, 1.2)
     assert len(os.listdir(f"/proc/{serve.pid}/fd")) <= 24
 
     log = local.replica_logs(place)[0].path
