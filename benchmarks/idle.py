@@ -27,7 +27,6 @@ from tests.metrics.servers.running import free_port
 
 APP: Final = Path(__file__).parents[1] / "examples" / "demo" / "app.py"
 BLUEGREEN: Final = (sys.executable, "-m", "bluegreen")
-SETTLE_S: Final = 15.0
 MEASURE_S: Final = 120.0
 """A multiple of the intervals of the probes and of the safety checks, so that each is counted in proportion."""
 
@@ -75,12 +74,21 @@ def _cpu_s(programs: Sequence[Program]) -> float:
     return sum(int(path.read_text().split()[0]) for path in threads) / 1e9
 
 
+def _wait_until_started(serve: Program) -> None:
+    """Wait until `serve` has adopted the rollouts, which shows as a drop in its CPU use. Wait a minute at most."""
+    for _ in range(12):
+        before_s = _cpu_s([serve])
+        time.sleep(5)
+        if _cpu_s([serve]) - before_s < 0.1:
+            return
+
+
 def _measure(state_dir: Path, seconds: float) -> tuple[float, float, int]:
     """Run `serve`, and return its CPU seconds, those of the proxies, and its number of file descriptors."""
     proxies = asyncio.run(_proxies(state_dir))
     with subprocess.Popen([*BLUEGREEN, "serve", f"--state-dir={state_dir}"], stdout=subprocess.DEVNULL) as serve:
         try:
-            time.sleep(SETTLE_S)
+            _wait_until_started(Program(serve.pid))
             serve_before_s = _cpu_s([Program(serve.pid)])
             proxies_before_s = _cpu_s(proxies)
             time.sleep(seconds)
