@@ -15,7 +15,7 @@ from typing import Final, Self
 
 log = logging.getLogger("bluegreen")
 
-SAFETY_CHECK_S = 60.0
+SAFETY_CHECK_S = 120.0
 """Seconds after which a watch reports a change in any case. Some changes raise no event, such as a new mount."""
 
 # The constants of <sys/inotify.h>.

@@ -22,7 +22,7 @@ FIRST_CHECK_S = 0.02
 """Seconds from a write to the first check, which is enough for most commits to finish."""
 COMMIT_S = 2.0
 """Seconds after a write during which the database is polled. After that, the interval between checks doubles."""
-RESYNC_S = 60.0
+RESYNC_S = 120.0
 """Seconds between the reconcile steps of an engine that has nothing to wait for, in case it has missed a change."""
 
 
