@@ -27,7 +27,7 @@ from bluegreen.errors import BackendError, Conflict
 
 log = logging.getLogger("bluegreen")
 
-SAFETY_CHECK_S = 30.0
+SAFETY_CHECK_S = 120.0
 """Seconds between checks of the routes while nothing is known to have changed."""
 RETRY_S = 5.0
 PAUSE_S = 0.1
