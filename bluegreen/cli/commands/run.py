@@ -98,6 +98,8 @@ async def run(
             rollouts = [with_image(only_rollout(rollouts, "name the one that gets --image"), image, container)]
     screen.echo(backend_line(common))
     show_warnings(loaded, screen)
+    if store_of(common).backend == "local":
+        DescriptorLimit(screen.echo).make_room(len(rollouts))
     if abort_on_stop and rollback_timeout_s is None:
         rollback_timeout_s = ROLLBACK_TIMEOUT_S
     options = JobOptions(user(), None, abort_on_stop, rollback_timeout_s, Until(until), retry_changed=True)
@@ -121,10 +123,10 @@ async def serve(common: CommonOptions, screen: Screen, names: tuple[str, ...]) -
     screen.echo(backend_line(common))
     with StopSignal() as stop:
         served: dict[str, asyncio.Task[None]] = {}
+        store = store_of(common)
         limit = DescriptorLimit(screen.echo)
         async with asyncio.TaskGroup() as group:
             while stop.received is None:
-                store = store_of(common)
                 with FileWatch(store.watched_paths()) as files:
                     known = await store.all()
                     selected = [handle for handle in known if not names or {handle.name, handle.plain} & set(names)]

@@ -21,7 +21,7 @@ FIRST_CHECK_S = 0.02
 """Seconds from a write to the first check, which is enough for most commits to finish."""
 COMMIT_S = 2.0
 """Seconds after a write during which the database is polled. After that, the interval between checks doubles."""
-RESYNC_S = 60.0
+RESYNC_S = 120.0
 """Seconds between the reconcile steps of an engine that has nothing to wait for, in case it has missed a change."""
 
 
@@ -69,13 +69,12 @@ class DatabaseWatch:
             async with asyncio.timeout(timeout_s):
                 while self._version() == seen:
                     with FileWatch([self._path, self._wal]) as files:
-                        if self._version() != seen:
-                            return
                         is_polling = files.changed.done()
-                        await asyncio.wait([files.changed], timeout=self._next_check_s())
-                        is_written = files.changed.done()
-                    if is_written:
-                        await asyncio.sleep(POLL_S if is_polling else FIRST_CHECK_S)
+                        while not files.changed.done():
+                            if self._version() != seen:
+                                return
+                            await asyncio.wait([files.changed], timeout=self._next_check_s())
+                    await asyncio.sleep(POLL_S if is_polling else FIRST_CHECK_S)
 
     def close(self) -> None:
         """Release the watch's database connection."""
