@@ -86,7 +86,9 @@ CONSTANTS = {
     "Lines of a hook's output in the record": "hooks.command.LINES",
     "Hook runs whose output file is kept on one machine": "hooks.command.OUTPUTS_KEPT",
     "Size at which a hook's output file is rotated": "hooks.command.runner.LIMIT_BYTES",
-    "Size at which a running supervisor rotates a replica's log": "backends.local.state.logs.LIMIT_BYTES",
+    "Size at which a running supervisor rotates a replica's log": "backends.local.state.log_files.LIMIT_BYTES",
+    "Size of a replica's log that a rotation keeps": "backends.local.state.log_files.KEPT_BYTES",
+    "Length at which `bluegreen logs` splits a line on one machine": "backends.local.state.log_files.LINE_BYTES",
     "Values of each revision that a `comparison` uses": "core.analysis.comparison.SAMPLES_MAX",
 }
 

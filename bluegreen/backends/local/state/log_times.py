@@ -1,36 +1,35 @@
 """Timestamps for the lines of replica logs.
 
-Replicas write directly to their log files, so the lines have no timestamps. The supervisor polls each log, and appends
-the log's size in bytes (OFFSET) and the current Unix time (SECONDS) to a file with the log's name plus `.times`:
-
-    OFFSET SECONDS     the lines that end before OFFSET were written no later than SECONDS
-    OFFSET ~SECONDS    the same, but the lines may be much older, because the log was not being polled
+Replicas write directly to their log files, so the lines have no timestamps. The supervisor records when each log grows,
+in the format that `log_files` describes.
 """
 
 from __future__ import annotations
 
 import asyncio
+import codecs
 import heapq
-import io
-import os
 import time
-from bisect import bisect_left
-from collections.abc import AsyncIterator, Collection
+from collections.abc import AsyncIterator, Collection, Iterator
+from concurrent.futures import Future, ThreadPoolExecutor, wait
 from contextlib import suppress
 from datetime import UTC, datetime
+from itertools import accumulate
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final
 
 from attrs import frozen
 
-from bluegreen.backends.local.state.logs import ReplicaLog, older_log, replica_logs, rotate, times_path
+from bluegreen.backends.local.state import log_files
+from bluegreen.backends.local.state.log_files import older_log, size_of, times_path, timestamped_size
+from bluegreen.backends.local.state.logs import ReplicaLog, replica_logs
 from bluegreen.backends.local.state.state_dir import Place
 from bluegreen.core.spec import RevisionId
 
 TIMESTAMP_DELAY_S: Final = 0.25
 """The supervisor timestamps a new log line within this many seconds. A reader waits this long for the timestamp."""
-
-T = TypeVar("T")
+ROTATION_WAIT_S: Final = 0.05
+"""`LogKeeper.poll` waits this long for rotations. Truncating gigabytes takes longer, and continues in a thread."""
 
 
 @frozen
@@ -57,27 +56,47 @@ class LogKeeper:
         self._place = place
         self._sizes: dict[Path, int] = {}
         self._first = True
+        self._rotations: dict[Path, Future[bool]] = {}
 
     def poll(self) -> None:
-        """Timestamp the output written since the last call, and rotate large logs. Frequent calls improve precision."""
-        for log in replica_logs(self._place):
-            with suppress(FileNotFoundError):  # the log's revision was just deleted
-                self._record_size(log.path)
-                if rotate(log.path):
-                    self._sizes[log.path] = 0
-        self._first = False
+        """Timestamp the output written since the last call, and rotate large logs. Frequent calls improve precision.
+
+        Raises `OSError` if a log cannot be timestamped or rotated.
+        """
+        self._finish_rotations()
+        idle = [log.path for log in replica_logs(self._place) if log.path not in self._rotations]
+        try:
+            for path in idle:
+                with suppress(FileNotFoundError):  # the log's revision was just deleted
+                    self._record_size(path)
+        finally:  # on a full disk, only a rotation makes room for timestamps
+            self._first = False
+            self._rotate([path for path in idle if log_files.is_due(path)])
+
+    def _rotate(self, paths: list[Path]) -> None:
+        if paths:
+            thread = ThreadPoolExecutor(1, "rotate logs")
+            self._rotations |= {path: thread.submit(log_files.rotate, path) for path in paths}
+            thread.shutdown(wait=False)
+            wait(self._rotations.values(), ROTATION_WAIT_S)
+            self._finish_rotations()
+
+    def _finish_rotations(self) -> None:
+        for path in [path for path, rotation in self._rotations.items() if rotation.done()]:
+            self._sizes.pop(path, None)
+            with suppress(FileNotFoundError):
+                self._rotations.pop(path).result()
 
     def _record_size(self, path: Path) -> None:
         file_stat = path.stat()
         if path not in self._sizes:
-            self._sizes[path] = _timestamped_size(_read_times(path))
+            self._sizes[path] = timestamped_size(path)
         if file_stat.st_size == self._sizes[path]:
             return
         if file_stat.st_size < self._sizes[path]:
             times_path(path).unlink(missing_ok=True)  # another process truncated the log
-        moment = f"~{file_stat.st_mtime:.3f}" if self._first else f"{time.time():.3f}"
-        with times_path(path).open("a") as file:
-            file.write(f"{file_stat.st_size} {moment}\n")
+        seconds = file_stat.st_mtime if self._first else time.time()
+        log_files.add_timestamp(path, file_stat.st_size, seconds, about=self._first)
         self._sizes[path] = file_stat.st_size
 
 
@@ -93,6 +112,7 @@ async def read_lines(
 
     If `lines` is None, all lines are read. If `revisions` is None, the logs of all revisions are read. Lines older than
     `since` are skipped. With `follow`, new lines are yielded until cancelled, including those of new replicas.
+    A line longer than 1 MiB counts as several lines.
     """
     readers: dict[Path, _LogReader] = {}
     limit = lines
@@ -103,11 +123,12 @@ async def read_lines(
         if fresh:
             await asyncio.sleep(TIMESTAMP_DELAY_S)
         # The lines of each log stay in order, even if the system clock has jumped.
-        for line in heapq.merge(
-            *(reader.read(complete_only=follow) for reader in readers.values()), key=lambda line: line.at
-        ):
+        unread = [reader.read(complete_only=follow) for reader in readers.values()]
+        for count, line in enumerate(heapq.merge(*unread, key=lambda line: line.at)):
             if since is None or line.at >= since:
                 yield line
+            if count % 100 == 99:
+                await asyncio.sleep(0)  # a long log must not delay Ctrl-C or other tasks
         if not follow:
             return
         limit = None
@@ -115,12 +136,19 @@ async def read_lines(
 
 
 class _LogReader:
-    """Reads one log incrementally: first its last lines, then new lines. It follows the log across a rotation."""
+    """Reads one log incrementally: first its last lines, then new lines. It follows the log across a rotation.
+
+    It holds one block of lines at a time, and keeps no file open between blocks, because there can be hundreds of logs.
+    """
 
     def __init__(self, log: ReplicaLog, limit: int | None) -> None:
         self._log = log
+        self._older = older_log(log.path)
         self._limit = limit
-        self._position: int | None = None
+        self._decoder = codecs.getincrementaldecoder("utf-8")("replace")  # a long line may be split in a character
+        self._rotation = _identity(self._older)
+        self._path = self._older
+        self._position = 0  # the offset of the next line in `_path`
         self._seen = 0  # the log's size at the last check; timestamps up to here are recorded, or never will be
 
     def is_fresh(self) -> bool:
@@ -131,74 +159,87 @@ class _LogReader:
         try:
             file_stat = self._log.path.stat()
         except FileNotFoundError:
+            self._seen = 0
             return False
         self._seen = file_stat.st_size
-        return (
-            file_stat.st_size > _timestamped_size(_read_times(self._log.path))
-            and time.time() - file_stat.st_mtime < TIMESTAMP_DELAY_S
-        )
+        is_recent = time.time() - file_stat.st_mtime < TIMESTAMP_DELAY_S
+        return is_recent and file_stat.st_size > timestamped_size(self._log.path)
 
-    def read(self, *, complete_only: bool) -> list[LogLine]:
-        """Return the unread lines. With `complete_only`, an unterminated last line is left for the next call."""
+    def read(self, *, complete_only: bool) -> Iterator[LogLine]:
+        """Yield the unread lines. With `complete_only`, an unterminated last line is left for the next call."""
         path = self._log.path
-        older = older_log(self._log.path)
-        end = self._seen
-        fresh = self.is_fresh()
-        end = max(end, _timestamped_size(_read_times(path))) if fresh else self._seen
+        with log_files.unrotated(path):
+            seen_before = 0 if self._follow_rotation() else self._seen
+            is_fresh = self.is_fresh()
+            end = min(max(seen_before, timestamped_size(path)), self._seen) if is_fresh else self._seen
+            if self._path == path and self._seen < self._position:  # another program truncated the log
+                self._position = 0
+            if self._limit is not None:
+                self._seek_last_lines(self._limit, end, complete_only=complete_only)
+                self._limit = None
+        rotations = 0
+        while True:
+            with log_files.unrotated(path):
+                if self._follow_rotation():
+                    rotations += 1
+                    end = self._seen = 0
+                # After two rotations, all that this call set out to read is gone. A fast writer must not keep it going.
+                lines = self._next_block(end, complete_only=complete_only) if rotations < 2 else []
+            if not lines:
+                return
+            yield from lines
+
+    def _follow_rotation(self) -> bool:
+        """If the log was rotated since the last call, continue in the older file and return True."""
+        rotation = _identity(self._older)
+        if rotation is None or rotation == self._rotation:
+            return False
+        position = 0 if self._path == self._older else self._position
+        self._position = max(position - log_files.discarded_size(self._older), 0)
+        self._path = self._older
+        self._rotation = rotation
+        return True
+
+    def _seek_last_lines(self, lines: int, end: int, *, complete_only: bool) -> None:
+        path = self._log.path
+        if complete_only:
+            start = log_files.start_of_last_lines(path, end, 1)[0]
+            end = end if log_files.next_lines(path, start, end, complete_only=True) else start
+        self._position, missing = log_files.start_of_last_lines(path, end, lines)
+        self._path = self._older if missing else path
+        if missing:
+            self._position = log_files.start_of_last_lines(self._older, size_of(self._older), missing)[0]
+
+    def _next_block(self, end: int, *, complete_only: bool) -> list[LogLine]:
+        """Return the next lines of the older file, or else the next lines of the log before offset `end`."""
+        if self._path == self._older:
+            if texts := log_files.next_lines(self._older, self._position, size_of(self._older), complete_only=False):
+                return self._consume(texts, log_files.discarded_size(self._older))
+            self._path = self._log.path
+            self._position = 0
+        texts = log_files.next_lines(self._path, self._position, end, complete_only=complete_only)
+        return self._consume(texts, 0) if texts else []
+
+    def _consume(self, texts: list[bytes], discarded: int) -> list[LogLine]:
+        """Advance past these lines, and return them with their times."""
+        ends = list(accumulate(map(len, texts), initial=self._position + discarded))[1:]
+        self._position = ends[-1] - discarded
+        try:
+            unknown = log_files.Timestamp(0, self._path.stat().st_mtime, about=True)
+        except FileNotFoundError:
+            return []
         lines: list[LogLine] = []
-        if self._position is None:
-            lines = self._lines(older, 0, None, complete_only=False)[0]
-            self._position = 0
-        elif self._seen < self._position:  # it was rotated
-            lines = self._lines(older, self._position, None, complete_only=False)[0]
-            self._position = 0
-        new, self._position = self._lines(path, self._position, end, complete_only=complete_only)
-        lines = _last([*lines, *new], self._limit)
-        self._limit = None
+        for text, timestamp in zip(texts, log_files.timestamps_of(self._path, ends), strict=True):
+            _, seconds, about = timestamp or unknown
+            shown = self._decoder.decode(text, final=len(text) < log_files.LINE_BYTES).rstrip("\r\n")
+            lines.append(LogLine(self._log, datetime.fromtimestamp(seconds, UTC), shown, about))
         return lines
 
-    def _lines(self, path: Path, start: int, end: int | None, *, complete_only: bool) -> tuple[list[LogLine], int]:
-        """Read a log file from byte `start` to byte `end`. Return the lines and the offset after the last one.
 
-        If the reader was asked for only the last N lines of the log, at most the last N are returned. With
-        `complete_only`, a last line that does not end in a newline is left out.
-        """
-        try:
-            with path.open("rb") as file:
-                file.seek(start)
-                texts = io.BytesIO(file.read() if end is None else file.read(max(end - start, 0))).readlines()
-                changed_at = os.fstat(file.fileno()).st_mtime
-        except FileNotFoundError:
-            return [], start
-        if complete_only and texts and not texts[-1].endswith(b"\n"):
-            texts.pop()
-        entries = _read_times(path)
-        last = at = start + sum(map(len, texts))
-        lines: list[LogLine] = []
-        for text in reversed(_last(texts, self._limit)):
-            number = bisect_left(entries, at, key=lambda entry: entry[0])
-            _, seconds, about = entries[number] if number < len(entries) else (0, changed_at, True)
-            shown = text.decode(errors="replace").rstrip("\r\n")
-            lines.append(LogLine(self._log, datetime.fromtimestamp(seconds, UTC), shown, about))
-            at -= len(text)
-        return lines[::-1], last
-
-
-def _last(items: list[T], limit: int | None) -> list[T]:
-    return items if limit is None else items[max(len(items) - limit, 0) :]
-
-
-def _read_times(path: Path) -> list[tuple[int, float, bool]]:
-    """Return the entries of a log's `.times` file as (offset, Unix time, whether the time is approximate)."""
-    entries: list[tuple[int, float, bool]] = []
-    with suppress(FileNotFoundError):
-        for line in times_path(path).read_text().splitlines():
-            with suppress(ValueError):  # a full disk or a power failure can leave a partial entry
-                offset, moment = line.split(" ")
-                entries.append((int(offset), float(moment.lstrip("~")), moment.startswith("~")))
-    return entries
-
-
-def _timestamped_size(entries: list[tuple[int, float, bool]]) -> int:
-    """Return the number of bytes at the start of the log that have timestamps."""
-    return entries[-1][0] if entries else 0
+def _identity(path: Path) -> tuple[int, int, int] | None:
+    """Return a value that changes when the file is replaced, or None if it is missing. Inode numbers are reused."""
+    try:
+        file_stat = path.stat()
+    except FileNotFoundError:
+        return None
+    return file_stat.st_ino, file_stat.st_mtime_ns, file_stat.st_size

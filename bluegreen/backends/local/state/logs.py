@@ -3,19 +3,25 @@
 from __future__ import annotations
 
 import asyncio
-import os
 import re
-import shutil
-from collections.abc import AsyncIterator
-from contextlib import suppress
+from collections.abc import AsyncIterator, Iterator
 from pathlib import Path
 
 from attrs import frozen
 
+from bluegreen.backends.local.state.log_files import (
+    BLOCK_BYTES,
+    last_bytes,
+    next_lines,
+    older_log,
+    size_of,
+    times_path,
+    unrotated,
+)
+from bluegreen.backends.local.state.log_files import rotate as rotate
 from bluegreen.backends.local.state.state_dir import Place
 from bluegreen.core.spec import RevisionId
 
-LIMIT_BYTES = 4 * 1024 * 1024
 _NAME = re.compile(r"(?P<revision>[^/]+)-(?P<number>\d+)\.log")
 _UNPRINTABLE = re.compile(r"\x1b\[[0-9;]*[A-Za-z]|[^\t\x20-\x7e\u00a0-\U0010ffff]")
 
@@ -46,18 +52,12 @@ def replica_logs(place: Place, revision: RevisionId | None = None) -> list[Repli
 
 def tail(path: Path, lines: int) -> list[str]:
     """Return the last `lines` lines of a file, reading at most its last 64 KiB. A missing file has no lines."""
-    try:
-        with path.open("rb") as file:
-            file.seek(max(file.seek(0, os.SEEK_END) - 65536, 0))
-            return file.read().decode(errors="replace").splitlines()[-lines:] if lines > 0 else []
-    except FileNotFoundError:
-        return []
+    return last_bytes(path, BLOCK_BYTES).decode(errors="replace").splitlines()[-lines:] if lines > 0 else []
 
 
 def last_line(path: Path) -> str:
     """Return a log's last non-blank line, or "". Control characters are removed, and it is cut to 200 characters."""
-    written = [line for line in tail(path, 20) if line.strip()]
-    return _UNPRINTABLE.sub("", written[-1]).strip()[:200] if written else ""
+    return last_lines(path, 0, 1, BLOCK_BYTES).strip()[:200]
 
 
 def last_lines(path: Path, start: int, lines: int = 20, characters: int = 2000) -> str:
@@ -65,41 +65,13 @@ def last_lines(path: Path, start: int, lines: int = 20, characters: int = 2000) 
 
     Only text after byte offset `start` is used. The result is limited to `lines` lines and `characters` characters.
     """
-    with suppress(FileNotFoundError), path.open("rb") as file:
-        size = file.seek(0, os.SEEK_END)
-        start = start if start <= size else 0  # the log was truncated
-        file.seek(max(start, size - 65536))
-        written = [_UNPRINTABLE.sub("", line).rstrip() for line in file.read().decode(errors="replace").splitlines()]
-        return "\n".join([line for line in written if line.strip()][-lines:])[-characters:]
-    return ""
-
-
-def older_log(path: Path) -> Path:
-    """Return the path to which a log's content is moved when the log is rotated."""
-    return path.with_name(path.name + ".1")
-
-
-def times_path(path: Path) -> Path:
-    """Return the path of the file that holds the timestamps of a log's lines."""
-    return path.with_name(path.name + ".times")
-
-
-def rotate(path: Path, limit: int = LIMIT_BYTES) -> bool:
-    """Move a log larger than `limit` bytes to `PATH.1`, replacing that file. Return True if the log was rotated.
-
-    The timestamp file is rotated with the log, and also triggers a rotation if it exceeds the limit. The writer keeps
-    the file open, so the log is copied and then truncated. A line written between these two steps may be lost.
-    """
-    times = times_path(path)
-    if not any(file.exists() and file.stat().st_size > limit for file in (path, times)):
-        return False
-    older = older_log(path)
-    shutil.copyfile(path, older)
-    times_path(older).unlink(missing_ok=True)
-    if times.exists():
-        times.rename(times_path(older))
-    os.truncate(path, 0)
-    return True
+    with unrotated(path):
+        start = start if start <= size_of(path) else 0  # the log was rotated
+        end = last_bytes(path, BLOCK_BYTES, start)
+        if not start:
+            end = last_bytes(older_log(path), BLOCK_BYTES - len(end)) + end
+    written = [_UNPRINTABLE.sub("", line).rstrip() for line in end.decode(errors="replace").splitlines()]
+    return "\n".join([line for line in written if line.strip()][-lines:])[-characters:]
 
 
 def remove(place: Place, revision: RevisionId) -> None:
@@ -119,24 +91,19 @@ async def follow(
     while True:
         for log in replica_logs(place, revision):
             if log.path not in offsets:
+                offsets[log.path] = size_of(log.path) if first else 0
                 for line in tail(log.path, lines) if first else ():
                     yield log, line
-                offsets[log.path] = log.path.stat().st_size if first else 0
             for line in _new_lines(log.path, offsets):
                 yield log, line
         first = False
         await asyncio.sleep(poll_s)
 
 
-def _new_lines(path: Path, offsets: dict[Path, int]) -> list[str]:
-    try:
-        with path.open("rb") as file:
-            if file.seek(0, os.SEEK_END) < offsets[path]:
-                offsets[path] = 0  # the log was truncated
-            file.seek(offsets[path])
-            text = file.read()
-    except FileNotFoundError:
-        return []
-    complete = text[: text.rfind(b"\n") + 1]
-    offsets[path] += len(complete)
-    return complete.decode(errors="replace").splitlines()
+def _new_lines(path: Path, offsets: dict[Path, int]) -> Iterator[str]:
+    end = size_of(path)
+    if end < offsets[path]:
+        offsets[path] = 0  # the log was truncated
+    while block := b"".join(next_lines(path, offsets[path], end, complete_only=True)):
+        offsets[path] += len(block)
+        yield from block.decode(errors="replace").splitlines()
