@@ -41,7 +41,7 @@ class Probed:
     `settle_s` is that time for a router that reports none.
 
     Probes are sent only during `observe`. Once a route is confirmed, it is not probed again until it points to
-    something else or is written again.
+    something else or is written again. An engine sends no probes while the rollout is scaled to zero.
 
     The preview route is probed too if `preview_url` or `preview_headers` is set. Those probes go to `preview_url`, or
     else to `url`, and carry `preview_headers`.
@@ -93,6 +93,12 @@ class Probed:
         if preview is not None and isinstance(state.preview, str):
             state = evolve(state, preview_followed=not preview.waiting)
         return state
+
+    async def _observe_without_probes(self) -> RouterState:
+        """Observe only the wrapped router. The engine does this while the rollout is scaled to zero."""
+        for probe in self._probes.values():
+            probe.waiting = False
+        return await self._router.observe()
 
     async def prepare(self, targets: Collection[Target]) -> None:
         await self._router.prepare(targets)

@@ -25,7 +25,7 @@ from bluegreen.engine.clock import Clock
 from bluegreen.engine.tasks import Tasks
 from bluegreen.engine.unexpected_errors import UnexpectedErrors
 from bluegreen.errors import error_text, is_permanent, is_unexpected
-from bluegreen.ports import Backend, Stored
+from bluegreen.ports import Backend, Router, Stored
 
 T = TypeVar("T")
 
@@ -103,7 +103,7 @@ class WorldReader:
         adapter = self._backend.workloads
         async with asyncio.TaskGroup() as group:
             parts = [
-                group.create_task(read_part(f"router {router.name}", router, router.observe, RouterState))
+                group.create_task(read_part(f"router {router.name}", router, _observer(router, rollout), RouterState))
                 for router in routers
             ]
             workloads = await read_part("the workloads", adapter, lambda: adapter.observe(rollout), WorkloadsState)
@@ -131,6 +131,11 @@ class WorldReader:
             return self._unobserved[what]
         self._unobserved.pop(what, None)
         return Observed(value, started_at)
+
+
+def _observer(router: Router, rollout: Rollout) -> Callable[[], Awaitable[RouterState]]:
+    """Return the method that observes a router. Without replicas, no probe could ever confirm its route."""
+    return router.observe if rollout.replicas else getattr(router, "_observe_without_probes", router.observe)
 
 
 def _with_code_of(own: Rollout, stored: Stored) -> Stored:
