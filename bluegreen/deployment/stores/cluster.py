@@ -274,7 +274,7 @@ class ClusterRollout(RolloutHandle):
             revision = RevisionId(pod["metadata"]["labels"][HASH_LABEL])
             with suppress(BackendError):  # A pod that has not started has no log.
                 text = await api.log(self.namespace, name, container=container, lines=lines, **query)
-                for at, _, line in (raw.partition(" ") for raw in text.splitlines()):
+                for at, _, line in (raw.rstrip("\r").partition(" ") for raw in text.split("\n")):
                     with suppress(ValueError):  # The last line may be truncated within its timestamp.
                         entries.append(PrintedLine(revision, name, datetime.fromisoformat(at), line))
         for entry in sorted(entries, key=lambda entry: entry.at):
