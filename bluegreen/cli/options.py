@@ -17,6 +17,7 @@ from attrs import field, frozen
 
 from bluegreen.cli.exit_codes import Exit, code_of
 from bluegreen.cli.output.formats import OutputFormat
+from bluegreen.cli.output.plain import clean_log_messages, echo
 from bluegreen.errors import BluegreenError, SpecError
 
 LOCAL = "local"
@@ -189,6 +190,7 @@ def run_to_exit_code(main: Callable[[], Coroutine[Any, Any, Exit | None]], *, de
     """Run the coroutine and return its exit code. An exception is printed and converted into an exit code."""
     import asyncio
 
+    clean_log_messages()
     try:
         return asyncio.run(main()) or Exit.OK
     except (KeyboardInterrupt, click.Abort):
@@ -202,9 +204,9 @@ def run_to_exit_code(main: Callable[[], Coroutine[Any, Any, Exit | None]], *, de
         if debug:
             import traceback
 
-            click.echo("".join(traceback.format_exception(error)), err=True, nl=False)
+            echo("".join(traceback.format_exception(error)), err=True, nl=False)
         else:
-            click.echo(error_text(error), err=True)
+            echo(error_text(error), err=True)
         first = _first_error(error)
         if _is_file_error(first):
             return Exit.BACKEND

@@ -15,6 +15,7 @@ from bluegreen.cli.command_ends import COMMAND_ENDS
 from bluegreen.cli.exit_codes import EPILOG, Exit
 from bluegreen.cli.options import CommonOptions, command
 from bluegreen.cli.output.formats import OutputFormat
+from bluegreen.cli.output.plain import echo
 
 if TYPE_CHECKING:
     from bluegreen.cli.output.screen import Screen
@@ -110,7 +111,7 @@ def _report_usage_errors() -> Generator[None]:
     except click.ClickException as error:
         text = io.StringIO()
         error.show(text)
-        click.echo(re.sub(r"(?m)^Error: ", "error: ", text.getvalue(), count=1), err=True, nl=False)
+        echo(re.sub(r"(?m)^Error: ", "error: ", text.getvalue(), count=1), err=True, nl=False)
         raise click.exceptions.Exit(error.exit_code) from error
 
 

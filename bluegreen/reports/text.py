@@ -6,10 +6,11 @@ import re
 from datetime import UTC, datetime
 from typing import Final
 
+from bluegreen.views.text import TERMINAL_CODES
+
 TEXT_MAX: Final = 4000
 """Maximum length of one message in a report, in characters."""
 
-_TERMINAL_CODES: Final = re.compile(r"\x1b\[[0-?]*[ -/]*[@-~]|\x1b\][^\x07\x1b\n]*(?:\x07|\x1b\\)|\x1b\(B")
 _UNSAFE: Final = re.compile(r"[\x00-\x08\x0e-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069\ud800-\udfff\ufffe\uffff]")
 """The characters that XML forbids or UTF-8 cannot encode, other controls, and those that reorder the text around."""
 _CONDITION: Final = re.compile(r"`((?=[^`\n]*\bresult\b)[^`\n]*+)`")
@@ -20,7 +21,7 @@ def cleaned(text: str, limit: int | None = TEXT_MAX) -> str:
 
     Every kind of line break becomes a newline.
     """
-    text = _UNSAFE.sub("\ufffd", "\n".join(_TERMINAL_CODES.sub("", text).splitlines()))
+    text = _UNSAFE.sub("\ufffd", "\n".join(TERMINAL_CODES.sub("", text).splitlines()))
     return text if limit is None or len(text) <= limit else text[: limit - 1] + "…"
 
 

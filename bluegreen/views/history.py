@@ -11,7 +11,7 @@ from bluegreen.core import stored_text
 from bluegreen.core.record import Record
 from bluegreen.views.analysis import run_data, runs_in
 from bluegreen.views.hooks import hook_name, hooks_in
-from bluegreen.views.text import with_revision_numbers
+from bluegreen.views.text import one_line, with_revision_numbers
 
 _HOOK_RESULT = re.compile(r'[^:]*: \{"(exitCode|job)": ')
 """Matches the reason that earlier versions stored for a successful command or Job hook, which quotes its result."""
@@ -47,7 +47,7 @@ def history_table(record: Record, numbers: Mapping[str, int]) -> list[tuple[str,
         revision = row["revision"] or "-"
         label = f"{numbers[revision]} ({revision})" if revision in numbers else revision
         reason = with_revision_numbers(reason, numbers)
-        table.append((f"{at.astimezone():%Y-%m-%d %H:%M:%S}", event, label, row["by"] or "-", reason))
+        table.append((f"{at.astimezone():%Y-%m-%d %H:%M:%S}", event, label, one_line(row["by"]) or "-", reason))
     return table
 
 

@@ -29,10 +29,11 @@ from bluegreen.core.snapshot import (
 from bluegreen.core.spec import JSON, PolicyValue, RevisionId, Rollout, policy_values
 from bluegreen.views.activity import activity_of
 from bluegreen.views.analysis import GateView, gates_in, json_value
+from bluegreen.views.availability import NO_TARGET as NO_TARGET
+from bluegreen.views.availability import outage
 from bluegreen.views.text import plural, with_indented_log, with_revision_numbers, without_log
 
-# Values of `LayerView.active` and `LayerView.preview` that are not revision IDs. They are part of the JSON output.
-NO_TARGET = "nothing"
+# With `NO_TARGET`, the values of `LayerView.active` and `preview` that are not revision IDs. JSON output has them.
 _FOREIGN_PREFIX = "something foreign: "
 _ALL_REVISIONS = "every revision at once"
 
@@ -177,11 +178,11 @@ class RolloutView:
         return "No active revision" if self.stable else "No active revision yet"
 
     def data(self) -> dict[str, JSON]:
-        """Return the view as JSON values, with times in ISO 8601."""
+        """Return the view as JSON values, with times in ISO 8601. `down` says if live traffic reaches no replica."""
         fields = attrs.fields(RolloutView)
         included = attrs.filters.exclude(fields.gates, fields.activity, fields.cause)
         data: dict[str, JSON] = attrs.asdict(self, filter=included, value_serializer=json_value)
-        return {**data, "gates": [gate.data() for gate in self.gates]}
+        return {**data, "down": bool(outage(self)), "gates": [gate.data() for gate in self.gates]}
 
     @property
     def waits_for_operator(self) -> bool:

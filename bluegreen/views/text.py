@@ -12,6 +12,22 @@ INDENT = "    "
 _UNITS = (("d", 86400), ("h", 3600), ("m", 60), ("s", 1))
 # The lookbehind excludes `--revision ID` in a suggested command, because that option needs the ID.
 _REVISION = re.compile(r"(?<![\w-])([Rr]evision) (\w+)(?![\w-])")
+TERMINAL_CODES = re.compile(r"\x1b\[[0-?]*[ -/]*[@-~]|\x1b\][^\x07\x1b\n]*(?:\x07|\x1b\\)|\x1b\(B")
+"""Matches the common escape sequences, which set colors, move the cursor or set the window's title."""
+_CONTROLS = re.compile(r"[\x00-\x08\x0b-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069\ud800-\udfff]")
+
+
+def terminal_safe(text: str) -> str:
+    """Remove terminal escape sequences, and replace control characters other than newline and tab with U+FFFD.
+
+    The characters that reverse the direction of text count as control characters.
+    """
+    return _CONTROLS.sub("\N{REPLACEMENT CHARACTER}", TERMINAL_CODES.sub("", text.replace("\r\n", "\n")))
+
+
+def one_line(text: str) -> str:
+    """Return `terminal_safe(text)` with spaces for newlines and tabs, for a name that must not add lines or columns."""
+    return terminal_safe(text).replace("\n", " ").replace("\t", " ")
 
 
 def plural(count: int, noun: str) -> str:

@@ -18,6 +18,7 @@ from rich.text import Text
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.options import CommonOptions, checking_command, manifest_option, secrets_option
 from bluegreen.cli.output.formats import OutputFormat
+from bluegreen.cli.output.plain import echo
 from bluegreen.cli.output.screen import Screen
 from bluegreen.errors import BluegreenError
 from bluegreen.reports.backtest import summary
@@ -160,7 +161,7 @@ def _read(common: CommonOptions, files: Sequence[str], name: str | None) -> Load
     loaded = read(*files, namespace=namespace, elsewhere=("Rollout", "Service"), selected=name)
     show_skipped_rollouts(loaded)
     for text in grouped_warnings(warning for warning in loaded.warnings if warning.rule != "not-in-files"):
-        click.echo(f"warning: {text}", err=True)
+        echo(f"warning: {text}", err=True)
     return loaded
 
 

@@ -6,6 +6,7 @@ Scripts call these commands repeatedly, so they import `render`, and with it ric
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Mapping
 
 import click
 from attrs import evolve
@@ -14,16 +15,20 @@ from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.lookup import find, store_of
 from bluegreen.cli.options import LOCAL, CommonOptions, command, timeout_option
 from bluegreen.cli.output.formats import OutputFormat
+from bluegreen.cli.output.plain import echo
 from bluegreen.cli.output.progress import no_supervisor_notice
 from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.next_steps import print_how_to_continue
+from bluegreen.core.spec import JSON
 from bluegreen.deployment.observe import RolloutReader, read_state
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.engine.job.end_condition import Goal
 from bluegreen.engine.job.signals import StopSignal
 from bluegreen.errors import BluegreenError
+from bluegreen.views.availability import live_revision, outage
 from bluegreen.views.history import history_rows, history_table
 from bluegreen.views.rollout import RolloutView
+from bluegreen.views.text import one_line
 
 name_argument = click.argument("name", required=False)
 WATCH_S = 0.5
@@ -90,6 +95,8 @@ async def _watch(handle: RolloutHandle, screen: Screen) -> Exit:
 async def list_(common: CommonOptions, screen: Screen) -> Exit:
     """List all rollouts.
 
+    IMAGE and AVAILABLE describe the revision with live traffic. PHASE is Down if that traffic reaches no replica.
+
     Example: bluegreen list
     """
     rows = [await _row(handle) for handle in await store_of(common).all()]
@@ -100,19 +107,31 @@ async def list_(common: CommonOptions, screen: Screen) -> Exit:
     else:
         from bluegreen.cli.output.render import table
 
-        columns = ("NAME", "PHASE", "CURRENT", "STABLE", "IMAGE", "SUPERVISOR")
-        keys = ("name", "phase", "current", "stable", "image", "driver")
-        screen.draw(table(columns, [[str(row[key] or "-") for key in keys] for row in rows]))
+        columns = ("NAME", "PHASE", "CURRENT", "STABLE", "IMAGE", "SUPERVISOR", "AVAILABLE")
+        screen.draw(table(columns, [_cells(row) for row in rows]))
+        down = [row for row in rows if row["down"]]
+        for row in down:  # On standard error, so that scripts can read the table.
+            echo(f"{row['name']} is down: {row['outage']}", err=True)
+        if any(row["driver"] is None for row in down):
+            echo(no_supervisor_notice(common.flags, local=common.backend == LOCAL), err=True)
     return Exit.OK
 
 
-async def _row(handle: RolloutHandle) -> dict[str, str | int | None]:
+def _cells(row: Mapping[str, JSON]) -> list[str]:
+    phase = "Down" if row["down"] else row["phase"]
+    available = None if row["available"] is None else f"{row['available']}/{row['wanted']}"
+    cells = (row["name"], phase, row["current"], row["stable"], row["live_image"], row["driver"] or "none", available)
+    return [one_line(str(cell or "-")) for cell in cells]
+
+
+async def _row(handle: RolloutHandle) -> dict[str, JSON]:
     """Return the `list` row for a rollout. If the rollout cannot be read, its phase is `Unknown`."""
-    row: dict[str, str | int | None] = {"name": handle.name, "driver": await handle.driver()}
+    row: dict[str, JSON] = {"name": handle.name, "driver": await handle.driver()}
     try:
         view = (await read_state(handle)).view()
     except BluegreenError as error:
-        return {**row, "phase": "Unknown", "current": None, "stable": None, "image": None, "message": str(error)}
+        unknown = {"phase": "Unknown", "current": None, "stable": None, "image": None, "message": str(error)}
+        return {**row, **unknown, **_availability(None)}
     images = next((" ".join(revision.images) for revision in view.revisions if revision.id == view.current), None)
     return {
         **row,
@@ -121,6 +140,22 @@ async def _row(handle: RolloutHandle) -> dict[str, str | int | None]:
         "stable": view.stable,
         "image": images,
         "message": view.message,
+        **_availability(view),
+    }
+
+
+def _availability(view: RolloutView | None) -> dict[str, JSON]:
+    """Return the fields of a `list` row that describe live traffic. `view` is None if the rollout cannot be read."""
+    live = live_revision(view) if view else None
+    cause = outage(view) if view else ""
+    available = live.available if live else 0
+    return {
+        "down": bool(cause),
+        "outage": cause,
+        "live": live.id if live else None,
+        "live_image": " ".join(live.images) if live else None,
+        "available": available if view and not view.workloads_error else None,
+        "wanted": view.wanted if view else None,
     }
 
 
@@ -161,7 +196,7 @@ async def status(common: CommonOptions, screen: Screen, name: str | None, timeou
     quiet.summary(view)
     if code is Exit.PAUSED:
         print_how_to_continue(common, screen, handle.name, view)
-    if code is Exit.TIMED_OUT and driver is None:
+    if driver is None and (code is Exit.TIMED_OUT or outage(view)):
         serve = f"bluegreen serve {handle.name}{common.flags}"
         screen.echo(f"No supervisor process is running, so the rollout cannot make progress. Start one with {serve}")
     return code

@@ -9,8 +9,9 @@ from __future__ import annotations
 import json
 from collections.abc import Mapping
 
-import click
-
+from bluegreen.cli.output.formats import OutputFormat
+from bluegreen.cli.output.plain import echo
+from bluegreen.cli.output.screen import Screen
 from bluegreen.core.snapshot import Outcome
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.errors import CommandError
@@ -20,12 +21,14 @@ ALL_HOOKS = "*"
 """The value of --hook if it is given without a name."""
 
 
-async def print_hook_logs(handle: RolloutHandle, name: str) -> None:
+async def print_hook_logs(handle: RolloutHandle, name: str, screen: Screen | None = None) -> None:
     """Print the result and the last output lines of the current attempt's hooks that match `name`.
 
     `name` is a hook's name (`migrate`), optionally with the point at which it runs (`beforePreview/migrate`), or
     `ALL_HOOKS`. The hooks' output goes to standard output, and everything else goes to standard error. Raises
     `CommandError` if no matching hook has started in the current attempt.
+
+    If `screen` prints JSON or YAML, each hook is one value on standard output instead.
     """
     stored = await handle.stored()
     hooks = hooks_in(stored.record)
@@ -39,11 +42,18 @@ async def print_hook_logs(handle: RolloutHandle, name: str) -> None:
     webhooks = {f"{hook.point}/{hook.name}" for hook in declared if hook.kind == "webhook"}
     for hook in selected:
         is_webhook = hook.name in webhooks
-        click.echo(f"Hook {hook.name} {_state(hook)}", err=True)
-        if hook.outcome is not None and (output := _output(hook.outcome, is_webhook=is_webhook)):
-            click.echo(output)
-        if not is_webhook and (location := handle.hook_log_location(hook.key)):
-            click.echo(f"Full output (secrets are not masked): {location}", err=True)
+        output = _output(hook.outcome, is_webhook=is_webhook) if hook.outcome is not None else ""
+        location = "" if is_webhook else handle.hook_log_location(hook.key)
+        if screen is not None and screen.output is not OutputFormat.TEXT:
+            state = "running" if hook.outcome is None else _state(hook)
+            run = {"hook": hook.name, "revision": hook.key.revision, "attempt": hook.key.attempt}
+            screen.data_line({**run, "state": state, "text": output, "location": location or None})
+            continue
+        echo(f"Hook {hook.name} {_state(hook)}", err=True)
+        if output:
+            echo(output)
+        if location:
+            echo(f"Full output (secrets are not masked): {location}", err=True)
 
 
 def _state(hook: HookView) -> str:

@@ -12,6 +12,7 @@ from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.options import CommonOptions, checking_command, error_text, expand_paths
 from bluegreen.cli.output.annotations import annotation, log_line
 from bluegreen.cli.output.formats import OutputFormat
+from bluegreen.cli.output.plain import echo
 from bluegreen.cli.output.screen import Screen
 from bluegreen.core.spec import JSON, PolicyValue, Rollout, policy_values
 from bluegreen.lint import Part, name_of
@@ -100,14 +101,14 @@ def _check(common: CommonOptions, files: Sequence[str]) -> _Checked:
 def _print_text(results: Sequence[_Checked]) -> None:
     # With --changed, a file may be in several sets, and many sets may have a warning of the same rule.
     for note in dict.fromkeys(note for result in results for note in result.notes):
-        click.echo(f"note: {note}", err=True)
+        echo(f"note: {note}", err=True)
     for text in grouped_warnings(dict.fromkeys(warning for result in results for warning in result.warnings)):
-        click.echo(f"warning: {text}", err=True)
+        echo(f"warning: {text}", err=True)
     for result in results:
-        click.echo(result.text)
+        echo(result.text)
         for name, values in result.policies.items():
             for line in policy_lines(values):
-                click.echo(f"{name}: {line}")
+                echo(f"{name}: {line}")
 
 
 def _print_annotations(results: Sequence[_Checked], *, strict: bool) -> None:
@@ -118,7 +119,7 @@ def _print_annotations(results: Sequence[_Checked], *, strict: bool) -> None:
         lines += [annotation("error" if strict else "warning", warning) for warning in result.warnings]
         if not result.problems:
             lines.append(log_line("lint", result.text))
-    click.echo("\n".join(dict.fromkeys(lines)))  # a file that is in several sets is annotated once
+    echo("\n".join(dict.fromkeys(lines)))  # a file that is in several sets is annotated once
 
 
 def _all_data(results: Sequence[_Checked]) -> dict[str, JSON]:

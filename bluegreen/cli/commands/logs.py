@@ -12,6 +12,8 @@ from bluegreen.cli.commands.hook_logs import ALL_HOOKS, print_hook_logs
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.lookup import find, store_of
 from bluegreen.cli.options import CommonOptions, command
+from bluegreen.cli.output.formats import OutputFormat
+from bluegreen.cli.output.plain import echo
 from bluegreen.cli.output.screen import Screen
 from bluegreen.core.spec import RevisionId
 from bluegreen.deployment.observe import read_state
@@ -56,7 +58,8 @@ async def logs(
     """Print the logs of a rollout's replicas or hooks.
 
     Lines are sorted by time, and each starts with its revision and replica. By default, only revisions that have live
-    traffic or are being released are included.
+    traffic or are being released are included. Colors and other control characters are removed. With -o json, each line
+    is one JSON object, with the text as it was written.
 
     --hook prints the last output lines of the hooks in the latest release attempt, with secrets masked. It also shows
     where to find the full output. Put the rollout's NAME before --hook.
@@ -69,15 +72,15 @@ async def logs(
         if revision or every or since or follow or tail is not None:
             raise click.UsageError("--hook cannot be used with --revision, --all, --since, --follow or --tail")
         controlled = await store_of(common).controlled(name) if name else None
-        await print_hook_logs(controlled or await find(common, name), hook)
+        await print_hook_logs(controlled or await find(common, name), hook, screen)
         return Exit.OK
     handle = await find(common, name)
     start = _start_time(since)
     lines = tail if tail is not None or since else TAIL
 
     async def print_lines() -> None:
-        async for label, line in _lines(handle, revision, lines, start, every=every, follow=follow):
-            click.echo(f"revision {label}  {line.replica}  {format_time(line.at, datetime.now(UTC))}  {line.text}")
+        async for number, line in _lines(handle, revision, lines, start, every=every, follow=follow):
+            _print_line(screen, number, line)
 
     if not follow:
         await print_lines()
@@ -90,6 +93,15 @@ async def logs(
             printing.cancel()
 
 
+def _print_line(screen: Screen, number: int | None, line: PrintedLine) -> None:
+    if screen.output is OutputFormat.TEXT:
+        label = line.revision if number is None else number
+        echo(f"revision {label}  {line.replica}  {format_time(line.at, datetime.now(UTC))}  {line.text}")
+    else:
+        source = {"revision": line.revision, "ordinal": number, "replica": line.replica.removeprefix("replica ")}
+        screen.data_line({"at": line.at.isoformat(), **source, "text": line.text})
+
+
 async def _lines(
     handle: RolloutHandle,
     revision: str | None,
@@ -98,8 +110,8 @@ async def _lines(
     *,
     every: bool,
     follow: bool,
-) -> AsyncIterator[tuple[int | str, PrintedLine]]:
-    """Yield the log lines to print, each with its revision's number (or the revision's ID if the number is unknown).
+) -> AsyncIterator[tuple[int | None, PrintedLine]]:
+    """Yield the log lines to print, each with its revision's number (None if the number is unknown).
 
     `revision` selects one revision, and `every` selects all. By default, the revisions that have live traffic or are
     being released are selected. With `follow`, that default also picks up revisions that are released later. `lines`
@@ -120,7 +132,7 @@ async def _lines(
             numbers |= view.revision_numbers
             current |= _current_revisions(view)
         if not tracks_current or line.revision in current:
-            yield numbers.get(line.revision, line.revision), line
+            yield numbers.get(line.revision), line
 
 
 def _current_revisions(view: RolloutView) -> set[RevisionId]:

@@ -7,12 +7,12 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-import click
 from attrs import evolve
 
 from bluegreen.backends.router_plugins import EXPERIMENTAL
 from bluegreen.cli.lookup import store_of
 from bluegreen.cli.options import KUBERNETES, LOCAL, CommonOptions
+from bluegreen.cli.output.plain import echo
 from bluegreen.core.spec import LocalSpec, Rollout
 from bluegreen.deployment.stores.base import RolloutStore
 from bluegreen.errors import Problem
@@ -76,7 +76,7 @@ def read_for_simulation(common: CommonOptions, files: Sequence[str], name: str |
     loaded = read(*files, check=warn, namespace=namespace, elsewhere=("Service",), selected=name)
     show_skipped_rollouts(loaded)
     for text in grouped_warnings(loaded.warnings):
-        click.echo(f"warning: {text}", err=True)
+        echo(f"warning: {text}", err=True)
     return loaded.rollouts
 
 
@@ -84,7 +84,7 @@ def show_skipped_rollouts(loaded: Loaded) -> None:
     """Print the notes about canary Rollouts to standard error."""
     for note in loaded.notes:
         if note.path == CANARY:
-            click.echo(f"note: {note}", err=True)
+            echo(f"note: {note}", err=True)
 
 
 def listed(names: Sequence[str]) -> str:

@@ -9,6 +9,7 @@ from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.lookup import find, store_of
 from bluegreen.cli.options import CommonOptions, command
 from bluegreen.cli.output.formats import OutputFormat
+from bluegreen.cli.output.plain import echo
 from bluegreen.cli.output.screen import Screen
 from bluegreen.core.record import Record
 from bluegreen.core.spec import Rollout
@@ -86,5 +87,5 @@ async def _with_measurements(common: CommonOptions, rollout: Rollout, record: Re
         async with kubernetes.connection(context=common.context) as connection:
             return await with_measurements(connection.api, rollout.namespace, rollout.name, record)
     except BackendError as error:
-        click.echo(f"warning: the report lacks measurements, because AnalysisRuns cannot be read: {error}", err=True)
+        echo(f"warning: the report lacks measurements, because AnalysisRuns cannot be read: {error}", err=True)
         return record

@@ -13,6 +13,7 @@ from bluegreen.cli.commands.preflight import read_for_simulation
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.options import CommonOptions, checking_command, manifest_option
 from bluegreen.cli.output.formats import OutputFormat
+from bluegreen.cli.output.plain import echo
 from bluegreen.cli.output.screen import Screen
 from bluegreen.core.json_values import encoded
 from bluegreen.core.spec import JSON, Rollout
@@ -105,7 +106,7 @@ async def simulate(
     violations = list(invariants.violations(trace))
     if screen.output is OutputFormat.TEXT:
         for line in (str(trace).removeprefix("\n"), "", *_result_lines(trace, world), *violations):
-            click.echo(line)
+            echo(line)
     else:
         inputs: dict[str, JSON] = {"rollout": rollout.name, "scenario": scenario, "seed": seed}
         rows = [row.data() for row in timeline_rows(trace.since_release, trace.names)]

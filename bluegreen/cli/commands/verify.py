@@ -17,6 +17,7 @@ from bluegreen.cli.commands.preflight import read_for_simulation
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.options import CommonOptions, checking_command, manifest_option
 from bluegreen.cli.output.formats import OutputFormat
+from bluegreen.cli.output.plain import echo
 from bluegreen.cli.output.screen import Screen
 from bluegreen.core.spec import JSON, Rollout
 from bluegreen.errors import CommandError
@@ -132,7 +133,7 @@ async def _run_verification(rollout: Rollout, assumptions: Assumptions, processe
         elapsed_s = time.monotonic() - began_s
         if elapsed_s >= reported_s + _PROGRESS_INTERVAL_S:
             reported_s = elapsed_s
-            click.echo(f"{rollout.name}: simulated {done} of {total} scenarios so far (latest: {name})", err=True)
+            echo(f"{rollout.name}: simulated {done} of {total} scenarios so far (latest: {name})", err=True)
 
     try:
         return await asyncio.to_thread(verified, rollout, assumptions, processes=processes, progress=progress)

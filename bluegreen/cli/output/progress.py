@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from datetime import datetime, timedelta
 
 from bluegreen.views.analysis import new_measurements
+from bluegreen.views.availability import images_text, outage_notice
 from bluegreen.views.rollout import NO_TARGET, RevisionView, RolloutView
 
 UNREADY_DELAY = timedelta(seconds=3)
@@ -25,6 +26,7 @@ def no_supervisor_notice(flags: str = "", *, local: bool = True) -> str:
 def changes(before: RolloutView | None, after: RolloutView) -> list[str]:
     """Return one progress line for each difference between two states of a rollout. `before` is None at the start."""
     return [
+        *_outage_changes(before, after),
         *_gate_changes(before, after),
         *_phase_changes(before, after),
         *_layer_changes(before, after),
@@ -58,6 +60,12 @@ def _label(revision: RevisionView) -> str:
 def _without_numbers(reason: str) -> str:
     """Remove the digits from the reason why a replica is not ready, so that a countdown in it does not look new."""
     return "".join(letter for letter in reason if not letter.isdigit())
+
+
+def _outage_changes(before: RolloutView | None, after: RolloutView) -> Iterator[str]:
+    notice = outage_notice(after)
+    if notice and (before is None or notice != outage_notice(before)):
+        yield notice
 
 
 def _phase_changes(before: RolloutView | None, after: RolloutView) -> Iterator[str]:
@@ -115,7 +123,7 @@ def _changes_of_revisions(before: RolloutView | None, after: RolloutView) -> Ite
 
 def _revision_changes(old: RevisionView | None, new: RevisionView, *, first: bool) -> Iterator[str]:
     name = _label(new)
-    images = " ".join(new.images)
+    images = images_text(new)
     if (old is None and (new.replicas or not first)) or (old and new.replicas and not old.replicas):
         yield f"{name}: {images + ', ' if images else ''}{new.available} of {new.replicas} available"
     elif old and old.replicas and not new.replicas:

@@ -13,10 +13,11 @@ from bluegreen.cli.output.progress import PAUSED_NOTICE, no_supervisor_notice
 from bluegreen.core.runs import AnalysisPhase, AnalysisRun
 from bluegreen.errors import driver_words
 from bluegreen.views.analysis import MEASUREMENTS_SHOWN, GateView, measurement_counts, with_final_phases
+from bluegreen.views.availability import images_text, outage
 from bluegreen.views.hooks import hook_name
 from bluegreen.views.policy import policy_lines
 from bluegreen.views.rollout import NO_TARGET, LayerView, RevisionView, RolloutView
-from bluegreen.views.text import format_duration
+from bluegreen.views.text import format_duration, terminal_safe
 
 _PHASE_STYLES = {"Healthy": "bold green", "Degraded": "bold red", "Paused": "bold yellow"}
 _GATE_RESULTS = {"yes": ("passed", "green"), "no": ("failed", "red")}
@@ -30,7 +31,12 @@ def tree(view: RolloutView, now: datetime, no_supervisor: str = "") -> Renderabl
 
     A warning is shown if no process (supervisor) is reconciling the rollout. `no_supervisor` overrides its text.
     """
-    root = Tree(_title(view, now), guide_style="dim")
+    title = Text(view.name, style="bold").append("  ")
+    if cause := outage(view):
+        root = Tree(title.append("Down", style="bold red").append(f"  {cause}", style="not bold"), guide_style="dim")
+        root.add(_with_phase(Text("phase ", style="bold"), view, now))
+    else:
+        root = Tree(_with_phase(title, view, now), guide_style="dim")
     for notice in _notices(view, no_supervisor or no_supervisor_notice()):
         root.add(notice)
     for layer in view.layers:
@@ -40,7 +46,7 @@ def tree(view: RolloutView, now: datetime, no_supervisor: str = "") -> Renderabl
     if lines := policy_lines(view.policy):
         policy = root.add(Text("policy", style="bold"))
         for line in lines:
-            policy.add(line)
+            policy.add(Text(line))
     for revision in _revisions_to_show(view):
         branch = root.add(_revision(revision, view, now))
         for address in revision.addresses:
@@ -72,7 +78,7 @@ def table(columns: Sequence[str], rows: Sequence[Sequence[str]]) -> RenderableTy
     for column in columns:
         result.add_column(column, overflow="fold")
     for row in rows:
-        result.add_row(*(Text(cell) for cell in row))
+        result.add_row(*(Text(terminal_safe(cell)) for cell in row))
     return result
 
 
@@ -84,8 +90,7 @@ def countdown(until: datetime | None, now: datetime) -> str:
     return f"in {format_duration(seconds)}" if seconds > 0 else "any moment now"
 
 
-def _title(view: RolloutView, now: datetime) -> Text:
-    title = Text(view.name, style="bold").append("  ")
+def _with_phase(title: Text, view: RolloutView, now: datetime) -> Text:
     if view.activity:
         title.append(view.numbered(view.activity), style="bold cyan")
     else:
@@ -145,7 +150,7 @@ def _revisions_to_show(view: RolloutView) -> list[RevisionView]:
 
 def _revision(revision: RevisionView, view: RolloutView, now: datetime) -> Text:
     line = Text(f"revision {revision.ordinal}", style="bold").append(
-        f" ({revision.id})  {' '.join(revision.images)}", style="not bold"
+        f" ({revision.id})  {images_text(revision)}", style="not bold"
     )
     roles = [*revision.roles, *(["live"] if revision.live_on else []), *(["preview"] if revision.preview_on else [])]
     if roles:

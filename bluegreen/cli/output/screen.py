@@ -13,16 +13,30 @@ import click
 import rich  # noqa: F401  # If rich is missing, fail before the command changes anything.
 
 from bluegreen.cli.output.formats import OutputFormat
+from bluegreen.cli.output.plain import echo
 from bluegreen.cli.output.progress import UnreadyReasons, changes
 from bluegreen.core.spec import JSON
+from bluegreen.views.availability import outage_notice
 from bluegreen.views.rollout import RolloutView, summary
+from bluegreen.views.text import terminal_safe
 
 if TYPE_CHECKING:  # rich's modules are imported on demand. Data and summaries are printed without them.
-    from rich.console import Console, RenderableType
+    from rich.console import Console, ConsoleOptions, RenderableType, RenderResult
     from rich.live import Live
 
 PIPE_WIDTH = 500
 """The line width, in columns, for output that is not a terminal. It is wide enough to avoid wrapping."""
+
+
+class _TerminalSafe:
+    """Wraps a rich renderable, and removes escape sequences and control characters from its text. Styles are kept."""
+
+    def __init__(self, drawing: RenderableType) -> None:
+        self._drawing = drawing
+
+    def __rich_console__(self, console: Console, options: ConsoleOptions) -> RenderResult:
+        for segment in console.render(self._drawing, options):
+            yield segment._replace(text=terminal_safe(segment.text))
 
 
 class Screen:
@@ -58,15 +72,16 @@ class Screen:
         """Print a progress message, which may have several lines."""
         from rich.text import Text
 
+        line = terminal_safe(line)
         lines = line.splitlines() if self._prefix else [line]
         self.draw(Text("\n".join(text if text.startswith(self._prefix) else self._prefix + text for text in lines)))
 
     def draw(self, drawing: RenderableType) -> None:
         """Print a rich renderable. Lines are not wrapped if the output is not a terminal."""
         if self.console.is_terminal:
-            self.console.print(drawing)
+            self.console.print(_TerminalSafe(drawing))
         else:
-            self.console.print(drawing, soft_wrap=True)
+            self.console.print(_TerminalSafe(drawing), soft_wrap=True)
 
     def show(self, view: RolloutView) -> None:
         """Show the rollout's latest state: redraw the live tree on a terminal, or else print a line for each change."""
@@ -111,7 +126,9 @@ class Screen:
 
         from bluegreen.cli.output.render import tree
 
-        return tree(self.last, datetime.now(UTC), self.no_supervisor) if self.last else Text("Loading...")
+        if self.last is None:
+            return Text("Loading...")
+        return _TerminalSafe(tree(self.last, datetime.now(UTC), self.no_supervisor))
 
     def data(self, value: JSON) -> None:
         """Print the command's result to standard output as one JSON or YAML document."""
@@ -144,8 +161,9 @@ class Screen:
 
     def summary(self, view: RolloutView) -> None:
         """Print the rollout's state: in full with `-o json` or `-o yaml`, and as a short summary with text output."""
-        line = summary(view)
-        if self.output is OutputFormat.TEXT and line.isprintable():  # Otherwise, let rich remove control characters.
-            click.echo(line)
-        else:
-            self.result(view, line)
+        if self.output is not OutputFormat.TEXT:
+            self.result(view)
+            return
+        if notice := outage_notice(view):
+            echo(f"{view.name}: {notice}")
+        echo(summary(view))

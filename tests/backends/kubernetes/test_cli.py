@@ -66,6 +66,14 @@ def bluegreen(kubeconfig: Path, namespace: str, *words: str, code: int = 0) -> s
     return done.stderr if code == 2 else done.stdout
 
 
+def scaled_to_zero(manifest: str) -> str:
+    """Set `replicas: 0` in a manifest file, and return its path."""
+    documents = list(yaml.safe_load_all(Path(manifest).read_text()))
+    next(document for document in documents if document["kind"] == "Rollout")["spec"]["replicas"] = 0
+    Path(manifest).write_text(yaml.safe_dump_all(documents))
+    return manifest
+
+
 def test_a_release_waits_for_a_person_and_goes_on_when_they_say_so(
     cluster: Cluster, namespace: str, shop: Callable[..., str]
 ) -> None:
@@ -81,7 +89,12 @@ def test_a_release_waits_for_a_person_and_goes_on_when_they_say_so(
     images = {one["id"]: one["images"] for one in seen["revisions"]}
     assert (seen["phase"], images[seen["layers"][0]["active"]]) == ("Healthy", ["shop:v2"])
     assert run("logs").count("here is shop:v2") == 2
+    lines = [json.loads(line) for line in run("logs", "-o", "json").splitlines()]
+    assert len({line["replica"] for line in lines if "here is shop:v2" in line["text"] and line["ordinal"] == 2}) == 2
     assert run("report").startswith("## ✅ shop: released")
+    run("run", "-f", scaled_to_zero(shop("shop:v2")), "--timeout", "60")
+    (row,) = json.loads(run("list", "-o", "json"))
+    assert (row["live_image"], row["wanted"], row["down"]) == ("shop:v2", 0, False)
     run("delete", "--yes")
     assert "No rollouts in" in run("list")
 
