@@ -26,9 +26,9 @@ def no_supervisor_notice(flags: str = "", *, local: bool = True) -> str:
 def changes(before: RolloutView | None, after: RolloutView) -> list[str]:
     """Return one progress line for each difference between two states of a rollout. `before` is None at the start."""
     return [
-        *_outage_changes(before, after),
         *_gate_changes(before, after),
         *_phase_changes(before, after),
+        *_outage_changes(before, after),
         *_layer_changes(before, after),
         *_changes_of_revisions(before, after),
         *_error_changes(before, after),

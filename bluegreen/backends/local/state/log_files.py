@@ -91,7 +91,7 @@ def _line_start(file: BinaryIO, end: int) -> int:
         start = file.seek(max(end - min(size, LINE_BYTES), 0))
         if (newline := file.read(end - 1 - start).rfind(b"\n")) >= 0:
             return start + newline + 1
-    return start
+    return max(end - LINE_BYTES, 0)
 
 
 def next_lines(path: Path, start: int, end: int, *, complete_only: bool) -> list[bytes]:
