@@ -1,6 +1,7 @@
 """`logs` on real replicas: large logs, control characters and JSON."""
 
 import json
+import os
 import signal
 import subprocess
 import sys
@@ -51,6 +52,7 @@ def test_a_log_that_grew_without_a_supervisor_is_read_in_little_memory_and_cut_b
     folder = cli.state_dir / "default.shop" / "logs"
     (log,) = folder.glob("*.log")
     inode = log.stat().st_ino
+    os.utime(log, (0, 0))  # --since reads every line, but need not print them
     before = files_in(folder)
     assert before[log.name][0] > 200 * MIB
 
@@ -62,7 +64,7 @@ def test_a_log_that_grew_without_a_supervisor_is_read_in_little_memory_and_cut_b
     cli.start("serve")
     older = log.with_name(f"{log.name}.1")
     eventually(lambda: older.exists() and older.stat().st_size > 0)
-    assert "yyyEND" in cli("logs", "--tail", "1000").stdout
+    assert "yyyEND" in cli("logs", "--tail", "1").stdout
     assert sum(size for size, _ in files_in(folder).values()) < 9 * MIB
     assert log.stat().st_ino == inode
     assert manifest.live() == "shop:v1"
