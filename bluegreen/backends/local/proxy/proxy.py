@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import os
 from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
@@ -200,7 +201,10 @@ class Proxy:
             if memory is not None and memory.route(slot.value) != text:
                 memory.set_route(slot.value, text)
             self._last_served[slot] = text
-            if not is_switch and memory is not None:
+            if memory is not None and is_switch:
+                with suppress(OSError):  # a process that watches the file must also get an event after the switch
+                    os.truncate(self._file(slot), len(text.encode()))
+            elif memory is not None:
                 self._routes.save(slot, text)
 
     def _file(self, slot: Slot) -> Path:

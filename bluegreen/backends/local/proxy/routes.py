@@ -98,11 +98,13 @@ def caddy_config(
         for slot, address in listen.items()
     }
     admin = f"fd/{memory.ADMIN_LISTENER}" if in_memory else "unix/admin.sock|0600"
+    # Cleaning the unused certificate storage would write to the folder daily, and recreate it after a move.
+    tls = {"tls": {"disable_storage_clean": True}} if in_memory else {}
     return {
         "admin": {"listen": admin, "config": {"persist": False}},
         # Do not log failed requests: the log line would contain the URL, which may contain a secret.
         "logging": {"logs": {"default": {"level": "ERROR", "exclude": ["http.log"]}}},
-        "apps": {"http": {"servers": servers}},
+        "apps": {"http": {"servers": servers}, **tls},
     }
 
 

@@ -66,6 +66,12 @@ class Machine:
             proxy.caddy.folder.mkdir()
             proxy.caddy.save_config(caddy_config(self.listen))
             await proxy.caddy.start(binary())
+            storage = proxy.caddy.folder / "caddy"
+
+            async def has_finished_writing() -> bool:
+                return (storage / "last_clean.json").exists() and not list(storage.glob("locks/*"))
+
+            await eventually(has_finished_writing)
         await proxy.start(self.listen)
         await switch(proxy, V1)
         copy(self.folder, self.backup)
@@ -269,6 +275,11 @@ async def test_a_wrapper_that_closes_descriptors_gets_a_proxy_that_reads_the_rou
     await machine.serve_v2()
     assert await machine.answer() == "v2"
     assert "cannot use memory" in caplog.text
+
+
+async def test_a_caddy_cannot_gain_the_privileges_that_would_make_its_memory_inaccessible(machine: Machine) -> None:
+    caddy = await machine.serve_v2()
+    assert "NoNewPrivs:\t1" in Path(f"/proc/{caddy.pid}/status").read_text()
 
 
 async def test_a_replica_leaves_the_route_even_if_the_route_cannot_be_saved(machine: Machine) -> None:

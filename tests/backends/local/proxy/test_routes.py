@@ -4,13 +4,14 @@ import asyncio
 from collections import Counter
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 from aiohttp import ClientSession, web
 
 from bluegreen.backends.local.proxy import proxy as module
 from bluegreen.backends.local.proxy.proxy import Proxy
-from bluegreen.backends.local.proxy.routes import REPLICAS_MAX, SlotRoute, read_route
+from bluegreen.backends.local.proxy.routes import MARKER_HEADER, REPLICAS_MAX, SlotRoute, read_route
 from bluegreen.core.snapshot import Foreign, Slot
 from bluegreen.core.spec import RevisionId
 from bluegreen.errors import BackendError
@@ -86,6 +87,56 @@ async def test_replicas_share_the_requests_evenly_however_many_there_are(
         pools[REVISION] = servers[:count]
         await proxy.refresh()
         assert await answers(http, listen[Slot.ACTIVE], 3 * count) == dict.fromkeys(servers[:count], 3)
+
+
+@pytest.mark.search
+async def test_a_request_never_sees_half_of_a_switch(
+    start: StartProxy, servers: list[str], http: ClientSession
+) -> None:
+    """The two routes differ in length, and each has its own servers."""
+    other = RevisionId("other")
+    pools: Pools = {REVISION: servers[:6], other: servers[6:]}
+    proxy, listen = await start(pools)
+    switched = asyncio.Event()
+
+    async def ask() -> None:
+        while not switched.is_set():
+            async with http.post(f"http://{listen[Slot.ACTIVE]}/") as reply:
+                assert reply.status == 200
+                assert (await reply.json())["by"] in pools[RevisionId(reply.headers[MARKER_HEADER])]
+
+    async with asyncio.TaskGroup() as clients:
+        for _ in range(4):
+            clients.create_task(ask())
+        for revision in (other, REVISION) * 25:
+            await proxy.point(Slot.ACTIVE, revision, if_version=proxy.route(Slot.ACTIVE)[1])
+            assert (await answers(http, listen[Slot.ACTIVE], 1)).keys() <= set(pools[revision])
+        switched.set()
+
+
+@pytest.mark.search
+async def test_an_idle_supervisor_reads_nothing_until_a_refresh_fails(
+    start: StartProxy, servers: list[str], http: ClientSession, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(module, "SAFETY_CHECK_S", 3600)
+    monkeypatch.setattr(module, "RETRY_S", 0.01)
+    monkeypatch.setattr(module, "PAUSE_S", 0)
+    proxy, listen = await start({REVISION: servers[:1]})
+    pools = Mock(return_value={REVISION: servers[:1]})
+    monkeypatch.setattr(proxy, "_pools", pools)
+    supervising = asyncio.create_task(proxy.supervise(listen))
+    await answers(http, listen[Slot.ACTIVE], 50)
+    assert pools.call_count == 1
+    pools.side_effect = BackendError("the disk is full")
+    assert not await proxy.refresh()
+    pools.configure_mock(side_effect=None, return_value={REVISION: servers[1:2]})
+
+    async def follows() -> bool:
+        return servers[1] in await answers(http, listen[Slot.ACTIVE], 1)
+
+    await eventually(follows)
+    supervising.cancel()
+    await asyncio.wait([supervising])
 
 
 async def test_a_replica_that_just_died_is_passed_over(
