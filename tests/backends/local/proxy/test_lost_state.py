@@ -15,6 +15,7 @@ from bluegreen.backends.local.proxy import proxy as proxy_module
 from bluegreen.backends.local.proxy import unknown_replicas
 from bluegreen.backends.local.proxy.addresses import check_free
 from bluegreen.backends.local.proxy.caddy import binary
+from bluegreen.backends.local.proxy.memory import SELECTORS
 from bluegreen.backends.local.proxy.proxy import Proxy
 from bluegreen.backends.local.proxy.routes import caddy_config
 from bluegreen.backends.local.runtime import process
@@ -45,6 +46,7 @@ class Machine:
         self.known: list[str] = []
         self.replicas: dict[RevisionId, Process] = {}
         self.proxies: list[Proxy] = []
+        self.caddies: list[Process] = []
 
     async def start_replica(self, revision: RevisionId, *, keeps_environment: bool = True) -> None:
         port = free_port()
@@ -73,6 +75,7 @@ class Machine:
 
             await eventually(has_finished_writing)
         await proxy.start(self.listen)
+        self.caddies.append(proxy.caddy.must_run())
         await switch(proxy, V1)
         copy(self.folder, self.backup)
         await switch(proxy, V2)
@@ -102,7 +105,7 @@ async def machine(tmp_path: Path, http: ClientSession) -> AsyncIterator[Machine]
     finally:
         for proxy in made.proxies:
             await proxy.stop(grace_s=0)
-        await asyncio.gather(*(process.stop(replica, 0) for replica in made.replicas.values()))
+        await asyncio.gather(*(process.stop(started, 0) for started in (*made.caddies, *made.replicas.values())))
 
 
 async def switch(proxy: Proxy, revision: RevisionId) -> None:
@@ -275,6 +278,16 @@ async def test_a_wrapper_that_closes_descriptors_gets_a_proxy_that_reads_the_rou
     await machine.serve_v2()
     assert await machine.answer() == "v2"
     assert "cannot use memory" in caplog.text
+
+
+async def test_a_request_that_is_delayed_during_seven_switches_still_reads_a_whole_route(machine: Machine) -> None:
+    descriptors = Path(f"/proc/{(await machine.serve_v2()).pid}/fd")
+    selector = SELECTORS["active"]
+    selected = descriptors / str(selector + int((descriptors / str(selector)).read_text()))
+    route = selected.read_text()
+    for _ in range(7):
+        await switch(machine.proxies[0], V1)
+        assert (selected.read_text(), await machine.answer()) == (route, "v1")
 
 
 async def test_a_caddy_cannot_gain_the_privileges_that_would_make_its_memory_inaccessible(machine: Machine) -> None:
