@@ -8,6 +8,7 @@ from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.lookup import backend_line, find, store_of
 from bluegreen.cli.options import KUBERNETES, CommonOptions, reconciling_command, timeout_option
 from bluegreen.cli.output.formats import OutputFormat
+from bluegreen.cli.output.plain import echo
 from bluegreen.cli.output.screen import Screen
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.engine.job.end_condition import Ending
@@ -36,7 +37,7 @@ async def restart(common: CommonOptions, screen: Screen, name: str | None, timeo
     if code is Exit.OK:
         screen.echo(ending.reason or f"Restarted {handle.name}")
     else:
-        click.echo(f"error: {handle.name}: {ending.reason}", err=True)
+        echo(f"error: {handle.name}: {ending.reason}", err=True)
     if screen.output is not OutputFormat.TEXT:
         result = {"name": handle.plain, "namespace": handle.namespace, "restarted": code is Exit.OK}
         screen.data({**result, "message": ending.reason})

@@ -61,7 +61,7 @@ class Launcher:
         if not from_container:
             return environment
         stored = settings or self.store.revision(revision)
-        pod = stored and read_pod(stored.template, command=("unused",))[0]
+        pod = read_pod(stored.template, command=("unused",))[0] if stored else None
         if pod is None:
             message = f"the hook cannot inherit the variables of revision {revision}, which has not been declared"
             raise PermanentBackendError(message, remedy="apply the rollout")
