@@ -98,7 +98,7 @@ def ending_of(goal: Goal, rollout: Rollout, decision: Decision, snapshot: Snapsh
     workloads = snapshot.workloads
     if not isinstance(workloads, Observed):
         return Ending(None, f"cannot observe the workloads: {workloads.error}")
-    if shortfall := replica_shortfall(rollout, record, snapshot):
+    if (shortfall := replica_shortfall(rollout, record, snapshot)) and not _failed_beside_unknown(record, snapshot):
         return Ending(None, shortfall)
     if goal.rollback:
         return _rollback_ending(goal, decision, snapshot)
@@ -124,6 +124,14 @@ def release_failed(record: Record, snapshot: Snapshot) -> bool:
     workloads = snapshot.workloads
     declared = workloads.value.template if isinstance(workloads, Observed) else record.current
     return isinstance(record.phase, Degraded) and record.current == declared and record.request is None
+
+
+def _failed_beside_unknown(record: Record, snapshot: Snapshot) -> bool:
+    """Return True if a release failed while a revision from a lost record is live. Nothing will scale that up."""
+    if not release_failed(record, snapshot) or record.stable or not isinstance(snapshot.workloads, Observed):
+        return False
+    known = {revision.id for revision in snapshot.workloads.value.revisions}
+    return all(isinstance(layer.seen, Observed) and layer.seen.value.active not in known for layer in snapshot.layers)
 
 
 def _release_ending(until: Until, rollout: Rollout, decision: Decision, snapshot: Snapshot, now: datetime) -> Ending:
