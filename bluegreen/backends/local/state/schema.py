@@ -43,7 +43,8 @@ _COUNT_WRITES: Final = "".join(
 def migrate(connection: sqlite3.Connection) -> None:
     """Add the tables and columns that the database lacks. Another process may be adding them at the same time."""
     connection.executescript(_SCHEMA + _COUNT_WRITES)
-    if not connection.execute("SELECT 1 FROM stored").fetchall():
+    is_unused = not write_count(connection)  # otherwise a missing row is damage
+    if is_unused and not connection.execute("SELECT 1 FROM stored").fetchall():
         connection.execute("INSERT OR IGNORE INTO stored (id, version) VALUES (1, 'new')")
     if all(_has_column(connection, table, name) for table, name, _ in _LATER_COLUMNS):
         return
