@@ -20,7 +20,7 @@ from bluegreen.backends.local.proxy.routes import SlotRoute
 from bluegreen.backends.local.replicas import replica_ports
 from bluegreen.backends.local.replicas.replica_ports import reserve_port
 from bluegreen.backends.local.runtime.process import adopt
-from bluegreen.backends.local.state import database
+from bluegreen.backends.local.state import schema
 from bluegreen.backends.local.state.store import StateStore
 from bluegreen.backends.local.workloads import LocalWorkloads
 from bluegreen.codec import dump_rollout
@@ -253,7 +253,7 @@ def test_two_processes_may_bring_an_old_database_up_to_date_at_once(tmp_path: Pa
         where.database.unlink(missing_ok=True)
         with sqlite3.connect(where.database) as old:
             old.execute("PRAGMA journal_mode = WAL")
-            old.executescript(database._SCHEMA)
+            old.executescript(schema._SCHEMA)
             old.execute("INSERT INTO revisions VALUES (1, 'abc', '{}', '[]', NULL, '/', 1, 'v')")
             old.execute("INSERT INTO replicas (revision, number, ready_since) VALUES ('abc', 1, 1790000000)")
         old.close()
