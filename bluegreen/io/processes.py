@@ -161,7 +161,7 @@ def _inheritable() -> list[int]:
 def stat(pid: int) -> ProcessStat | None:
     """Return the status of the process that currently has this pid, or None if there is none."""
     try:
-        text = Path(f"/proc/{pid}/stat").read_text()
+        text = Path(f"/proc/{pid}/stat").read_text("ascii", "replace")  # a process's name can have any bytes
     except OSError:
         return None
     fields = text[text.rindex(")") + 2 :].split()

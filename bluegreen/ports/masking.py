@@ -28,6 +28,8 @@ _TRUNCATION_MARK: Final = "\u2026 "
 """The mark of truncated hook output (see `hooks.command.process`). A fragment of any length is masked after it."""
 _KEPT_IN_URLS: Final = "%/?:@!$'()*,=;&+"
 """The special characters that the HTTP client does not encode in a URL."""
+_URL_PASSWORD: Final = re.compile(r"://[^\s/:@]*+:([^\s/@]{6,}+)@")
+"""The password in a secret that is a URL. A program may print it alone."""
 _GO_JSON_ESCAPES = str.maketrans({"<": "\\u003c", ">": "\\u003e", "&": "\\u0026"})
 
 
@@ -53,7 +55,7 @@ def _forms(secret: str) -> set[str]:
     The forms are: unchanged, without surrounding whitespace, as cleaned up for display in a hook's output, escaped
     for a query, escaped inside quotes, URL-encoded, base64-encoded, and as quoted in a server's error.
     """
-    exact = {secret, secret.strip()} - {""}
+    exact = {secret, secret.strip(), *_URL_PASSWORD.findall(secret)} - {""}
     plain = exact | {_as_displayed(text) for text in exact}
     escaped = plain | {form for text in exact for form in (*escaped_forms(text), unquote(text))}
     quoted = {form for text in escaped for form in _quoted(text)}
@@ -97,7 +99,8 @@ def _quoted(secret: str) -> set[str]:
     """Return the escaped forms that a secret can take inside a JSON string (from Python or Go) or a Python `repr`."""
     short = json.dumps(secret, ensure_ascii=False)[1:-1]
     either = repr(f"{secret}'\"")[1:-4]  # if a string contains both quotes, `repr` escapes one of them
-    return {short, short.translate(_GO_JSON_ESCAPES), json.dumps(secret)[1:-1], repr(secret)[1:-1], either}
+    raw = repr(secret.encode(errors="replace"))[2:-1]
+    return {raw, short, short.translate(_GO_JSON_ESCAPES), json.dumps(secret)[1:-1], repr(secret)[1:-1], either}
 
 
 def _base64(secret: str) -> set[str]:

@@ -64,7 +64,8 @@ CONSTANTS = {
     "Size of a CSV file": "testing.history.csv_rows.FILE_MAX",
     "Length of a line in a CSV file": "testing.history.csv_rows.LINE_MAX",
     "Replicas of one revision on one machine": "backends.local.proxy.routes.REPLICAS_MAX",
-    "Size of a secret file on one machine": "backends.local.secrets.LIMIT_BYTES",
+    "Size of a secret file or an env file on one machine": "backends.local.secrets.LIMIT_BYTES",
+    "Size of one variable from a Secret or ConfigMap on one machine": "backends.local.declare.inputs.VALUE_MAX_BYTES",
     "Length of a rollout's name on Kubernetes": "backends.kubernetes.preflight.LABEL_MAX",
     "Size of the record and the rollout in their ConfigMap": "backends.kubernetes.configmap_records.BYTES_MAX",
     "Concurrent requests to the API server, apart from aborts and slow writes": (

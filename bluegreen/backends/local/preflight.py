@@ -96,7 +96,7 @@ def first_free_port() -> int:
     """Return the lowest port that this process is permitted to listen on."""
     try:
         capabilities = next(
-            line for line in Path("/proc/self/status").read_text().splitlines() if line.startswith("CapEff:")
+            line for line in Path("/proc/self/status").read_bytes().splitlines() if line.startswith(b"CapEff:")
         )
         if int(capabilities.split()[1], 16) >> _CAP_NET_BIND_SERVICE & 1:
             return 1

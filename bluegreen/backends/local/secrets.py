@@ -124,7 +124,7 @@ def _is_key_file(path: Path) -> bool:
 
 def _text(content: bytes, name: str) -> str:
     try:
-        return content.decode().removesuffix("\n").removesuffix("\r")
+        return content.decode("utf-8-sig").removesuffix("\n").removesuffix("\r")
     except UnicodeDecodeError:  # do not chain this error: its message quotes bytes of the secret
         remedy = "save the secret's file as UTF-8"
         raise PermanentBackendError(f"secret {name} is not valid text", remedy=remedy) from None

@@ -144,6 +144,8 @@ def _release_ending(until: Until, rollout: Rollout, decision: Decision, snapshot
     code = _code_of_phase(until, rollout, decision, snapshot)
     if code is not None and until is Until.RETIRED and isinstance(phase, Healthy | Degraded):
         return _scale_down_ending(code, rollout, decision, snapshot, now)
+    if code is Exit.OK and until is Until.RETIRED and _stopping(snapshot):  # a new revision with 0 replicas
+        return Ending(None, "the old replicas are still stopping")
     return Ending(code)
 
 
@@ -232,7 +234,7 @@ def _scale_down_ending(code: Exit, rollout: Rollout, decision: Decision, snapsho
     assert isinstance(snapshot.workloads, Observed)  # Checked by `ending_of`.
     state = snapshot.workloads.value
     record = decision.record
-    stopping = [old.id for old in state.revisions if not old.replicas and (old.available or old.reasons)]
+    stopping = _stopping(snapshot)
     retained = [old for old in record.retained if old.delay_s is not None]
     if not stopping and not retained and decision.wake_at is None:
         return Ending(code)
@@ -243,6 +245,12 @@ def _scale_down_ending(code: Exit, rollout: Rollout, decision: Decision, snapsho
     if retained:
         return Ending(None, f"the scale-down delay of {names} has not ended; bluegreen get shows when it does")
     return Ending(None, f"the replicas of {names} are still stopping" if names else "")
+
+
+def _stopping(snapshot: Snapshot) -> list[RevisionId]:
+    """Return the revisions that are scaled down, but still have replicas."""
+    revisions = snapshot.workloads.value.revisions if isinstance(snapshot.workloads, Observed) else ()
+    return [old.id for old in revisions if not old.replicas and (old.available or old.reasons)]
 
 
 def _held_open(rollout: Rollout, record: Record, old: Retained, snapshot: Snapshot, now: datetime) -> bool:

@@ -41,7 +41,7 @@ def process_start(pid: int) -> tuple[str, str, int] | None:
     the state letter from /proc, such as Z for a zombie.
     """
     try:
-        fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
+        fields = Path(f"/proc/{pid}/stat").read_text("ascii", "replace").rpartition(")")[2].split()
         boot = Path("/proc/sys/kernel/random/boot_id").read_text().strip()
     except OSError:
         return None

@@ -48,6 +48,12 @@ async def test_an_env_file_is_read_however_it_was_saved(tmp_path, content):
     assert {key: await secrets.read("shop", key) for key in VALUES} == VALUES
 
 
+async def test_a_byte_order_mark_is_not_part_of_a_value(tmp_path):
+    (tmp_path / "shop").mkdir()
+    (tmp_path / "shop" / "KEY").write_bytes(codecs.BOM_UTF8 + b"value\r\n")
+    assert await local.DirectorySecrets(tmp_path).read("shop", "KEY") == "value"
+
+
 def secret(**sections):
     return {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "shop"}, **sections}
 

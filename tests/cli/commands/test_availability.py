@@ -11,6 +11,7 @@ from bluegreen.backends import local
 from bluegreen.backends.local.proxy.caddy import Caddy
 from bluegreen.backends.local.runtime import process
 from bluegreen.cli.exit_codes import Exit
+from tests.backends.local.support import rows
 from tests.cli.conftest import hurry
 from tests.cli.support import Cli, Manifest, ask, eventually
 
@@ -83,3 +84,5 @@ def test_a_rollout_is_scaled_to_zero_and_up_again(cli: Cli, manifest: Manifest) 
     assert (report.result, report.reason) == ("waiting", "paused")
     run("shop:v2", 1)
     assert manifest.live() == "shop:v2"
+    run("shop:v3", 0)
+    assert rows(cli.state_dir) == [], "the command exited before the old replica had stopped"

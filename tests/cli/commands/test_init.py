@@ -57,6 +57,7 @@ def test_the_manifest_passes_lint_and_the_next_command_is_printed() -> None:
         (["serve", "--bind", "127.0.0.1:"], ["serve", "--bind", "127.0.0.1:$(PORT)"], None),
         (["serve", "--port", "--quiet"], ["serve", "--port", "$(PORT)", "--quiet"], None),
         (["serve", "-b", "0.0.0.0:8000", "-t", "8000"], ["serve", "-b", "0.0.0.0:$(PORT)", "-t", "8000"], 8000),
+        (["serve", "-b0.0.0.0:8000"], ["serve", "-b0.0.0.0:$(PORT)"], 8000),
         (["serve", "-p", "3000"], ["serve", "-p", "$(PORT)"], 3000),
         (["serve", "-p", "16", "--redis", "localhost:6379"], ["serve", "-p", "16", "--redis", "localhost:6379"], None),
         (["PORT=3000", "serve"], ["serve"], 3000),

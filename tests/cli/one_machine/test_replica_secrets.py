@@ -161,12 +161,17 @@ def test_a_missing_secret_is_an_error_before_anything_changes(cli, manifest, tmp
 
 
 def test_a_secret_that_a_crashing_program_prints_is_masked_in_the_error(cli, manifest, tmp_path):
-    save(tmp_path / "secrets", CHANGED)
-    command = [sys.executable, "-c", "import os; exit('x' * 180 + ' login ' + os.environ['PASSWORD'] + ' failed')"]
-    result = cli("run", "-f", manifest.write(command=command, container=FROM_SECRET), code=3)
+    save(tmp_path / "secrets", f"db://app:{CHANGED}@db", more="WORKERS=1")
+    code = "import os; exit('x' * 180 + ' login ' + os.environ['PASSWORD'][9:-3] + ' failed')"
+    container = {"envFrom": [{"secretRef": {"name": "shop"}}]}
+    result = cli("run", "-f", manifest.write(command=[sys.executable, "-c", code], container=container), code=3)
     assert "login *** failed" in result.stdout
+    assert "exited with code 1" in result.stdout
     assert CHANGED[:10] not in result.stdout + result.stderr + cli("get", "-o", "json").stdout
     assert {name.partition("/")[0] for name in files_with(cli, CHANGED[:10])} == {"logs", "secrets"}
+
+    save(tmp_path / "secrets", "corrected")
+    assert "use bluegreen run to release the current value" in cli("retry", code=3).stderr
 
 
 def test_a_secret_in_the_arguments_gets_a_warning(cli, manifest, tmp_path):

@@ -58,7 +58,7 @@ def link(path, target):
 
 
 @drill
-@pytest.mark.parametrize("linked", ["manifest", "workingDir"])
+@pytest.mark.parametrize("linked", ["manifest", "workingDir", "image"])
 def test_a_replica_restarts_in_its_own_release_after_a_link_has_moved(cli, manifest, tmp_path, linked):
     def release(number, command, code):
         folder = tmp_path / f"release-{number}"
@@ -68,8 +68,10 @@ def test_a_replica_restarts_in_its_own_release_after_a_link_has_moved(cli, manif
             file = Manifest(tmp_path / "current" / "shop.yaml", manifest.port, manifest.preview_port).write(
                 f"shop:v{number}", command=command
             )
-        else:
+        elif linked == "workingDir":
             file = manifest.write(f"shop:v{number}", command=command, container={"workingDir": "current"})
+        else:
+            file = manifest.write("current", command=["sh", "-c", 'cd "$BLUEGREEN_IMAGE" && exec "$@"', "sh", *command])
         cli("run", "-f", file, code=code)
 
     release(1, COMMAND, 0)

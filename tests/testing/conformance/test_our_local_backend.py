@@ -14,8 +14,10 @@ import pytest
 from aiohttp import ClientSession, TCPConnector, web
 
 from bluegreen.backends import local
+from bluegreen.backends.local.declare.sources import SecretSources
 from bluegreen.backends.local.proxy.proxy import Proxy
 from bluegreen.backends.local.router import LocalRouter
+from bluegreen.backends.local.state.declarations import SecretCopies
 from bluegreen.backends.local.state.store import StateStore
 from bluegreen.backends.local.workloads import LocalWorkloads
 from bluegreen.backends.probed import Probed
@@ -41,7 +43,7 @@ def workloads_case(state_dir: Path, make_rollout: MakeRollout) -> workloads.Work
     async def make() -> AsyncGenerator[workloads.WorkloadsStage]:
         async with local.connect(rollouts[0], state_dir=state_dir) as backend:
             store = StateStore(where)
-            another = LocalWorkloads(where, store)
+            another = LocalWorkloads(where, store, SecretSources(SecretCopies(where), rollouts[0]))
 
             async def fail(revision: RevisionId) -> None:
                 while True:

@@ -69,7 +69,7 @@ class Declarer:
             write_settings(self.store, revision, evolve(settings, external=external))
         if applied:
             self.sources.copies.write_applied(await collect_applied(evolve(self.sources, rollout=rollout)))
-        elif revision != before:
+        else:
             await self._warn_of_changed_secrets(pod, revision)
         used = {revision, before, *(stored.id for stored in self.store.revisions())}
         for unused in {*self.store.declarations(), *self.sources.copies.revisions()} - used:
@@ -181,6 +181,13 @@ def _real_path(*parts: str) -> str:
     return os.path.realpath(os.path.join(*map(as_bytes, parts))).decode("utf-8", "surrogateescape")
 
 
+def _link_target(working_dir: str, image: str) -> str:
+    """Return the real path of an image that is an existing path through a symbolic link. Otherwise return ""."""
+    target = _real_path(working_dir, image)
+    is_linked = target != os.path.normpath(os.path.join(working_dir, image)) and os.path.exists(as_bytes(target))
+    return target if is_linked else ""
+
+
 def _current_settings(rollout: Rollout, pod: LocalPod) -> RevisionSettings:
     """Return the settings that this process would start the rollout's replicas with.
 
@@ -191,7 +198,15 @@ def _current_settings(rollout: Rollout, pod: LocalPod) -> RevisionSettings:
         environment.pop("PATH", None)
     folder = rollout.policy.local.folder
     working_dir = _real_path(folder, pod.working_dir)
-    return RevisionSettings(folder, _real_path(folder), working_dir, environment, rollout.template, _user_of(rollout))
+    return RevisionSettings(
+        folder,
+        _real_path(folder),
+        working_dir,
+        environment,
+        rollout.template,
+        _user_of(rollout),
+        image=_link_target(working_dir, pod.image),
+    )
 
 
 def _warn_of_fixed_settings(rollout: Rollout, pod: LocalPod, row: RevisionRow, fixed: RevisionSettings) -> None:
@@ -199,6 +214,8 @@ def _warn_of_fixed_settings(rollout: Rollout, pod: LocalPod, row: RevisionRow, f
     working_dir = _real_path(rollout.policy.local.folder, pod.working_dir)
     if working_dir != fixed.working_dir:
         log.warning("revision %s keeps running in %s, not in %s: %s", row.id, fixed.working_dir, working_dir, remedy)
+    elif (target := _link_target(working_dir, pod.image)) != fixed.image:
+        log.warning("revision %s keeps running %s, not %s: %s", row.id, fixed.image or pod.image, target, remedy)
     earlier = read_pod(row.template, command=row.command)[0]
     if earlier is not None and earlier.command != pod.command:
         log.warning("revision %s keeps its earlier spec.local.command: %s", row.id, remedy)

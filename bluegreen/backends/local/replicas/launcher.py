@@ -6,6 +6,7 @@ import os
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from pathlib import Path
+from typing import Final
 
 from attrs import evolve, frozen
 
@@ -24,6 +25,9 @@ from bluegreen.ports import Secrets
 from bluegreen.ports.hook_secrets import SecretValue
 from bluegreen.ports.masking import redacted
 
+MASKED_MIN_CHARACTERS: Final = 6
+"""Shorter values are not masked. Env files hold settings such as `0` and `false`, which occur in every message."""
+
 
 @frozen
 class Launcher:
@@ -41,6 +45,7 @@ class Launcher:
         """Return how to start the replica. Raises `BackendError` if a secret that it needs is missing."""
         settings = read_settings(self.store, revision.id)
         pod = await self._with_values(pod, revision.id, replica.number)
+        pod = evolve(pod, image=settings.image) if settings and settings.image else pod
         start = launch(pod, revision.id, port=replica.port, marker=replica.marker, folder=revision.folder)
         if settings is None:
             return start
@@ -80,7 +85,8 @@ class Launcher:
         except BackendError:
             return lambda _text: ""  # without the values, they cannot be recognized
         secret_ids = [reference.id for reference in references(pod.variables) if reference.kind == SECRET]
-        values = {value: value for secret_id in secret_ids for value in inputs.get(secret_id, {}).values()}
+        found = (value for secret_id in secret_ids for value in inputs.get(secret_id, {}).values())
+        values = {value: value for value in found if len(value) >= MASKED_MIN_CHARACTERS}
         return lambda text: str(redacted(text, values))
 
     async def _with_values(self, pod: LocalPod, revision: RevisionId, number: int) -> LocalPod:

@@ -36,7 +36,12 @@ async def get(url: str, headers: tuple[tuple[str, str], ...], *, follow_redirect
     """
     first = urlsplit(url)
     for _ in range(MAX_REQUESTS):
-        status, location = await _request(urlsplit(url), headers)
+        try:
+            status, location = await _request(urlsplit(url), headers)
+        except ssl.SSLError:
+            if first.scheme == "https":
+                raise
+            raise ProbeFailed("redirected to HTTPS: exempt the probe's path from that redirect") from None
         if not (follow_redirects and status in _REDIRECTS and location):
             return status, url
         try:

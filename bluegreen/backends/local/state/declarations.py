@@ -41,6 +41,7 @@ class RevisionSettings:
     - `environment` has PATH, HOME and LANG.
     - `template` is the pod template, for hooks that run before the revision has replicas.
     - `external` lists the references that have no copy, and that the supervisor reads at each start.
+    - `image` is the real path of an image that is a path through a symbolic link. Otherwise it is empty.
     """
 
     declared_folder: str
@@ -50,6 +51,7 @@ class RevisionSettings:
     template: Mapping[str, JSON] = field(repr=False)
     user: User | None = None
     external: tuple[str, ...] = ()
+    image: str = ""
 
 
 def read_settings(store: StateStore, revision: RevisionId) -> RevisionSettings | None:
@@ -61,7 +63,9 @@ def read_settings(store: StateStore, revision: RevisionId) -> RevisionSettings |
         data = json.loads(text)
         user = data["user"] and User(data["user"]["uid"], data["user"]["gid"], tuple(data["user"]["groups"]))
         folders = data["declared_folder"], data["folder"], data["working_dir"]
-        return RevisionSettings(*folders, dict(data["environment"]), data["template"], user, tuple(data["external"]))
+        return RevisionSettings(
+            *folders, dict(data["environment"]), data["template"], user, tuple(data["external"]), data["image"]
+        )
     except (KeyError, TypeError, ValueError) as error:
         raise RecordDamaged(f"cannot read the stored settings of revision {revision}; nothing was changed") from error
 

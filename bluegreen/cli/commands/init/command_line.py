@@ -28,7 +28,7 @@ _HOST: Final = r"(?:(?:tcp|http)://)?(?:127\.0\.0\.1|0\.0\.0\.0|localhost|\[::1?
 _NUMBER: Final = r"(?P<number>[1-9]\d{1,4})(?![\w.:/@-])"
 _LISTEN_OPTION: Final = (
     r"(?:--(?:port|bind|listen|addr|address|http|http-port|http-socket|server\.port)[= ]|-Dserver\.port=|PORT="
-    r"|(?:-[blS]|runserver|http\.server) )"
+    r"|-b(?=\S*:)|(?:-[blS]|runserver|http\.server) )"
 )
 _CERTAIN_PORT: Final = re.compile(rf"""(?<![^\s'"]){_LISTEN_OPTION}['"]?(?:{_HOST})?{_NUMBER}""")
 """Matches a port after an option that says where a server listens."""
@@ -71,6 +71,10 @@ def read_command(words: Sequence[str], port: int | None, folder: Path) -> StartC
             "the command does not mention the port, so the program must listen on the port in the environment variable "
             f"PORT; if it takes the port as an argument, pass '{PORT}' in single quotes"
         )
+    if command.env:
+        command.notes.append(f"wrote {', '.join(command.env)} to env as plain text; move any secret to an env file")
+    if any(re.search(r"--daemon(?:ize)?\b|\bunix:", text) for text in command.args):
+        command.notes.append("the program must stay in the foreground, and listen on a TCP port, not on a Unix socket")
     command.args = [text.replace("$$", "$$$$") for text in command.args]  # a container's `$$` means one `$`
     command.env = {name: text.replace("$$", "$$$$") for name, text in command.env.items()}
     return command

@@ -15,12 +15,14 @@ from attrs import evolve
 
 from bluegreen import Rollout
 from bluegreen.backends import local
+from bluegreen.backends.local.declare.sources import SecretSources
 from bluegreen.backends.local.proxy.proxy import Proxy
 from bluegreen.backends.local.proxy.routes import SlotRoute
 from bluegreen.backends.local.replicas import replica_ports
 from bluegreen.backends.local.replicas.replica_ports import reserve_port
 from bluegreen.backends.local.runtime.process import adopt
 from bluegreen.backends.local.state import schema
+from bluegreen.backends.local.state.declarations import SecretCopies
 from bluegreen.backends.local.state.store import StateStore
 from bluegreen.backends.local.workloads import LocalWorkloads
 from bluegreen.codec import dump_rollout
@@ -267,7 +269,9 @@ def test_two_processes_may_bring_an_old_database_up_to_date_at_once(tmp_path: Pa
 def test_moments_of_an_earlier_version_are_long_ago(tmp_path: Path) -> None:
     where = local.place(tmp_path, "shop")
     where.create()
-    workloads = LocalWorkloads(where, StateStore(where))
+    workloads = LocalWorkloads(
+        where, StateStore(where), SecretSources(SecretCopies(where), Rollout("shop", BlueGreen("shop")))
+    )
     template = {"spec": {}}
     workloads.store.add(local.revision_of(template), template, command=(), port=None, folder="/")
     workloads.store.ensure(local.revision_of(template), 1)

@@ -50,6 +50,17 @@ async def test_a_redirect_to_another_host_or_to_nowhere_passes_without_a_request
     assert len(requests) == 1
 
 
+async def test_a_redirect_to_https_on_the_same_port_is_named() -> None:
+    async def answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        await reader.read(65536)
+        writer.write(response(301, f"https://127.0.0.1:{port}/").encode())
+        writer.close()
+
+    async with await asyncio.start_server(answer, "127.0.0.1", 0) as server:
+        port = server.sockets[0].getsockname()[1]
+        assert "redirected to HTTPS" in await probe(HttpGet(), port)
+
+
 async def test_a_redirect_to_another_port_is_not_followed() -> None:
     async with (
         serving({"/": response(500)}) as (other, requests),
