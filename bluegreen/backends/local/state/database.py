@@ -150,7 +150,7 @@ class Database:
         """Make sure that the next statement sees the file that is at the path now."""
         now = snapshot.stamps(self._path)
         if self._writes:
-            self._is_replaced = self._is_replaced or not self._is_same_file(now[0])
+            self._is_replaced = self._is_replaced or not self._is_same_file(*now)
             if self._is_replaced and (self._require_lock or self._connection.in_transaction):
                 raise StateReplaced(self._path)
             if self._require_lock:
@@ -158,12 +158,12 @@ class Database:
         if self._is_replaced or (not self._writes and (now != self._stamps or self._is_recent)):
             is_recent = any(file and abs(time.time_ns() - file.modified_ns) < _CLOCK_TICK_NS for file in now)
             self._use(snapshot.read(self._path), writes=False)
-            self._is_recent = is_recent
+            self._is_recent = is_recent or now[1] is not None  # a commit in the log can appear without a new stamp
         self._stamps = now
 
-    def _is_same_file(self, now: snapshot.FileStamp | None) -> bool:
+    def _is_same_file(self, now: snapshot.FileStamp | None, log: snapshot.FileStamp | None) -> bool:
         before = self._stamps[0]
-        if now == before:
+        if now == before and log is None:  # a restore through SQLite changes only the log
             return True
         if now is None or before is None or now.inode != before.inode or not now.size:
             return False
@@ -176,7 +176,8 @@ class Database:
                 raise
             return False
         is_older = count < self._count
-        self._count = count
+        if not self._connection.in_transaction:  # otherwise the count includes writes that may be rolled back
+            self._count = count
         return not is_older
 
     def _open_for_writing(self) -> None:

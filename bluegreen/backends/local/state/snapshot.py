@@ -53,6 +53,7 @@ def stamps(path: Path) -> tuple[FileStamp | None, FileStamp | None]:
 
 def read(path: Path) -> sqlite3.Connection:
     """Return a checked and migrated copy of the database. Raises `RecordDamaged` if it is missing or damaged."""
+    failed = None
     for _ in range(_ATTEMPTS):
         before = stamps(path)
         copy = sqlite3.connect(":memory:", isolation_level=None, check_same_thread=False)
@@ -63,8 +64,9 @@ def read(path: Path) -> sqlite3.Connection:
                 schema.migrate(copy)
         except BluegreenError:
             copy.close()
-            if stamps(path) == before:
+            if stamps(path) == before == failed:  # one failure may be due to a write within the same clock tick
                 raise
+            failed = before
         else:
             if is_isolated or stamps(path) == before:
                 copy.row_factory = sqlite3.Row

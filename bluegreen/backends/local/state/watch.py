@@ -32,7 +32,7 @@ class _SharedConnection:
 
 
 _connections: dict[object, _SharedConnection] = {}
-"""A connection takes two file descriptors, so the watches of one thread share one for each database."""
+"""A connection copies the database after each write, so the watches of one thread share one for each database."""
 
 
 class DatabaseWatch:

@@ -2,27 +2,36 @@
 
 import os
 import shutil
+import sqlite3
 from collections.abc import Callable
-from contextlib import closing
+from contextlib import closing, suppress
 from functools import partial
 from pathlib import Path
 
 import pytest
 
 from bluegreen.backends.local import DriverLock, Place, place
+from bluegreen.backends.local.state import snapshot
 from bluegreen.backends.local.state.faults import StateReplaced
 from bluegreen.backends.local.state.lock import require_held
 from bluegreen.backends.local.state.store import StateStore
 from bluegreen.core.spec import RevisionId
+from bluegreen.errors import Conflict
 
 
 def add(store: StateStore, revision: str) -> None:
     store.add(RevisionId(revision), {}, command=("true",), port=None, folder="/")
 
 
+def restore_through_sqlite(where: Place, older: Path) -> None:
+    with closing(sqlite3.connect(older)) as source, closing(sqlite3.connect(where.database)) as target:
+        source.backup(target)
+
+
 CHANGES: dict[str, Callable[[Place, Path], object]] = {
     "overwritten by an older copy": lambda where, older: shutil.copyfile(older, where.database),
     "replaced by an older copy": lambda where, older: older.rename(where.database),
+    "restored through SQLite": restore_through_sqlite,
     "emptied": lambda where, _: os.truncate(where.database, 0),
     "removed": lambda where, _: where.database.unlink(),
     "moved": lambda where, _: where.folder.rename(where.state_dir / "moved"),
@@ -61,3 +70,49 @@ def test_the_file_is_complete_without_its_log_while_it_is_open(tmp_path: Path) -
         shutil.copyfile(where.database, copy.database)
     with closing(StateStore(copy)) as store:
         assert [row.id for row in store.revisions()] == ["v1"]
+
+
+def test_a_rolled_back_write_does_not_make_the_database_look_older(tmp_path: Path) -> None:
+    where = place(tmp_path, "shop")
+    where.create()
+    with closing(StateStore(where)) as store:
+        store.pin(lambda: None)
+        with suppress(Conflict), store.transaction():
+            add(store, "v1")
+            os.utime(where.database, (1, 1))  # as when another process moves its own commit into the file
+            assert store.revisions()
+            raise Conflict("roll back")
+        os.utime(where.database, (2, 2))
+        assert not store.is_replaced()
+
+
+def test_a_reader_sees_a_commit_that_becomes_visible_after_the_log_was_written(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    where = place(tmp_path, "shop")
+    where.create()
+    with closing(StateStore(where)) as reader, closing(sqlite3.connect(where.database, isolation_level=None)) as writer:
+        writer.execute("UPDATE stored SET record = 'first'")
+        for path in where.folder.glob("state.db*"):
+            os.utime(path, (1, 1))
+        assert reader.stored_texts()[0] == "first"
+        stamps = snapshot.stamps(where.database)
+        monkeypatch.setattr(snapshot, "stamps", lambda _path: stamps)  # the last step of a commit changes no stamp
+        writer.execute("UPDATE stored SET record = 'second'")
+        assert reader.stored_texts()[0] == "second"
+
+
+def test_a_read_that_a_write_tore_within_one_clock_tick_is_not_damage(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    where = place(tmp_path, "shop")
+    where.create()
+    StateStore(where).close()
+    torn = [sqlite3.DatabaseError("database disk image is malformed")]
+
+    def check(*_arguments: object) -> None:
+        if torn:
+            raise torn.pop()
+
+    monkeypatch.setattr(snapshot, "_check", check)
+    snapshot.read(where.database).close()
