@@ -18,7 +18,7 @@ from attrs import frozen
 
 from bluegreen.backends.local.proxy.proxy import Proxy
 from bluegreen.backends.local.proxy.routes import SlotRoute
-from bluegreen.backends.local.proxy.sockets import listening_sockets
+from bluegreen.backends.local.proxy.sockets import listening_ports
 from bluegreen.backends.local.runtime import process
 from bluegreen.backends.local.state.members import Member, members_of
 from bluegreen.backends.local.state.store import ReplicaRow, StateStore, now_s
@@ -90,13 +90,7 @@ def _ticks(running: Process) -> int:
 
 def _ports(members: Sequence[Member]) -> frozenset[int]:
     """Return the ports on which the processes listen. A replica that is still starting has none."""
-    ports: set[int] = set()
-    for member in members:
-        inodes = listening_sockets(member.process.pid)
-        for table in ("tcp", "tcp6") if inodes else ():
-            with suppress(OSError), open(f"/proc/{member.process.pid}/net/{table}") as lines:
-                ports.update(int(row[1].rpartition(":")[2], 16) for row in map(str.split, lines) if row[9] in inodes)
-    return frozenset(ports)
+    return frozenset(port for member in members for port in listening_ports(member.process.pid))
 
 
 async def stop_members(members: Iterable[Member], grace_s: float) -> None:

@@ -212,9 +212,11 @@ class StateStore:
             numbers = [replica.number for replica in self.replicas() if replica.revision == revision]
             staying = sum(not replica.leaving for replica in self.replicas() if replica.revision == revision)
             first = 1 + max(numbers, default=0)
-            for number in range(first, first + wanted - staying):
+            added = range(first, first + wanted - staying)
+            for number in added:
                 values = (revision, number, "is about to start")
                 self._connection.execute("INSERT INTO replicas (revision, number, reason) VALUES (?, ?, ?)", values)
+            for number in added:  # the callback may renumber a row, so it must see which numbers are taken
                 self.on_new_replica(revision, number)
             self._set_desired(revision, wanted)
 

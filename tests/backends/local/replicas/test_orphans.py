@@ -1,6 +1,7 @@
-"""Replicas that the database does not know, behind the user's own proxy."""
+"""Replicas that the database does not know."""
 
 import shutil
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -8,15 +9,17 @@ import pytest
 from bluegreen import Engine, Healthy, Slot
 from bluegreen.backends import local
 from bluegreen.backends.local.state.members import members_of
+from bluegreen.backends.local.state.store import StateStore
 from bluegreen.core.spec import RouterSpec
 from tests.backends.gateways.file_proxies.nginx import NginxProxy
-from tests.backends.local.support import MakeRollout, eventually, rows
+from tests.backends.local.support import MakeRollout, eventually, point, rows, start
 from tests.backends.local.test_gateways import behind
 from tests.support.load import load
 
-pytestmark = [pytest.mark.real, pytest.mark.servers]
+pytestmark = pytest.mark.real
 
 
+@pytest.mark.servers
 @pytest.mark.parametrize("version", ["v1", "v2"])
 async def test_a_release_after_the_state_was_lost_fails_no_request_behind_nginx(
     version: str, state_dir: Path, make_rollout: MakeRollout, tmp_path: Path
@@ -39,3 +42,27 @@ async def test_a_release_after_the_state_was_lost_fails_no_request_behind_nginx(
                 await eventually(only_known_replicas_run)
             assert await seen.after() == {version}
         assert seen.failed == []
+
+
+@pytest.mark.search
+async def test_replicas_whose_numbers_do_not_start_at_one_are_adopted(
+    state_dir: Path, make_rollout: MakeRollout
+) -> None:
+    where = local.place(state_dir, "shop")
+    rollout = make_rollout()
+
+    async def the_first_is_gone() -> bool:
+        return len(rows(state_dir)) == 2
+
+    async with local.connect(rollout, state_dir=state_dir) as backend:
+        await start(backend, rollout, 2)
+        await point(backend, (await start(backend, rollout, 3)).id)
+        with closing(StateStore(where)) as store:
+            store.mark_leaving(store.replicas()[0])
+        await eventually(the_first_is_gone)
+    before = [(row.number, row.pid) for row in rows(state_dir)]
+    for path in where.folder.glob("state.db*"):
+        path.unlink()
+    async with local.connect(rollout, state_dir=state_dir) as backend:
+        await start(backend, rollout, 2)
+        assert [(row.number, row.pid) for row in rows(state_dir)] == before
