@@ -40,6 +40,7 @@ class ProcessStat:
     state: str
     session: int
     started: str
+    has_terminal: bool = False
 
 
 def base_environment() -> dict[str, str]:
@@ -161,13 +162,17 @@ def _inheritable() -> list[int]:
 def stat(pid: int) -> ProcessStat | None:
     """Return the status of the process that currently has this pid, or None if there is none."""
     try:
-        text = Path(f"/proc/{pid}/stat").read_text()
+        return _read_stat(pid)
     except OSError:
         return None
+
+
+def _read_stat(pid: int) -> ProcessStat:
+    text = Path(f"/proc/{pid}/stat").read_bytes().decode(errors="replace")  # the name may be cut mid-character
     fields = text[text.rindex(")") + 2 :].split()
     # /proc shows the state of the main thread. While other threads remain, the process runs and holds its sockets.
     state = "S" if fields[0] == "Z" and int(fields[17]) > 1 else fields[0]
-    return ProcessStat(state, int(fields[3]), f"{boot()}:{fields[19]}")
+    return ProcessStat(state, int(fields[3]), f"{boot()}:{fields[19]}", has_terminal=fields[4] != "0")
 
 
 def just_started(pid: int) -> Process:
@@ -184,7 +189,13 @@ def adopt(pid: int) -> Process | None:
 
 def alive(process: Process) -> bool:
     """Return True if this process is still running. A zombie, or another process with the same pid, does not count."""
-    return adopt(process.pid) == process
+    try:
+        status = _read_stat(process.pid)
+    except OSError as error:
+        # Without a free descriptor, only the pid can be checked. A wrong False would get a healthy replica killed.
+        lacks_resources = error.errno in (errno.EMFILE, errno.ENFILE, errno.ENOMEM)
+        return lacks_resources and process.started.startswith(boot()) and os.path.exists(f"/proc/{process.pid}")
+    return status.state != "Z" and status.started == process.started
 
 
 def session(process: Process) -> list[int]:
@@ -193,8 +204,8 @@ def session(process: Process) -> list[int]:
     This also works after the leader itself has exited.
     """
     leader = stat(process.pid)
-    if not process.pid or (leader and leader.started != process.started):
-        return []  # the pid has been reused, so no process of the original session can remain
+    if not (process.pid and process.started.startswith(boot())) or (leader and leader.started != process.started):
+        return []  # after a reboot or a reuse of the pid, no process of the original session can remain
     statuses = ((pid, stat(pid)) for pid in pids())
     return [pid for pid, status in statuses if status and status.session == process.pid and status.state != "Z"]
 

@@ -71,7 +71,7 @@ async def _stop_hooks(folder: Path) -> None:
     for path in folder.glob("*/begun"):
         with suppress(OSError, ValueError, LookupError, TypeError):  # a damaged file must not prevent the deletion
             mark = json.loads(path.read_text())
-            if mark["pid"]:
+            if mark["pid"] and not path.with_name("ended").exists():  # otherwise the pid may have been reused
                 hook_processes.append(Process(int(mark["pid"]), str(mark["started"])))
     await asyncio.gather(*(stop(hook_process, _HOOK_GRACE_S) for hook_process in hook_processes))
 

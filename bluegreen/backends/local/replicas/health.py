@@ -106,6 +106,9 @@ class HealthChecks:
         while True:
             failure = await self._perform(probe)
             before = count.ready
+            if before and is_inconclusive(failure):  # this process lacks resources, which says nothing of the replica
+                await asyncio.sleep(probe.period_s)
+                continue
             if count.add(not failure):
                 was_ready = True
                 if not before:

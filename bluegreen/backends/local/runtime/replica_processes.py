@@ -42,10 +42,11 @@ class ReplicaProcesses:
 
     A process belongs to the replica if any of these is true:
 
-    - It is in the session of `main`.
-    - It, or another process of its session, has the replica's `marker` in its environment.
+    - It is in the session of `main`, or of another leader that has the replica's `marker` in its environment.
+    - It has the marker and no terminal. The rest of its session may be a user's, who copied the replica's environment.
     - Its standard output or error appends to the replica's log, and it has no terminal and no other marker. This finds
       a daemon that has overwritten its environment with its process title.
+    - Its parent belongs to the replica and is in the same session.
 
     A process or session that is older than `main` never belongs to the replica.
     """
@@ -111,20 +112,24 @@ class ReplicaProcesses:
             if min(entry.ticks, table.get(entry.session, entry).ticks) >= since and entry.session not in excluded
         ]
         markers = {entry.pid: _marker_of(entry.pid) for entry in candidates}
-        sessions = {entry.session for entry in candidates if self._marker and markers[entry.pid] == self._marker}
+        marked = {pid for pid, marker in markers.items() if marker and marker == self._marker}
+        sessions = {pid for pid in marked if table[pid].session == pid}
         main = self._main
         # The kernel reuses the main process's pid only after its whole session has exited.
         if main and self._since is not None and (main.pid not in table or table[main.pid].process == main):
             sessions.add(main.pid)
-        members = [
-            entry
-            for entry in candidates
-            if entry.session in sessions
-            or entry.process in self._known
-            or (not markers[entry.pid] and self._writes_log(entry))
-        ]
-        self._known.update(entry.process for entry in members)
-        return [entry for entry in members if alive(entry.process) and entry.process not in self._forbidden]
+        members: dict[int, _Entry] = {}
+        for entry in sorted(candidates, key=lambda entry: entry.ticks):  # parents first
+            if (
+                entry.session in sessions
+                or entry.process in self._known
+                or (entry.pid in marked and not entry.has_terminal)
+                or (entry.parent in members and members[entry.parent].session == entry.session)
+                or (not markers[entry.pid] and self._writes_log(entry))
+            ):
+                members[entry.pid] = entry
+        self._known.update(entry.process for entry in members.values())
+        return [entry for entry in members.values() if alive(entry.process) and entry.process not in self._forbidden]
 
     def _writes_log(self, entry: _Entry) -> bool:
         if self._since is None or entry.has_terminal:

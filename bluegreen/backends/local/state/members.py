@@ -109,6 +109,8 @@ def _inspect(pid: int) -> Member | None:
     folder = started_in or logs_to
     if folder is None or _identity(f"/proc/{pid}/root{folder}") != _identity(str(folder)):
         return None  # in a container, the same path is another folder
+    if status.has_terminal and not _marker(status.session):
+        return None  # a user's command, which was given a replica's environment or writes to its log
     named = _MARKER.fullmatch(start) or log
     replica = (named and named["replica"]) or ""
     return Member(Process(pid, status.started), status.session, replica, marker, started_in, logs_to)

@@ -245,3 +245,21 @@ async def test_a_supervisor_without_free_descriptors_does_not_restart_replicas(
     async with supervising(make_rollout(container={"livenessProbe": liveness}), state_dir):
         await until(lambda: len(attempts) >= 2)
         assert rows(state_dir)[0].crashes == 0
+
+
+async def test_a_supervisor_without_free_descriptors_leaves_replicas_ready(
+    state_dir: Path, make_rollout: MakeRollout, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    attempts: list[int] = []
+
+    async def exhausted(port: int) -> str:
+        attempts.append(port)
+        raise OSError(errno.EMFILE, "")
+
+    readiness = {"tcpSocket": {"port": 8080}, "periodSeconds": 1, "failureThreshold": 1}
+    rollout = make_rollout(container={"readinessProbe": readiness})
+    async with supervising(rollout, state_dir) as backend:
+        await available(backend, rollout, 1)
+        monkeypatch.setattr(probe, "_connect", exhausted)
+        await until(lambda: attempts)
+        assert rows(state_dir)[0].ready_since is not None

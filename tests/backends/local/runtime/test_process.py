@@ -2,6 +2,7 @@
 
 import asyncio
 import ctypes
+import errno
 import json
 import os
 import signal
@@ -211,3 +212,15 @@ def test_the_c_library_stays_within_the_storage_for_its_structures(initializer: 
     storage = ctypes.create_string_buffer(b"\xaa" * 8 * size)
     assert getattr(ctypes.CDLL(None), initializer)(storage) == 0
     assert 0 < len(storage.raw[:-1].rstrip(b"\xaa")) <= size
+
+
+def test_a_running_process_is_not_taken_for_exited_when_no_descriptor_is_free(monkeypatch: pytest.MonkeyPatch) -> None:
+    def exhausted(_path: Path) -> bytes:
+        raise OSError(errno.EMFILE, "")
+
+    running = processes.just_started(os.getpid())
+    others = [Process(running.pid, "another-boot:1"), Process(2**22 + 1, running.started)]
+    with monkeypatch.context() as patch:
+        patch.setattr(Path, "read_bytes", exhausted)
+        found = [process.alive(one) for one in (running, *others)]
+    assert found == [True, False, False]
