@@ -294,8 +294,8 @@ async def test_ordinals_grow_and_are_never_given_twice(state_dir: Path, make_rol
         assert [one.ordinal for one in (await workloads.observe(first)).revisions] == [1, 3]
         with pytest.raises(Conflict, match="the rollout's pod template has since changed"):
             await workloads.ensure(first, (await workloads.observe(make_rollout("v3"))).template, 1)
-        broken = make_rollout("v4", container={"envFrom": [{"secretRef": {"name": "x"}}]})
-        with pytest.raises(PermanentBackendError, match="envFrom"):
+        broken = make_rollout("v4", container={"volumeMounts": [{"name": "x", "mountPath": "/x"}]})
+        with pytest.raises(PermanentBackendError, match="volumeMounts"):
             await workloads.ensure(broken, (await workloads.observe(broken)).template, 1)
 
 
