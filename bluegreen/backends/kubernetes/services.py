@@ -66,6 +66,7 @@ def _declared(service: Service) -> tuple[dict[str, Any], dict[str, Any]]:
     if service.manifest is None:
         ports = [
             {"name": port.name, "port": port.port, "targetPort": port.target_port, "protocol": port.protocol}
+            | ({"appProtocol": port.app_protocol} if port.app_protocol else {})
             for port in service.ports
         ]
         return {"name": service.name}, {"ports": ports}

@@ -92,6 +92,8 @@ class ServicePort:
     target_port: int | str
     name: str = ""
     protocol: str = "TCP"
+    app_protocol: str = ""
+    """The port's `appProtocol`, such as `kubernetes.io/h2c`."""
 
 
 @frozen

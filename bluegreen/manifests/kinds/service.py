@@ -91,7 +91,8 @@ def _port(at: Field) -> ServicePort | None:
         return None
     target = values.get("targetPort", values["port"])
     name = values.get("name", "")
-    return ServicePort(values["port"], target, name, values.get("protocol", "TCP"))
+    app_protocol = str(at.child("appProtocol").value or "")
+    return ServicePort(values["port"], target, name, values.get("protocol", "TCP"), app_protocol)
 
 
 def _protocol(at: Field) -> str:
