@@ -106,6 +106,8 @@ def _execute(argv: list[str]) -> None:
         os.dup2(file, number)
         os.close(file)
 
+    # Until HOME exists, writers change only the route files, under this lock. Executing Caddy releases it.
+    fcntl.flock(os.open(".", os.O_RDONLY | os.O_CLOEXEC), fcntl.LOCK_EX)
     for slot, selector in SELECTORS.items():
         saved = b""
         with suppress(FileNotFoundError), open(slot, "rb") as route:

@@ -37,7 +37,9 @@ def find_owned(folder: Path) -> Iterator[Process]:
             yield listener
     if (record := _read_record(folder)) and owns(folder, record[0]):
         yield record[0]
-    yield from (caddy for caddy in all_caddies() if (owner := owner_of(caddy)) and same_folder(owner, folder))
+    for caddy in all_caddies():
+        if (owner := owner_of(caddy)) and same_folder(owner, folder) and not _sees_another_folder(caddy, owner):
+            yield caddy
 
 
 def owns(folder: Path, caddy: Process) -> bool:
@@ -103,11 +105,22 @@ def _home(caddy: Process) -> Path | None:
         if home := ProxyMemory(caddy.pid).home():
             return Path(home)
     with suppress(OSError):
-        for entry in Path(f"/proc/{caddy.pid}/environ").read_bytes().split(b"\0"):
+        entries = Path(f"/proc/{caddy.pid}/environ").read_bytes().split(b"\0")
+        for entry in entries:
             name, _, value = entry.partition(b"=")
-            if name == b"XDG_DATA_HOME":
+            # Every version of bluegreen sets both variables to the folder. For the user's own Caddy, they differ.
+            if name == b"XDG_DATA_HOME" and b"XDG_CONFIG_HOME=" + value in entries:
                 return Path(os.fsdecode(value))
     return None
+
+
+def _sees_another_folder(caddy: Process, path: Path) -> bool:
+    """Return True if `path` leads Caddy to another folder than this process, as under systemd's PrivateTmp."""
+    seen = f"/proc/{caddy.pid}/root{path}"
+    try:
+        return not os.path.samefile(seen, path)
+    except OSError:
+        return os.path.exists(seen)
 
 
 def _location(caddy: Process, home: Path) -> Path | None:

@@ -39,10 +39,12 @@ class RouteStore:
     def locked(self) -> Generator[ProxyMemory | None]:
         """Keep other writers out. Yield Caddy's in-memory files, or None if it reads the route files or is down."""
         with ExitStack() as cleanup:
-            if memory := self._caddy.memory(self._caddy.running()):
-                cleanup.enter_context(memory.locked())
-            else:
+            memory = self._caddy.memory(self._caddy.running())
+            if memory is None:
                 fcntl.flock(cleanup.enter_context(self._folder()), fcntl.LOCK_EX)
+                memory = self._caddy.memory(self._caddy.running())  # a starting Caddy may have just read the files
+            if memory is not None:
+                cleanup.enter_context(memory.locked())
             yield memory
 
     def save(self, slot: Slot, text: str) -> None:
