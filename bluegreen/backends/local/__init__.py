@@ -43,6 +43,7 @@ from bluegreen.backends.local.gateways import (
     uses_proxy,
 )
 from bluegreen.backends.local.proxy import executable
+from bluegreen.backends.local.proxy.protocols import h2c_slots
 from bluegreen.backends.local.proxy.proxy import Proxy
 from bluegreen.backends.local.proxy.routes import MARKER_HEADER, REPLICAS_MAX
 from bluegreen.backends.local.records import LocalRecords, pin_records
@@ -228,6 +229,7 @@ async def _supervised(
     sources.copies.note_supervisor(has_secrets=sources.own is not None)
     listen = supervision.listen_addresses(rollout, local_plan)
     trusted = rollout.policy.local.trusted_proxies
+    proxy.h2c = h2c_slots(rollout)
     async with AsyncExitStack() as stack:
         gateways = make_gateways(rollout, parts.secrets)[0]
         watched = make_gateways(rollout, parts.secrets)[0]
@@ -248,7 +250,7 @@ async def _supervised(
         async def prepare(applied: Rollout) -> None:
             wanted = supervision.listen_addresses(applied, _plan(applied))
             require_same_gateways(rollout, applied)
-            await supervision.move_preview(proxy, listen, wanted, trusted)
+            await supervision.reconfigure(proxy, listen, wanted, trusted, h2c_slots(applied))
             router.has_preview = bool(applied.strategy.preview_service)
             providers.follow(applied, metrics.services_of(applied))
 

@@ -74,19 +74,29 @@ async def _retire_proxy(proxy: Proxy, gateways: GatewayWatch) -> None:
     proxy.is_used = False
 
 
-async def move_preview(
-    proxy: Proxy, listen: dict[Slot, str], wanted: Mapping[Slot, str], trusted_proxies: Sequence[str]
+async def reconfigure(
+    proxy: Proxy,
+    listen: dict[Slot, str],
+    wanted: Mapping[Slot, str],
+    trusted_proxies: Sequence[str],
+    h2c: frozenset[Slot],
 ) -> None:
-    """Add, move or remove the running proxy's preview address, and update `listen`, which `supervised` was given.
+    """Update the running proxy's preview address and protocols, and `listen`, which `supervised` was given.
 
     Raises `SpecError` if the active address differs, and `PermanentBackendError` if the new address is in use.
     """
     if wanted.get(Slot.ACTIVE) != listen.get(Slot.ACTIVE):
         message = f"this backend was opened with the active Service on {listen[Slot.ACTIVE]}, not {wanted[Slot.ACTIVE]}"
         raise SpecError([Problem(LISTEN, message, "open a new backend with this rollout, and apply it there")])
-    if wanted != listen:
+    if wanted != listen or (listen and h2c != proxy.h2c):
         _check_free(proxy, {slot: address for slot, address in wanted.items() if address not in listen.values()})
-        await proxy.start(wanted, trusted_proxies)
+        previous = proxy.h2c
+        proxy.h2c = h2c
+        try:
+            await proxy.start(wanted, trusted_proxies)
+        except BaseException:
+            proxy.h2c = previous  # so that the next call tries again
+            raise
         listen.clear()
         listen.update(wanted)
 

@@ -67,6 +67,8 @@ class Proxy:
         self._has_failed = False
         self.is_used = True
         """False if the rollout has no `service` router and Caddy is not running, so no request passes through it."""
+        self.h2c: frozenset[Slot] = frozenset()
+        """The slots that also accept HTTP/2 without TLS. A change takes effect at the next call of `start`."""
 
     async def close(self) -> None:
         """Release this object's resources. The proxy keeps running."""
@@ -239,7 +241,7 @@ class Proxy:
             log.warning("replacing the proxy process %d, which %s cannot control", replaced.pid, self.caddy.folder)
             await process.stop(replaced, GRACE_S)
         self.caddy.claim(running)  # not earlier, because the record that this replaces may lead to the old process
-        desired = caddy_config(listen, trusted_proxies, in_memory=self.caddy.memory(running) is not None)
+        desired = caddy_config(listen, trusted_proxies, self.h2c, in_memory=self.caddy.memory(running) is not None)
         if await self.caddy.config() != desired:
             self.caddy.save_config(desired)
             await self.caddy.replace(desired)
@@ -269,10 +271,10 @@ class Proxy:
     async def _start_caddy(self, program: Path, listen: Mapping[Slot, str], trusted_proxies: Sequence[str]) -> Process:
         """Start Caddy with its routes in memory. If that fails, start one that reads the route files."""
         try:
-            self.caddy.save_config(caddy_config(listen, trusted_proxies, in_memory=True))
+            self.caddy.save_config(caddy_config(listen, trusted_proxies, self.h2c, in_memory=True))
             return await self.caddy.start(program, in_memory=True)
         except (BackendError, OSError) as error:
-            self.caddy.save_config(caddy_config(listen, trusted_proxies))
+            self.caddy.save_config(caddy_config(listen, trusted_proxies, self.h2c))
             started = await self.caddy.start(program)
             log.warning("the proxy needs the files in %s, because it cannot use memory: %s", self.caddy.folder, error)
             return started

@@ -78,9 +78,16 @@ def read_route(text: str) -> SlotRoute | Foreign:
 
 
 def caddy_config(
-    listen: Mapping[Slot, str], trusted_proxies: Sequence[str] = (), *, in_memory: bool = False
+    listen: Mapping[Slot, str],
+    trusted_proxies: Sequence[str] = (),
+    h2c: Collection[Slot] = (),
+    *,
+    in_memory: bool = False,
 ) -> dict[str, JSON]:
     """Return Caddy's configuration. It does not depend on the routes.
+
+    The slots in `h2c` also accept HTTP/2 without TLS. A request is passed on in the protocol that its client used,
+    because a program may speak only HTTP/1.1 although its Service declares h2c.
 
     With `in_memory`, Caddy uses the descriptors that the `memory` module gave it. Otherwise it uses the files in its
     folder. That configuration must stay equal to the one of earlier versions, or adopting their Caddy would reload it.
@@ -92,8 +99,9 @@ def caddy_config(
         slot.value: {
             "listen": [address],
             "automatic_https": {"disable": True},
-            "routes": [*_read_route(slot, in_memory=in_memory), *_server_routes(slot)],
+            "routes": [*_read_route(slot, in_memory=in_memory), *_server_routes(slot, h2c=slot in h2c)],
             **trust,
+            **({"protocols": ["h1", "h2c"], "errors": {"routes": [_h2c_fallback()]}} if slot in h2c else {}),
         }
         for slot, address in listen.items()
     }
@@ -124,11 +132,11 @@ def _read_route(slot: Slot, *, in_memory: bool) -> list[JSON]:
     return [{"handle": read("buffer", f"/proc/self/fd/{selector}")}, *buffers]
 
 
-def _server_routes(slot: Slot) -> list[JSON]:
+def _server_routes(slot: Slot, *, h2c: bool) -> list[JSON]:
     routes = [
         {
             "match": [{"vars_regexp": {"route": _route_matcher(count)}}],
-            "handle": [_proxy_handler(count)],
+            "handle": [_handler_by_protocol(count) if h2c else _proxy_handler(count)],
             "terminal": True,
         }
         for count in range(1, REPLICAS_MAX + 1)
@@ -146,7 +154,38 @@ def _route_matcher(count: int) -> JSON:
     return {"name": "to", "pattern": rf"^[^ ]+ {count}" + " ([^ ]+)" * (count + 1) + "$"}
 
 
-def _proxy_handler(count: int) -> JSON:
+def _handler_by_protocol(count: int) -> JSON:
+    http2 = {"match": [{"protocol": "http/2"}], "handle": [_proxy_handler(count, h2c=True)]}
+    return {"handler": "subroute", "routes": [http2, {"handle": [_proxy_handler(count)]}]}
+
+
+def _h2c_fallback() -> JSON:
+    """Return the error route that repeats a failed HTTP/1.1 request in h2c, for a program that speaks only h2c.
+
+    Routing probes and smoke tests depend on it. The program may have received the first request, so only a GET or HEAD
+    without a body is repeated. It goes to the same replica, so that it cannot crash a second one.
+    """
+    can_be_repeated = {
+        "method": ["GET", "HEAD"],
+        "header": {"Content-Length": None, "Transfer-Encoding": None},  # null matches a header that is absent
+        "not": [{"protocol": "http/2"}],
+    }
+    repeat = _proxy_handler(1, h2c=True) | {"upstreams": [{"dial": "{http.reverse_proxy.upstream.hostport}"}]}
+    del repeat["load_balancing"]
+    # Some gRPC servers, such as Python's, reset every GET. They do answer a call of an unknown method. The client still
+    # gets status 502, but with the marker header, which shows a routing probe that the revision is reachable.
+    grpc_headers = {"Content-Type": ["application/grpc"], "Te": ["trailers"]}
+    ping = repeat | {
+        "rewrite": {"method": "POST", "uri": "/bluegreen.Proxy/Ping?"},
+        "headers": {**repeat["headers"], "request": {"set": grpc_headers}},
+        "handle_response": [{"status_code": 502}],
+    }
+    attempts = {"handler": "subroute", "routes": [{"handle": [repeat]}], "errors": {"routes": [{"handle": [ping]}]}}
+    return {"match": [can_be_repeated], "handle": [attempts]}
+
+
+def _proxy_handler(count: int, *, h2c: bool = False) -> dict[str, JSON]:
+    versions = {"versions": ["h2c"]} if h2c else {}
     return {
         "handler": "reverse_proxy",
         "upstreams": [{"dial": f"{{http.regexp.to.{number + 2}}}"} for number in range(count)],
@@ -160,7 +199,7 @@ def _proxy_handler(count: int) -> JSON:
             "retry_match": [{"method": ["NONE"]}],
         },
         # Close idle connections before the replica does. Most servers keep them open for two seconds or more.
-        "transport": {"protocol": "http", "keep_alive": {"idle_timeout": "1s"}},
+        "transport": {"protocol": "http", "keep_alive": {"idle_timeout": "1s"}, **versions},
         "headers": {"response": {"set": {MARKER_HEADER: ["{http.regexp.to.1}"]}}},
         "stream_close_delay": _STREAM_CLOSE_DELAY,
     }
