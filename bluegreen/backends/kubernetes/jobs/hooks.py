@@ -163,7 +163,7 @@ class Jobs:
             raise PermanentBackendError(
                 f"a hook of the kind {hook.get('kind')!r} cannot run as a Job", remedy="define the hook with job: {...}"
             )
-        job = {name: value for name, value in hook.items() if name not in ("kind", "release")}
+        job = {name: value for name, value in hook.items() if name not in ("kind", "release", "resumed")}
         check_job(job)
         if placeholder := unfilled(job):
             remedy = "pass a secret with env: [{name: NAME, valueFrom: {secretKeyRef: {name: NAME, key: KEY}}}]"

@@ -133,9 +133,13 @@ def _with_labels(metadata: JSON, labels: Mapping[str, str]) -> dict[str, JSON]:
 
 
 def _with_env(container: Mapping[str, JSON], env: Mapping[str, str]) -> JSON:
-    """Return the container with the variables in `env` added before its own, which can then use them as `$(NAME)`."""
+    """Return the container with the variables in `env` added before its own, which can then use them as `$(NAME)`.
+
+    Their values are escaped, because the kubelet would expand a `$(NAME)` in an image to one of the Job's secrets.
+    """
     own = [variable for variable in container.get("env") or () if variable.get("name") not in env]
-    return {**container, "env": [*({"name": name, "value": value} for name, value in env.items()), *own]}
+    literal = [{"name": name, "value": value.replace("$", "$$")} for name, value in env.items()]
+    return {**container, "env": [*literal, *own]}
 
 
 def _label_value(text: str) -> str:
