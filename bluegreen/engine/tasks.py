@@ -28,10 +28,12 @@ from bluegreen.ports.hook_secrets import collect_secrets
 from bluegreen.ports.masking import in_result, redacted
 from bluegreen.ports.measured_release import set_measured_release
 from bluegreen.ports.metric_secrets import allow_secrets
-from bluegreen.ports.task_obstacles import listen_for_obstacles
+from bluegreen.ports.task_obstacles import listen_for_obstacles, report_obstacle
 
 POLL_S = 0.5
 """Seconds between polls of a running hook."""
+SECRET_RETRY_S = 2.0
+"""Seconds between tries to read the secrets of a resumed hook."""
 MIN_RETRY_AFTER_S = 1.0
 """Minimum seconds before a retry, even if the server's Retry-After is shorter."""
 
@@ -159,7 +161,7 @@ class Tasks:
         outcome: Outcome
         try:
             async with asyncio.timeout(task.timeout_s):
-                secrets.update(await secrets_of(self._backend, task.secrets))
+                secrets.update(await self._read_secrets(task))
                 outcome = await (
                     self._measure(task, secrets) if isinstance(task, Measure) else self._run_hook(task, secrets)
                 )
@@ -177,6 +179,23 @@ class Tasks:
         masked = redacted([outcome.value, outcome.labels, outcome.error], secrets)
         value = outcome.value if isinstance(task, Measure) else masked[0]  # `_measure` rejects values with secrets
         self._finish(evolve(outcome, value=value, labels=masked[1], error=masked[2]))
+
+    async def _read_secrets(self, task: Measure | RunHook) -> dict[str, str]:
+        """Read the task's secrets. A hook that an earlier engine may have started waits out a transient error.
+
+        If it reported the error, it would be retried under a new key, and could run twice.
+        """
+        while True:
+            try:
+                secrets = await secrets_of(self._backend, task.secrets)
+            except Exception as error:
+                if is_permanent(error) or not (isinstance(task, RunHook) and task.hook.get("resumed")):
+                    raise
+                report_obstacle(error_text(error, task.timeout_s))
+                await asyncio.sleep(SECRET_RETRY_S)
+            else:
+                report_obstacle("")
+                return secrets
 
     async def _stop_timed_out_hook(self, task: RunHook, outcome: Outcome) -> Outcome:
         """Stop a hook that timed out, and mark it as not retryable, because it may have done part of its work."""

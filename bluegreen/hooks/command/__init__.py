@@ -26,6 +26,7 @@ from bluegreen.hooks.command import runner
 from bluegreen.hooks.command.process import last_lines, reap, spawn, stop
 from bluegreen.io.processes import Process, alive, base_environment, session
 from bluegreen.ports.hook_secrets import mask_secrets
+from bluegreen.ports.task_obstacles import report_obstacle
 
 RevisionEnvironment: TypeAlias = Callable[[RevisionId, bool], Awaitable[Mapping[str, str]]]
 """Returns the environment variables that a command hook of a revision inherits. May raise `BackendError`.
@@ -95,9 +96,18 @@ class CommandHooks:
         run was never started.
         """
         step = self._run_folder(key)
-        child = self._children.get(key)
         if not step.exists():
             raise BackendError("cannot poll a hook run that was never started")
+        try:
+            outcome = await self._result(key, step)
+        except (BackendError, OSError) as error:  # an error would make the engine run the program again
+            report_obstacle(f"cannot get the hook's result: {error}")
+            return None
+        report_obstacle("")
+        return outcome
+
+    async def _result(self, key: Key, step: Path) -> Outcome | None:
+        child = self._children.get(key)
         if child is not None and not alive(child):
             reap(child)
         if (mark := _read_json(step / runner.MARK)) is None:
