@@ -32,7 +32,7 @@ _NO_SCHEME = re.compile(
 )
 _NO_COLON = re.compile(r"""(?x) (?: ^ [\s-]*+ | [{,] \s*+ ) value \s++ (?! : )""" + _VALUE)
 
-_SECRET_KIND = re.compile(r"""kind: \s*+ ["']? Secret ["']? \s*+ (?: \# | $ )""", re.VERBOSE)
+_SECRET_KIND = re.compile(r"""\b kind ["']? : \s*+ ["']? Secret ["']? \s*+ (?: [\#,}] | $ )""", re.VERBOSE)
 _AFTER_FIELD_NAME = re.compile(r"^\s*+(?:[\w.-]++:(?:\s++|$))?+(?P<secret>.*)")
 
 _IN_MESSAGES = (_FIELD, _URL_USER, _SLASH_IN_PASSWORD)
@@ -48,7 +48,7 @@ def secret_lines(lines: Sequence[str]) -> set[int]:
     """Return the indexes of the lines of each YAML document that declares a Secret. Any of them may hold a value."""
     starts = [0, *(index for index, line in enumerate(lines) if line.startswith("---")), len(lines)]
     documents = (range(start, end) for start, end in pairwise(starts))
-    return {index for part in documents if any(_SECRET_KIND.match(lines[at]) for at in part) for index in part}
+    return {index for part in documents if any(_SECRET_KIND.search(lines[at]) for at in part) for index in part}
 
 
 def masked_secret_line(line: str) -> str:

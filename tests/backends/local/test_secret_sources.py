@@ -120,6 +120,22 @@ def test_a_syntax_error_in_a_secret_does_not_quote_its_value(tmp_path, line):
     assert "hunter2" not in str(raised.value) + "".join(problem.text for problem in raised.value.problems)
 
 
+@pytest.mark.parametrize(
+    "text",
+    [
+        f"apiVersion: v1\nkind: List\nitems:\n- kind: Secret\n  stringData:\n    DSN: {VALUE}: 1\n",
+        f'{{"apiVersion": "v1", "kind": "Secret",\n "stringData": {{"DSN": "{VALUE}" "B": 1}}}}',
+        f"{{apiVersion: v1, kind: Secret, stringData: {{DSN: @{VALUE}}}}}",
+    ],
+    ids=["list", "json", "flow"],
+)
+def test_a_secret_is_masked_however_it_is_written(tmp_path, text):
+    (tmp_path / "shop.yaml").write_text(text)
+    with pytest.raises(SpecError, match=r"shop\.yaml:\d") as raised:
+        load(tmp_path / "shop.yaml")
+    assert "hunter2" not in str(raised.value)
+
+
 @pytest.mark.real
 @pytest.mark.search
 async def test_a_program_can_supply_its_own_source_of_secrets(state_dir, make_rollout, http):
