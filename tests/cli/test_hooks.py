@@ -20,12 +20,12 @@ PATIENT = {"scaleDownDelaySeconds": 600}
 
 @pytest.fixture
 def secrets(tmp_path: Path) -> Path:
-    """A directory with one secret."""
-    token = tmp_path / "secrets" / "db" / "token"
+    """A directory with one secret, which commands do not find without --secrets."""
+    token = tmp_path / "vault" / "db" / "token"
     token.parent.mkdir(parents=True)
     token.write_text(SECRET)
     token.chmod(0o600)
-    return tmp_path / "secrets"
+    return tmp_path / "vault"
 
 
 def hook(script: str, *, secret: bool = False, **more: Any) -> dict[str, Any]:
@@ -47,7 +47,7 @@ def everything_below(folder: Path) -> bytes:
     return b"".join(path.read_bytes() for path in folder.rglob("*") if path.is_file())
 
 
-def test_a_hook_runs_with_its_secret_which_is_written_nowhere(
+def test_a_hook_runs_with_its_secret_which_is_written_only_to_its_copy(
     cli: Cli, manifest: Manifest, secrets: Path, tmp_path: Path
 ) -> None:
     ran = tmp_path / "ran"
@@ -70,6 +70,7 @@ def test_a_hook_runs_with_its_secret_which_is_written_nowhere(
     for log in cli.state_dir.rglob("output.log"):
         assert log.read_text() == f"I have {SECRET}\n", "what the program itself writes is its own affair"
         log.unlink()
+    (cli.state_dir / "default.shop" / "secrets" / "applied.json").unlink()
     assert SECRET.encode() not in everything_below(cli.state_dir)
 
 
@@ -77,13 +78,14 @@ def test_a_hook_runs_with_its_secret_which_is_written_nowhere(
 def test_a_driver_without_the_secret_says_so_and_minds_what_runs(cli: Cli, manifest: Manifest, secrets: Path) -> None:
     file = manifest.write(policy={"hooks": {"beforePreview": [hook("true", secret=True)]}})
     cli("run", "-f", file, "--secrets", str(secrets))
+    (cli.state_dir / "default.shop" / "secrets" / "applied.json").unlink()
     serve = cli.start("serve")
     said = read_until(serve, "pass --secrets DIRECTORY")
-    assert "shop needs the secret db/token" in said
+    assert "secret db/token is needed" in said
     eventually(lambda: json.loads(cli("get", "-o", "json").stdout)["driver"] == serve.pid)
     cli("set", "image", "shop:v2", code=Exit.DEGRADED)
     status = cli("status", "--timeout", "30", code=Exit.DEGRADED).stdout
-    assert status.count("no source of secrets is configured") == 1
+    assert status.count("no secrets directory is set") == 1
     assert manifest.live() == "shop:v1"
 
 
