@@ -225,7 +225,7 @@ async def _supervised(
 
     rollout = sources.rollout
     store = workloads.store
-    sources.copies.note_supervisor(has_secrets=sources.own is not None)
+    sources.copies.note_supervisor(has_secrets=False)  # any command but `serve` takes its secrets away when it exits
     listen = supervision.listen_addresses(rollout, local_plan)
     trusted = rollout.policy.local.trusted_proxies
     async with AsyncExitStack() as stack:

@@ -158,6 +158,7 @@ async def _wait_for_rollouts(files: FileWatch, served: Collection[asyncio.Task[N
 async def _serve(common: CommonOptions, handle: RolloutHandle, stop: StopSignal) -> None:
     """Supervise one rollout until the stop signal. Failures are printed and retried."""
     screen = Screen(common.output)
+    handle.mark_served()
     wait_s = RETRY_S
     while stop.received is None:
         try:

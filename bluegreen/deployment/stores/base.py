@@ -74,6 +74,10 @@ class RolloutHandle(Protocol):
         """Take the manifest's other objects, before its rollout is applied. Raises an error if one is missing."""
         return
 
+    def mark_served(self) -> None:
+        """Note that this process supervises the rollout indefinitely, so that releases can rely on its secrets."""
+        return
+
     def connect(self, rollout: Rollout) -> AbstractAsyncContextManager[Backend]:
         """Connect to the backend to read state and save commands. This does not affect a running supervisor."""
 

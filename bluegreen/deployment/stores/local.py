@@ -9,6 +9,7 @@ from datetime import datetime
 from pathlib import Path
 
 from bluegreen.backends import local
+from bluegreen.backends.local.declare.inputs import check_applied
 from bluegreen.backends.local.declare.sources import SecretSources
 from bluegreen.backends.local.state import access, inventory
 from bluegreen.backends.local.state.declarations import SecretCopies
@@ -49,6 +50,7 @@ class LocalRollout(RolloutHandle):
         self._secrets = secrets_in(secrets)
         self._objects: Sequence[ManifestObject] = ()
         self._is_release = is_release
+        self._is_served = False
         self._supervised: LocalWorkloads | None = None
 
     @property
@@ -76,8 +78,12 @@ class LocalRollout(RolloutHandle):
 
         The check is skipped if another process supervises the rollout, because that process reads the secrets itself.
         """
-        if await self.driver() is None:
-            sources = self._sources(rollout)
+        if await self.driver() is not None:
+            return
+        sources = self._sources(rollout)
+        if self._is_release:
+            await check_applied(sources, required_secrets(rollout))
+        else:
             for secret in required_secrets(rollout):
                 await sources.read(secret.name, secret.key)
 
@@ -87,6 +93,9 @@ class LocalRollout(RolloutHandle):
         self._objects = objects
         if not self._place.database.exists():  # connecting would create the state and start the proxy
             await check_first_declaration(self._sources(rollout))
+
+    def mark_served(self) -> None:
+        self._is_served = True
 
     def _sources(self, rollout: Rollout) -> SecretSources:
         return SecretSources(SecretCopies(self._place), rollout, self._secrets, self._objects)
@@ -101,6 +110,8 @@ class LocalRollout(RolloutHandle):
             await self.stored()
         async with self._connect(rollout, drive=True) as backend:
             self._is_release = False
+            if self._is_served and self._secrets is not None:
+                SecretCopies(self._place).note_supervisor(has_secrets=True)
             self._supervised = backend.workloads if isinstance(backend.workloads, LocalWorkloads) else None
             try:
                 yield backend

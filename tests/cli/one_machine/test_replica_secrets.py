@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from tests.cli.one_machine.test_revision_settings import COMMAND, crash, get, serve
+from tests.cli.support import eventually
 
 pytestmark = [pytest.mark.real, pytest.mark.search]
 PASSWORD = "first-4f9c1e-$(PORT)-$$"
@@ -144,6 +145,16 @@ def test_a_supervisor_with_its_own_secrets_needs_no_copy(cli, manifest, tmp_path
     cli("set", "image", "shop:v2")
     assert get(manifest, "/env")["PASSWORD"] == PASSWORD
     assert files_with(cli, PASSWORD) == []
+
+
+def test_a_release_does_not_depend_on_the_secrets_of_another_run_that_is_about_to_exit(cli, manifest, tmp_path):
+    file = manifest.write(command=COMMAND, container=FROM_SECRET, strategy={"scaleDownDelaySeconds": 600})
+    secrets = save(tmp_path / "vault")
+    cli("run", "-f", file, "--secrets", secrets)
+    cli.start("run", "-f", file, "--secrets", secrets, "--image", "shop:v2")
+    eventually(lambda: get(manifest, "/env").get("BLUEGREEN_IMAGE") == "shop:v2")
+    cli("run", "-f", file, "--image", "shop:v3", "--until", "healthy")
+    assert f"secrets/{get(manifest, '/env')['BLUEGREEN_REVISION']}.json" in files_with(cli, PASSWORD)
 
 
 def test_a_missing_secret_is_an_error_before_anything_changes(cli, manifest, tmp_path):

@@ -61,20 +61,31 @@ class Declarer:
         before = revision_name(previous.template) if previous else revision
         row = self.store.revision(revision)
         settings = self._new_settings(rollout, pod, row, before, applied=applied)
-        if inputs is not None:
-            self.sources.copies.write(revision, inputs.values)
-            _warn_of_secret_arguments(pod, inputs)
         if settings is not None:
             external = (inputs or self._stored_inputs(revision)).external
             write_settings(self.store, revision, evolve(settings, external=external))
+        if inputs is not None:
+            self.sources.copies.write(revision, inputs.values)
+            _warn_of_secret_arguments(pod, inputs)
         if applied:
             self.sources.copies.write_applied(await collect_applied(evolve(self.sources, rollout=rollout)))
         elif revision != before:
             await self._warn_of_changed_secrets(pod, revision)
-        used = {revision, before, *(stored.id for stored in self.store.revisions())}
-        for unused in {*self.store.declarations(), *self.sources.copies.revisions()} - used:
-            self.forget(unused)
+        self._forget_unused(revision, before)
         return rollout
+
+    def _forget_unused(self, revision: RevisionId, before: RevisionId) -> None:
+        """Delete what is left of revisions that were replaced before they had replicas.
+
+        A revision that was declared later than `before` is kept, because another command may be releasing it. That
+        command writes the settings before the copy, so they are read here in the opposite order.
+        """
+        copied = self.sources.copies.revisions()
+        declared = list(self.store.declarations())
+        recent = declared[declared.index(before) :] if before in declared else declared
+        used = {revision, before, *recent, *(stored.id for stored in self.store.revisions())}
+        for unused in {*declared, *copied} - used:
+            self.forget(unused)
 
     async def settings_for_start(self, rollout: Rollout, revision: RevisionId) -> RevisionSettings | None:
         """Return the settings of a revision that has never been ready, completed by the supervisor.
@@ -114,7 +125,7 @@ class Declarer:
         pod = _pod_of(rollout)
         wanted = references(pod.variables) if pod else []
         is_annotated = INPUTS_ANNOTATION in _annotations(rollout.template)
-        if not wanted or (is_annotated and revision_name(rollout.template) in self.store.declarations()):
+        if not wanted or (is_annotated and self._is_declared(revision_name(rollout.template))):
             return rollout, None
         before = self._stored_inputs(revision_name(previous.template)) if previous else RevisionInputs()
         sources = evolve(self.sources, rollout=rollout)
@@ -123,6 +134,11 @@ class Declarer:
         annotations = {**_annotations(rollout.template), INPUTS_ANNOTATION: fingerprint}
         metadata = {**(rollout.template.get("metadata") or {}), "annotations": annotations}
         return rollout.with_template({**rollout.template, "metadata": metadata}), inputs
+
+    def _is_declared(self, revision: RevisionId) -> bool:
+        """Return False also if a declaration was interrupted before it had written the copy."""
+        is_complete = self.sources.copies.path(revision).exists() or self.store.revision(revision) is not None
+        return is_complete and revision in self.store.declarations()
 
     def _stored_inputs(self, revision: RevisionId) -> RevisionInputs:
         settings = read_settings(self.store, revision)
@@ -143,6 +159,8 @@ class Declarer:
                 return None
         settings = _current_settings(rollout, pod)
         inherited = None if applied else read_settings(self.store, before)
+        if applied and row and any(replica.runs for replica in self.store.replicas() if replica.revision == row.id):
+            inherited = read_settings(self.store, row.id)  # its replicas may become ready with this PATH
         if inherited is not None and "PATH" in inherited.environment:
             return evolve(settings, environment={"PATH": inherited.environment["PATH"], **settings.environment})
         return settings

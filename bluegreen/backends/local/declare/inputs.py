@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from typing import Final
 
@@ -12,6 +12,7 @@ from bluegreen.backends.local.declare.sources import SecretSources, in_copy, not
 from bluegreen.backends.local.runtime.env_sources import SECRET, Inputs, ObjectReference
 from bluegreen.backends.local.secrets import DirectorySecrets
 from bluegreen.backends.local.state.declarations import AppliedSecrets
+from bluegreen.core.spec import SecretKeyRef
 from bluegreen.errors import BackendError, PermanentBackendError
 from bluegreen.ports import Secrets
 
@@ -83,6 +84,20 @@ async def collect_applied(sources: SecretSources) -> AppliedSecrets:
             if found := found or (in_copy(before.inputs, reference) if keeps_copies else None):
                 values[reference.id] = found
     return AppliedSecrets(str(directory._directory) if directory else before.directory, values)
+
+
+async def check_applied(sources: SecretSources, secrets: Iterable[SecretKeyRef]) -> None:
+    """Raise `BackendError` if one of the secrets could not be read once the rollout is applied.
+
+    An earlier copy or directory does not count if applying replaces it.
+    """
+    kept = (await collect_applied(sources)).inputs
+    for secret in secrets:
+        reference = ObjectReference(SECRET, secret.name, secret.key)
+        if reference.id not in kept and sources.in_manifest(reference) is None:
+            if (source := source_for_apply(sources)) is None:
+                raise not_found(reference, None)
+            await source.read(secret.name, secret.key)
 
 
 def _checked(values: Mapping[str, str], reference: ObjectReference) -> Mapping[str, str]:

@@ -43,7 +43,8 @@ class SecretSources:
                 return await source.read(name, key)
             except SecretNotFound as error:
                 missing = missing or error
-        values = self.in_manifest(reference) or in_copy(self.copies.applied().inputs, reference)
+        # The copy comes first, because another process may have applied a later manifest.
+        values = in_copy(self.copies.applied().inputs, reference) or self.in_manifest(reference)
         if not values:
             raise missing or not_found(reference, None)
         return values[key]

@@ -6,6 +6,7 @@ import os
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from pathlib import Path
+from typing import Final
 
 from attrs import evolve, frozen
 
@@ -23,6 +24,11 @@ from bluegreen.io.processes import PASSED_ON, base_environment
 from bluegreen.ports import Secrets
 from bluegreen.ports.hook_secrets import SecretValue
 from bluegreen.ports.masking import redacted
+
+_LOADER_VARIABLES: Final = ("LD_", "GCONV_PATH")
+"""These make a program load code. They are set after `setpriv`, which would run the replica's libraries as root."""
+_SECRET_MIN: Final = 4
+"""A shorter value from `envFrom` is a setting, such as DEBUG=1. Masking it would hide exit codes and other numbers."""
 
 
 @frozen
@@ -51,8 +57,12 @@ class Launcher:
         if settings.user is None:
             return start
         _give_away(logs.log_path(self.place, revision.id, replica.number), settings.user.uid)
+        loader = {name: value for name, value in start.env.items() if name.startswith(_LOADER_VARIABLES)}
         wrapper = settings.user.wrapper()
-        return evolve(start, argv=(*wrapper, *start.argv), wrapper=wrapper)
+        if loader:
+            wrapper += ("/usr/bin/env", *(f"{name}={value}" for name, value in loader.items()))
+        environment = {name: value for name, value in start.env.items() if name not in loader}
+        return evolve(start, argv=(*wrapper, *start.argv), env=environment, wrapper=wrapper)
 
     async def hook_environment(self, revision: RevisionId, from_container: bool) -> Mapping[str, str]:
         """Return the revision's PATH, HOME and LANG for a command hook and, if asked, its container's variables."""
@@ -79,8 +89,12 @@ class Launcher:
             inputs = await self._inputs(revision, pod)
         except BackendError:
             return lambda _text: ""  # without the values, they cannot be recognized
-        secret_ids = [reference.id for reference in references(pod.variables) if reference.kind == SECRET]
-        values = {value: value for secret_id in secret_ids for value in inputs.get(secret_id, {}).values()}
+        values = {
+            value: value
+            for reference in references(pod.variables)
+            for value in inputs.get(reference.id, {}).values()
+            if reference.kind == SECRET and (reference.key or len(value) >= _SECRET_MIN)
+        }
         return lambda text: str(redacted(text, values))
 
     async def _with_values(self, pod: LocalPod, revision: RevisionId, number: int) -> LocalPod:
@@ -109,7 +123,10 @@ class Launcher:
 
 
 def _inherited(settings: RevisionSettings) -> Mapping[str, str]:
-    return {**settings.environment, "HOME": settings.user.home} if settings.user else settings.environment
+    """Return the revision's PATH, HOME and LANG. If it was declared without a PATH, it gets the supervisor's."""
+    path = {name: value for name, value in base_environment().items() if name == "PATH"}
+    home = {"HOME": settings.user.home} if settings.user else {}
+    return {**path, **settings.environment, **home}
 
 
 def _give_away(log: Path, uid: int) -> None:

@@ -3,7 +3,7 @@
 inputs.key              the key of the HMAC that identifies a set of secret values
 secrets/REVISION.json   the values that the revision's replicas get
 secrets/applied.json    the secrets directory of the last applied rollout, and the values for its hooks and metrics
-secrets/supervisor      the pid of the supervisor, if it has a source of secrets of its own
+secrets/supervisor      the pid of the supervisor, if it is a `bluegreen serve` with a secrets directory
 """
 
 from __future__ import annotations
@@ -113,7 +113,7 @@ class SecretCopies:
             self._write(self.path(_APPLIED), json.dumps(asdict(applied)))
 
     def note_supervisor(self, *, has_secrets: bool) -> None:
-        """Record whether this process, which holds the rollout's lock, has a source of secrets of its own."""
+        """Record whether this process, which holds the rollout's lock, is a `serve` with a secrets directory."""
         with suppress(BackendError, OSError):  # a full disk must not prevent supervision
             if has_secrets:
                 self._write(self._folder / "supervisor", str(os.getpid()))
@@ -121,7 +121,7 @@ class SecretCopies:
                 (self._folder / "supervisor").unlink(missing_ok=True)
 
     def supervisor_has_secrets(self) -> bool:
-        """Return True if another process supervises the rollout, and has a source of secrets of its own."""
+        """Return True if another process supervises the rollout, and is a `serve` with a secrets directory."""
         try:
             pid = int((self._folder / "supervisor").read_text())
         except (OSError, ValueError):

@@ -182,8 +182,9 @@ class StateStore:
                     self.update(replica, crashes=0, next_start=0.0)
 
     def declarations(self) -> dict[RevisionId, str]:
-        """Return the settings, as JSON, with which each revision was declared."""
-        return {row["revision"]: row["settings"] for row in self._connection.execute("SELECT * FROM declarations")}
+        """Return the settings, as JSON, with which each revision was declared. The latest change comes last."""
+        rows = self._connection.execute("SELECT * FROM declarations ORDER BY rowid")
+        return {row["revision"]: row["settings"] for row in rows}
 
     def set_declaration(self, revision: RevisionId, settings: str | None) -> None:
         """Store a revision's settings, or delete them if `settings` is None."""
