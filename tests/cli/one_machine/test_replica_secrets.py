@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from tests.cli.one_machine.test_revision_settings import COMMAND, crash, get, serve
+from tests.cli.support import Cli, eventually
 
 pytestmark = [pytest.mark.real, pytest.mark.search]
 PASSWORD = "first-4f9c1e-$(PORT)-$$"
@@ -146,6 +147,16 @@ def test_a_supervisor_with_its_own_secrets_needs_no_copy(cli, manifest, tmp_path
     assert files_with(cli, PASSWORD) == []
 
 
+def test_a_release_does_not_depend_on_the_secrets_of_another_run_that_is_about_to_exit(cli, manifest, tmp_path):
+    file = manifest.write(command=COMMAND, container=FROM_SECRET, strategy={"scaleDownDelaySeconds": 600})
+    secrets = save(tmp_path / "vault")
+    cli("run", "-f", file, "--secrets", secrets)
+    cli.start("run", "-f", file, "--secrets", secrets, "--image", "shop:v2")
+    eventually(lambda: get(manifest, "/env").get("BLUEGREEN_IMAGE") == "shop:v2")
+    cli("run", "-f", file, "--image", "shop:v3", "--until", "healthy")
+    assert f"secrets/{get(manifest, '/env')['BLUEGREEN_REVISION']}.json" in files_with(cli, PASSWORD)
+
+
 def test_a_missing_secret_is_an_error_before_anything_changes(cli, manifest, tmp_path):
     (tmp_path / "secrets").mkdir()
     file = manifest.write(command=COMMAND, container=FROM_SECRET)
@@ -195,3 +206,19 @@ def test_a_hook_gets_the_containers_variables_only_if_it_asks_for_them(cli, mani
     assert [(tmp_path / name).read_text() for name in ("plain", "inherits")] == ["  .\n", f"live db://{CHANGED} .\n"]
     assert "live *** ." in cli("logs", "--hook", "inherits").stdout
     assert {name.partition("/")[0] for name in files_with(cli, CHANGED)} == {"hooks", "secrets"}
+
+
+def test_a_damaged_copy_is_repaired_and_a_backup_is_left_unchanged(cli, manifest, tmp_path):
+    save(tmp_path / "secrets")
+    cli("run", "-f", manifest.write(command=COMMAND, container=FROM_SECRET))
+    [copy] = files_with(cli, PASSWORD)
+    cli("set", "image", "shop:v2", "--until", "retired")
+    (cli.state_dir / "default.shop" / copy).write_text("garbage")
+    cli("set", "image", "shop:v1")
+    assert get(manifest, "/env")["PASSWORD"] == PASSWORD
+
+    backup = Cli(shutil.copytree(cli.state_dir, tmp_path / "backup", ignore=shutil.ignore_patterns("*.sock")))
+    (backup.state_dir / "default.shop" / "inputs.key").unlink()
+    before = sorted(backup.state_dir.rglob("*"))
+    assert "is a copy" in backup("set", "image", "shop:v3", code=6).stderr
+    assert sorted(backup.state_dir.rglob("*")) == before

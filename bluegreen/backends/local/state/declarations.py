@@ -3,7 +3,7 @@
 inputs.key              the key of the HMAC that identifies a set of secret values
 secrets/REVISION.json   the values that the revision's replicas get
 secrets/applied.json    the secrets directory of the last applied rollout, and the values for its hooks and metrics
-secrets/supervisor      the pid of the supervisor, if it has a source of secrets of its own
+secrets/supervisor      the pid of the supervisor, if it is a `bluegreen serve` with a secrets directory
 """
 
 from __future__ import annotations
@@ -23,6 +23,7 @@ from attrs import asdict, field, frozen
 
 from bluegreen.backends.local.runtime.env_sources import Inputs
 from bluegreen.backends.local.runtime.user import User
+from bluegreen.backends.local.state.access import require_own
 from bluegreen.backends.local.state.lock import DriverLock
 from bluegreen.backends.local.state.state_dir import Place
 from bluegreen.backends.local.state.store import StateStore
@@ -117,7 +118,7 @@ class SecretCopies:
             self._write(self.path(_APPLIED), json.dumps(asdict(applied)))
 
     def note_supervisor(self, *, has_secrets: bool) -> None:
-        """Record whether this process, which holds the rollout's lock, has a source of secrets of its own."""
+        """Record whether this process, which holds the rollout's lock, is a `serve` with a secrets directory."""
         with suppress(BackendError, OSError):  # a full disk must not prevent supervision
             if has_secrets:
                 self._write(self._folder / "supervisor", str(os.getpid()))
@@ -125,7 +126,7 @@ class SecretCopies:
                 (self._folder / "supervisor").unlink(missing_ok=True)
 
     def supervisor_has_secrets(self) -> bool:
-        """Return True if another process supervises the rollout, and has a source of secrets of its own."""
+        """Return True if another process supervises the rollout, and is a `serve` with a secrets directory."""
         try:
             pid = int((self._folder / "supervisor").read_text())
         except (OSError, ValueError):
@@ -162,6 +163,7 @@ class SecretCopies:
         raise PermanentBackendError(f"{path} is damaged", remedy="use bluegreen run to copy the secrets again")
 
     def _write(self, path: Path, text: str, *, replace: bool = True) -> None:
+        require_own(self.place)
         try:
             path.parent.mkdir(mode=0o700, exist_ok=True)
             descriptor, temporary = mkstemp(dir=path.parent, prefix=".")
