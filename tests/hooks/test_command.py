@@ -122,8 +122,6 @@ async def test_a_program_gets_what_is_declared_and_nothing_of_the_engines(
         "BLUEGREEN_STABLE_IMAGE": "",
         "BLUEGREEN_ATTEMPT": "2",
         "BLUEGREEN_HOOK": "beforePreview/migrate",
-        "BLUEGREEN_IMAGE": "",
-        "BLUEGREEN_STABLE_IMAGE": "",
     }
 
 
