@@ -1,4 +1,4 @@
-"""Commands that only read change nothing, whoever runs them and whatever condition the disk or the state is in."""
+"""Commands that only read change nothing, for any user and any condition of the disk or the state."""
 
 import json
 import os
