@@ -2,10 +2,15 @@
 
 from __future__ import annotations
 
+from typing import Final
+
 from bluegreen.core import stored_text
 from bluegreen.core.record import Record
 from bluegreen.core.snapshot import Everything, Observed, RevisionState, Shown, Snapshot
 from bluegreen.core.spec import RevisionId, Rollout
+
+UNKNOWN_REPLICAS_NOTE: Final = "the live replicas are not in the stored state"
+"""Part of a router's `note` while its active route reaches running replicas that the workloads do not report."""
 
 
 def _active_routes(snapshot: Snapshot) -> dict[str, Shown]:

@@ -32,6 +32,7 @@ from bluegreen.views.analysis import GateView, gates_in, json_value
 from bluegreen.views.availability import NO_TARGET as NO_TARGET
 from bluegreen.views.availability import outage
 from bluegreen.views.text import plural, with_indented_log, with_revision_numbers, without_log
+from bluegreen.views.unknown_replicas import unknown_live_revision, unknown_replicas_text, without_false_outage
 
 # With `NO_TARGET`, the values of `LayerView.active` and `preview` that are not revision IDs. JSON output has them.
 _FOREIGN_PREFIX = "something foreign: "
@@ -252,6 +253,8 @@ def _observed_phase(rollout: Rollout, record: Record | None, snapshot: Snapshot)
         shortfall = f"live traffic on {router_names(routers)} reaches no replica of this rollout"
     is_known = (lost or stored_text.NOTHING_AVAILABLE) in phase.message
     message = "; ".join(filter(None, (phase.message, "" if is_known else shortfall)))
+    if unknown_live_revision(snapshot):
+        message = without_false_outage(phase.message, snapshot)
     message = message and with_unready_reasons(message, record, snapshot)
     if lost:
         return Degraded.__name__, message
@@ -363,6 +366,8 @@ def replica_shortfall(rollout: Rollout, record: Record | None, snapshot: Snapsho
     """
     if not isinstance(snapshot.workloads, Observed):
         return ""
+    if rollout.replicas and (unknown := unknown_live_revision(snapshot)):
+        return unknown_replicas_text(unknown)
     state = snapshot.workloads.value
     stable = record.stable if record else None
     active = {layer.seen.value.active for layer in snapshot.layers if isinstance(layer.seen, Observed)}
@@ -370,10 +375,10 @@ def replica_shortfall(rollout: Rollout, record: Record | None, snapshot: Snapsho
     available = {revision.id: revision.available for revision in state.revisions}
     targets = active | {stable} if unobserved else active
     return "; ".join(
-        f"{name_of(state, revision)} {'has' if revision in active else 'should have'} live traffic, but has only "
-        f"{available.get(revision, 0)} of {plural(rollout.replicas, 'replica')} available"
+        f"{name_of(state, revision)} {'has' if revision in active else 'should have'} live traffic, but has "
+        f"{'only ' if count else ''}{count} of {plural(rollout.replicas, 'replica')} available"
         for revision in sorted({target for target in targets if isinstance(target, str)})
-        if available.get(revision, 0) < rollout.replicas
+        if (count := available.get(revision, 0)) < rollout.replicas
     )
 
 

@@ -12,6 +12,7 @@ INDENT = "    "
 _UNITS = (("d", 86400), ("h", 3600), ("m", 60), ("s", 1))
 # The lookbehind excludes `--revision ID` in a suggested command, because that option needs the ID.
 _REVISION = re.compile(r"(?<![\w-])([Rr]evision) (\w+)(?![\w-])")
+_HOOK_FAILED = r"gate \w+/\S+ failed: (?:exit code|killed by signal) \d+:"
 TERMINAL_CODES = re.compile(r"\x1b\[[0-?]*[ -/]*[@-~]|\x1b\][^\x07\x1b\n]*(?:\x07|\x1b\\)|\x1b\(B")
 """Matches the common escape sequences, which set colors, move the cursor or set the window's title."""
 _CONTROLS = re.compile(r"[\x00-\x08\x0b-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069\ud800-\udfff]")
@@ -65,7 +66,9 @@ def with_indented_log(message: str, cause: str) -> str:
     first, *log = cause.rstrip().splitlines() or [""]
     if not log or not message.startswith(cause):
         return message
-    if not log[0].startswith(" "):
+    if hook := re.fullmatch(f"({_HOOK_FAILED}) (.*)", first):  # a hook's output starts on the first line
+        first, log = hook[1], [INDENT + line for line in (hook[2], *log)]
+    elif not log[0].startswith(" "):
         log = [INDENT + line for line in log]
     advice = message.removeprefix(cause).lstrip(";. \n")
     return "\n".join([first, *log, advice[:1].upper() + advice[1:]]).rstrip()
@@ -74,8 +77,13 @@ def with_indented_log(message: str, cause: str) -> str:
 def without_log(message: str) -> str:
     """Remove the indented log lines from a failure message whose log has already been printed.
 
-    The message's first line gets `(see above)` instead.
+    The message's first line gets `(see above)` instead. For a hook, it also gets the last line of the log, which is
+    where most programs state the error.
     """
     first, *rest = message.splitlines() or [""]
     advice = [line for line in rest if line[:1].strip()]
-    return message if advice == rest else "\n".join([f"{first.rstrip(':')} (see above)", *advice])
+    if advice == rest:
+        return message
+    log = [line.strip() for line in rest if line.startswith(INDENT)]
+    first = f"{first} {log[-1]}" if log and re.fullmatch(_HOOK_FAILED, first) else first.rstrip(":")
+    return "\n".join([f"{first} (see above)", *advice])

@@ -40,7 +40,7 @@ def test_after_a_reboot_run_ends_once_the_live_revision_answers(machine: Machine
         assert (told.code, "Healthy" in told.text) == (Exit.TIMED_OUT, False)
         again = await machine("run", "-f", file)
         assert again.code is Exit.OK
-        assert "has live traffic, but has only 0 of 2 replicas available" in again.text
+        assert "has live traffic, but has 0 of 2 replicas available" in again.text
         assert images(machine) == ("shop:v1", 2)
         assert (await machine("status")).code is Exit.OK
 

@@ -173,3 +173,17 @@ def test_history_text_has_revision_numbers_and_translates_stored_text() -> None:
         ("Hook notify failed", "2 (bbb)", "-", "exit code 1"),
     ]
     assert [(row["what"], row["why"]) for row in history_rows(record)] == [(entry.what, entry.why) for entry in entries]
+
+
+def test_the_summary_of_a_failed_hook_quotes_the_last_line_of_its_output() -> None:
+    title = f"gate {HOOK} failed: exit code 1:"
+    cause = f"{title} Traceback:\n  File migrate.py\nKeyError: 'id'"
+    failed = view(evolve(PAUSED, phase=Degraded(NEW, NOW, Reason.GATE_FAILED, cause, f"{cause}; use retry")))
+    assert failed.message_text() == f"{title}\n    Traceback:\n      File migrate.py\n    KeyError: 'id'\nUse retry"
+    assert summary(failed, with_log=False).endswith(f"{title} KeyError: 'id' (see above)\nUse retry")
+
+
+def test_an_extra_replica_is_not_shown_as_three_of_two() -> None:
+    restarting = view(PAUSED, look(OLD, state(OLD, 1, 3), state(NEW, 2)))
+    assert changes(view(), restarting) == ["Revision 1 (aaa): 3 available (2 desired)"]
+    assert "3 available (2 desired)" in drawn(restarting)

@@ -12,8 +12,10 @@ from bluegreen.backends.last_observed import LastObserved
 from bluegreen.backends.local.gateways import NOT_THE_SUPERVISOR
 from bluegreen.backends.local.proxy.proxy import Proxy
 from bluegreen.backends.local.proxy.routes import SlotRoute
+from bluegreen.backends.local.proxy.unknown_replicas import only_unknown_replicas_serve
 from bluegreen.backends.local.runtime import process
 from bluegreen.backends.local.state.watch import RESYNC_S
+from bluegreen.core.outages import UNKNOWN_REPLICAS_NOTE
 from bluegreen.core.snapshot import Foreign, Nothing, RouterState, Shown, Slot, Target
 from bluegreen.core.spec import RevisionId
 from bluegreen.errors import BackendError
@@ -121,8 +123,14 @@ class LocalRouter:
             preview_version=preview_version if self.has_preview else None,
             drained=not in_flight,
             in_flight=in_flight,
-            note=active.what if isinstance(active, Foreign) else "",
+            note=_note(active, known),
         )
+
+
+def _note(active: SlotRoute | Foreign, known: Collection[str]) -> str:
+    if isinstance(active, Foreign):
+        return active.what
+    return UNKNOWN_REPLICAS_NOTE if only_unknown_replicas_serve(active, known) else ""
 
 
 def _shown(route: SlotRoute | Foreign) -> Shown:

@@ -25,7 +25,7 @@ from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.engine.job.end_condition import Goal
 from bluegreen.engine.job.signals import StopSignal
 from bluegreen.errors import BluegreenError
-from bluegreen.views.availability import live_revision, outage
+from bluegreen.views.availability import has_unknown_replicas, live_revision, outage
 from bluegreen.views.history import history_rows, history_table
 from bluegreen.views.rollout import RolloutView
 from bluegreen.views.text import one_line
@@ -154,7 +154,7 @@ def _availability(view: RolloutView | None) -> dict[str, JSON]:
         "outage": cause,
         "live": live.id if live else None,
         "live_image": " ".join(live.images) if live else None,
-        "available": available if view and not view.workloads_error else None,
+        "available": available if view and not view.workloads_error and not has_unknown_replicas(view) else None,
         "wanted": view.wanted if view else None,
     }
 

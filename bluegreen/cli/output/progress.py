@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from datetime import datetime, timedelta
 
 from bluegreen.views.analysis import new_measurements
-from bluegreen.views.availability import images_text, outage_notice
+from bluegreen.views.availability import available_text, images_text, outage_notice
 from bluegreen.views.rollout import NO_TARGET, RevisionView, RolloutView
 
 UNREADY_DELAY = timedelta(seconds=3)
@@ -125,11 +125,11 @@ def _revision_changes(old: RevisionView | None, new: RevisionView, *, first: boo
     name = _label(new)
     images = images_text(new)
     if (old is None and (new.replicas or not first)) or (old and new.replicas and not old.replicas):
-        yield f"{name}: {images + ', ' if images else ''}{new.available} of {new.replicas} available"
+        yield f"{name}: {images + ', ' if images else ''}{available_text(new)}"
     elif old and old.replicas and not new.replicas:
         yield f"{name}: scaled down"
     elif old and (new.available, new.replicas) != (old.available, old.replicas) and new.replicas:
-        yield f"{name}: {new.available} of {new.replicas} available"
+        yield f"{name}: {available_text(new)}"
 
 
 def _error_changes(before: RolloutView | None, after: RolloutView) -> Iterator[str]:

@@ -13,7 +13,7 @@ from bluegreen.cli.output.progress import PAUSED_NOTICE, no_supervisor_notice
 from bluegreen.core.runs import AnalysisPhase, AnalysisRun
 from bluegreen.errors import driver_words
 from bluegreen.views.analysis import MEASUREMENTS_SHOWN, GateView, measurement_counts, with_final_phases
-from bluegreen.views.availability import images_text, outage
+from bluegreen.views.availability import available_text, images_text, outage
 from bluegreen.views.hooks import hook_name
 from bluegreen.views.policy import policy_lines
 from bluegreen.views.rollout import NO_TARGET, LayerView, RevisionView, RolloutView
@@ -159,7 +159,7 @@ def _revision(revision: RevisionView, view: RolloutView, now: datetime) -> Text:
         return line.append("  scaled down", style="not bold dim")
     fully_available = revision.available >= view.wanted
     line.append(
-        f"  {revision.available} of {revision.replicas} available",
+        f"  {available_text(revision)}",
         style="not bold" if fully_available else "not bold yellow",
     )
     if revision.retires_at:

@@ -4,6 +4,8 @@
   fully available. With `replicas: 0`, no replica is required.
 - While the active revision has too few available replicas, a command that runs the release keeps running until a
   timeout or a signal. So exit code 4 (paused) also means that the active revision is fully available.
+- The exception is an active revision that the stored state has lost. Nothing will scale it up, so a release that
+  pauses or fails beside it ends the command.
 - On a timeout, the exit code is 3 if the release has already failed, and 5 otherwise.
 - The rules are the same whether the command reconciles the rollout itself or watches another process do so.
 
@@ -36,6 +38,7 @@ from bluegreen.core.spec import HookPoint, RevisionId, Rollout
 from bluegreen.engine.job.exit_code import Exit
 from bluegreen.engine.job.state import RolloutState
 from bluegreen.views.rollout import name_of, replica_shortfall, waits_for_replicas
+from bluegreen.views.unknown_replicas import unknown_live_revision
 
 
 class Until(StrEnum):
@@ -98,7 +101,7 @@ def ending_of(goal: Goal, rollout: Rollout, decision: Decision, snapshot: Snapsh
     workloads = snapshot.workloads
     if not isinstance(workloads, Observed):
         return Ending(None, f"cannot observe the workloads: {workloads.error}")
-    if (shortfall := replica_shortfall(rollout, record, snapshot)) and not _failed_beside_unknown(record, snapshot):
+    if (shortfall := replica_shortfall(rollout, record, snapshot)) and not _rests_beside_unknown(record, snapshot):
         return Ending(None, shortfall)
     if goal.rollback:
         return _rollback_ending(goal, decision, snapshot)
@@ -126,8 +129,13 @@ def release_failed(record: Record, snapshot: Snapshot) -> bool:
     return isinstance(record.phase, Degraded) and record.current == declared and record.request is None
 
 
-def _failed_beside_unknown(record: Record, snapshot: Snapshot) -> bool:
-    """Return True if a release failed while a revision from a lost record is live. Nothing will scale that up."""
+def _rests_beside_unknown(record: Record, snapshot: Snapshot) -> bool:
+    """Return True if a release paused or failed while a revision from a lost record is live.
+
+    Nothing will scale that revision up. A pause counts only if its replicas are seen to serve.
+    """
+    if isinstance(record.phase, Paused):
+        return unknown_live_revision(snapshot) not in (None, record.stable, record.current)
     if not release_failed(record, snapshot) or record.stable or not isinstance(snapshot.workloads, Observed):
         return False
     known = {revision.id for revision in snapshot.workloads.value.revisions}

@@ -29,6 +29,7 @@ from bluegreen.reports.content import ReportContent
 from bluegreen.reports.outline import outline_of
 from bluegreen.views.analysis import gates_in
 from bluegreen.views.attempts import adopts
+from bluegreen.views.unknown_replicas import without_false_outage
 
 STOP_TEXTS: Final = {
     Exit.TIMED_OUT: "the job that applied the revision timed out",
@@ -120,6 +121,7 @@ class JobEvidence:
             return None  # the job did not end at the pause, for example because the active revision lacks replicas
         if outcome.result is ReleaseResult.RELEASED:
             return self._released(outcome)
+        outcome = evolve(outcome, why=without_false_outage(outcome.why, observation.snapshot))
         if outcome.reason != "aborted":
             return outcome
         if self._check_failure or self.stalled:
@@ -156,10 +158,11 @@ class JobEvidence:
             status = "nothing was applied"
         elif observation is not None and record is not None:
             traffic = traffic_text(observation.snapshot)
+            message = without_false_outage(record.phase.message, observation.snapshot)
             if is_rolling_back(self.revision, record):
-                why = f"the rollback has not finished: {traffic}; {record.phase.message}"
+                why = f"the rollback has not finished: {traffic}; {message}"
                 return rollback_incomplete(why, self.stopped)
-            message = f": {record.phase.message}" if record.phase.message else ""
+            message = f": {message}" if message else ""
             status = f"the rollout is {type(record.phase).__name__}{message}; {traffic}"
             if not self.applied:
                 status = f"{_UNCONFIRMED}; {status}"

@@ -2,6 +2,7 @@
 
 import os
 import random
+import re
 import shutil
 import signal
 import subprocess
@@ -9,6 +10,7 @@ import sys
 
 import pytest
 
+from bluegreen import deploy
 from bluegreen.backends import local
 from bluegreen.cli.exit_codes import Exit
 from tests.cli.state.support import Shop, copy_tree, files_of, garbage
@@ -61,6 +63,32 @@ def test_an_unknown_replica_keeps_its_traffic_until_another_revision_is_ready(sh
         gate.touch()
         eventually(lambda: unknown not in shop.replicas())
         assert shop.manifest.live() == "shop:v1"
+
+
+def test_a_release_pauses_beside_unknown_replicas_and_reports_an_outage_only_once_they_exit(shop: Shop) -> None:
+    shop.release()
+    (unknown,) = shop.replicas()
+    for path in shop.place.folder.glob("state.db*"):
+        path.unlink()
+    file = shop.file("shop:v2", strategy={"autoPromotionEnabled": False}, policy={"settleSeconds": 0})
+    with shop.under_load():
+        run = shop.cli("run", "-f", file, "--timeout", "60", code=Exit.PAUSED).stdout
+        status = shop.cli("status", code=Exit.PAUSED).stdout
+        assert "To continue: bluegreen promote shop" in run
+        assert "To continue: bluegreen promote shop" in status
+        report = deploy(file, state_dir=shop.cli.state_dir, timeout_s=60)
+        assert report.exit_code == Exit.PAUSED
+        assert (shop.listed()["shop"]["down"], shop.listed()["shop"]["available"]) == (False, None)
+        for text in (run, status, report.why, shop.cli("abort").stdout, shop.cli("get").stdout):
+            assert "serves live traffic unsupervised" in text
+            assert not re.search("nothing available|but has|no replica|--full", text), text
+        shop.cli("retry", "--timeout", "60", code=Exit.PAUSED)
+        assert shop.manifest.live() == "shop:v1"
+    os.kill(unknown, signal.SIGKILL)
+    eventually(lambda: "has nothing available" in shop.listed()["shop"]["message"])
+    shop.cli("status", "--timeout", "0", code=Exit.TIMED_OUT)
+    shop.cli("promote")
+    assert shop.manifest.live() == "shop:v2"
 
 
 def test_delete_stops_every_process_without_the_database_and_spares_a_reader_of_the_logs(shop: Shop) -> None:

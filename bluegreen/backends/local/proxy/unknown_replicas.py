@@ -45,6 +45,13 @@ class UnknownReplicas:
         return time.monotonic() - self._doubted_since.setdefault(address, time.monotonic()) < FIRST_PROBE_S
 
 
+def only_unknown_replicas_serve(route: SlotRoute, known: Collection[str]) -> bool:
+    """Return True if the route has none of the `known` addresses, and a replica listens on one of its addresses."""
+    if not route.revision or not route.addresses or any(address in known for address in route.addresses):
+        return False
+    return bool(_find_replicas(route.revision, route.addresses))
+
+
 def _find_replicas(revision: RevisionId, addresses: Collection[str]) -> dict[str, list[Process]]:
     """Return the addresses on which a replica of `revision` listens. Another program may have taken a free port."""
     in_use = {str(port) for port in ports_in_namespace(os.getpid()).values()}

@@ -29,6 +29,7 @@ FIRST_BACKOFF_S = 1.0
 MAX_BACKOFF_S = 300.0
 BACKOFF_RESET_AFTER_S = 600.0
 """A replica's crash count is reset if it ran for this many seconds before crashing."""
+_START_FAILED = "failed to start"
 
 
 def backoff_s(crashes: int) -> float:
@@ -167,7 +168,7 @@ class ReplicaSupervisor:
             started = process.spawn(start.argv, start.env, folder=start.folder, log=self._log)
         except (OSError, ValueError, BackendError) as error:
             failure = error.strerror if isinstance(error, OSError) else str(error)
-            await self._record_crash(marked, f"failed to start: {failure}")
+            await self._record_crash(marked, f"{_START_FAILED}: {failure}")
             return
         self._store.update(marked, pid=started.pid, started=started.started)
 
@@ -217,10 +218,15 @@ class ReplicaSupervisor:
         mask = await self._launcher.masking(self._revision.id, self._pod)
         before = (self._row() or row).crashes  # a retry may have reset the count in the meantime
         crashes = 1 if age_s(row.started_at) > BACKOFF_RESET_AFTER_S else before + 1
-        reason = (mask(cause) or cause) + (f", {crashes} times in a row" if crashes > 1 else "")
-        last = logs.last_line(self._log, mask)
-        output = logs.last_lines(self._log, self._log_from, mask=mask)
-        report = f"{reason}; its last output:\n{output}" if output else f"{reason}, with no output"
+        cause = mask(cause) or cause
+        if cause.startswith(_START_FAILED):  # no program ran, so the log holds only the output of earlier starts
+            report = reason = cause.replace(":", f" {crashes} times in a row:", 1) if crashes > 1 else cause
+            last = ""
+        else:
+            reason = cause + (f", {crashes} times in a row" if crashes > 1 else "")
+            last = logs.last_line(self._log, mask)
+            output = logs.last_lines(self._log, self._log_from, mask=mask)
+            report = f"{reason}; its last output:\n{output}" if output else f"{reason}, with no output"
         if crashes > 1:
             reason = f"crash loop: {reason}"
         wait_s = backoff_s(crashes)

@@ -87,13 +87,14 @@ async def test_a_missing_program_and_a_missing_folder_are_named(state_dir: Path,
     async with local.connect(lost, state_dir=state_dir) as backend:
         for rollout, words in (
             (lost, "program no-such-program not found in the PATH of its environment"),
-            (nowhere, "working directory /no/such/folder does not exist, "),
+            (nowhere, "working directory /no/such/folder does not exist"),
         ):
             await begin(backend, rollout)
             state = await given_up(backend, rollout)
-            assert f"failed to start: {words}" in state.cannot_start
-            assert state.cannot_start.endswith("times in a row, with no output")
-            assert f"failed to start: {words}" in state.reasons[0]
+            assert "failed to start " in state.cannot_start
+            assert f" times in a row: {words}" in state.cannot_start
+            assert "output" not in state.cannot_start
+            assert f" times in a row: {words}" in state.reasons[0]
 
 
 async def test_what_once_was_ready_is_never_said_to_be_unable_to_start(
