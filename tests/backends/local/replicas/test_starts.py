@@ -121,7 +121,7 @@ def declared(rollout: Rollout, **values: Any) -> Rollout:
     return evolve(rollout, policy=evolve(rollout.policy, local=evolve(rollout.policy.local, **values)))
 
 
-async def test_a_mended_command_is_used_when_the_revision_is_started_again_and_one_that_runs_keeps_its_own(
+async def test_a_command_can_be_corrected_only_until_the_revision_has_been_ready(
     state_dir: Path, make_rollout: MakeRollout
 ) -> None:
     mended = make_rollout()
@@ -138,12 +138,7 @@ async def test_a_mended_command_is_used_when_the_revision_is_started_again_and_o
             return not rows(state_dir)
 
         await eventually(gone)
-        await begin(backend, broken)
-
-        async def fails() -> bool:
-            return rows(state_dir)[0].crashes > 0
-
-        await eventually(fails)
+        await start(backend, broken)
 
 
 async def test_relative_folders_count_from_the_manifest_s(
