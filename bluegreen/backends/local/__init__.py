@@ -235,7 +235,7 @@ async def _supervised(
         watch = GatewayWatch(watched, rollout.policy) if watched else None
         orphans = Orphans(location.folder, store, proxy, watched, rollout.policy)
         await orphans.adopt()
-        members.claim(location.folder)
+        _claim(location.folder, proxy)
         await stack.enter_async_context(
             supervision.supervised(location, store, proxy, listen, trusted, watch, secrets=sources.own)
         )
@@ -255,6 +255,14 @@ async def _supervised(
         service = supervision.probed(router, rollout, local_plan) if listen else router
         routers = _in_order(rollout, service, (with_probe(gateway, rollout) for gateway in gateways))
         yield evolve(parts, routers=routers, metrics=providers, hooks=runner, prepare=prepare)
+
+
+def _claim(folder: Path, proxy: Proxy) -> None:
+    """Record that the rollout is at this path now. The proxy comes first, because it may be found by the old path."""
+    if members.home_of(folder) not in (None, members.real(folder)) and (running := proxy.caddy.running()):
+        proxy.caddy.folder.mkdir(mode=0o700, exist_ok=True)
+        proxy.caddy.claim(running)
+    members.claim(folder)
 
 
 def _plan(rollout: Rollout, lowest_port: int | None = None) -> LocalPlan:

@@ -43,11 +43,9 @@ def _held_by_proxy(failure: str, pid: int, rollout_folder: Path) -> PermanentBac
     state_dir = rollout_folder.parent
     option = f"--state-dir {shlex.quote(str(state_dir))}"
     holder = f"the proxy (pid {pid}) of rollout {namespace}/{name} in the state directory {state_dir}"
-    if rollout_folder.is_dir():
-        stop = f"stop it with `bluegreen delete {shlex.quote(name)} -n {shlex.quote(namespace)} {option}`"
-    else:
-        holder += ", where its files no longer exist"
-        stop = f"stop its proxy with `kill {pid}`"
+    stop = f"stop it with `bluegreen delete {shlex.quote(name)} -n {shlex.quote(namespace)} {option}`"
+    if not rollout_folder.is_dir():
+        holder += ", where its files no longer exist; it may still serve live traffic"
     return PermanentBackendError(
         f"{failure}: the address is in use by {holder}",
         remedy=f"manage that rollout with {option}, {stop}, {_OTHER_ADDRESS}",

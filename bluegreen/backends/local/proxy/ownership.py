@@ -17,6 +17,7 @@ from pathlib import Path
 from typing import Final
 
 from bluegreen.backends.local.proxy.memory import ProxyMemory
+from bluegreen.backends.local.state.members import home_of
 from bluegreen.io.processes import Process, adopt, alive, pids, stat
 
 ARGUMENTS: Final = ("run", "--config", "caddy.json")
@@ -37,7 +38,11 @@ def find_owned(folder: Path) -> Iterator[Process]:
             yield listener
     if (record := _read_record(folder)) and owns(folder, record[0]):
         yield record[0]
-    yield from (caddy for caddy in all_caddies() if (owner := owner_of(caddy)) and same_folder(owner, folder))
+    home = home_of(folder.parent)  # a backup has no record, or one of an earlier Caddy
+    folders = [folder, home / folder.name] if home else [folder]
+    for caddy in all_caddies():
+        if (owner := owner_of(caddy)) and any(same_folder(owner, one) for one in folders) and owns(folder, caddy):
+            yield caddy
 
 
 def owns(folder: Path, caddy: Process) -> bool:
