@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from difflib import get_close_matches
 from functools import cache
 
@@ -27,6 +28,21 @@ def backend_line(common: CommonOptions) -> str:
     """Return the `Using backend ...` line, which a command prints before it changes anything."""
     store = store_of(common)
     return f"Using backend {store.backend}, {store.where}"
+
+
+def copy_notice(common: CommonOptions, handle: RolloutHandle) -> str:
+    """Return why a local rollout seems to be down if its state is a copy of one that is in use, and "" otherwise."""
+    if store_of(common).backend != "local":
+        return ""
+    from bluegreen.backends.local.state.access import original_of
+    from bluegreen.deployment.stores.local import LocalRollout
+
+    if not isinstance(handle, LocalRollout) or (original := original_of(handle.place)) is None:
+        return ""
+    return (
+        f"{handle.place.folder} is a copy of {original}, so it does not show the live traffic. "
+        f"For that, use --state-dir {shlex.quote(str(original.parent))}"
+    )
 
 
 def _names_of(handle: RolloutHandle) -> tuple[str, ...]:

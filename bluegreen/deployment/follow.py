@@ -24,7 +24,7 @@ from bluegreen.engine.job.exit_code import Exit
 from bluegreen.engine.job.job import ReleaseJob
 from bluegreen.engine.job.signals import StopSignal
 from bluegreen.engine.job.state import RolloutState
-from bluegreen.errors import DriverBusy, RecordDamaged, RecordFromTheFuture, driver_words
+from bluegreen.errors import DriverBusy, RecordConflict, RecordError, driver_words
 from bluegreen.io.file_watch import FileWatch
 from bluegreen.views.rollout import view_of
 
@@ -75,16 +75,16 @@ class ProgressObserver:
             case Resting():
                 self._show()
                 self.check_goal(self._observation.at if self._observation else None)
-            case Failed(operation, error, action=None):
+            case Failed(_, error, action=None):
                 self._decision = None  # The last observation is no longer current.
-                self._report_failure(operation, error)
+                self._report_failure(error)
             case _:  # A failed action appears in the next snapshot's `troubles`.
                 pass
 
-    def _report_failure(self, operation: str, error: Exception) -> None:
-        if isinstance(error, RecordDamaged | RecordFromTheFuture) and not self.ended.done():
+    def _report_failure(self, error: Exception) -> None:
+        if isinstance(error, RecordError) and not isinstance(error, RecordConflict) and not self.ended.done():
             self.ended.set_exception(error)
-        self._screen.failure(f"error: {operation}: {str(error) or type(error).__name__}")
+        self._screen.failure(f"error: {str(error) or type(error).__name__}")
 
     def _show(self, now: datetime | None = None) -> None:
         observation = self._observation

@@ -210,6 +210,17 @@ def session(process: Process) -> list[int]:
     return [pid for pid, status in statuses if status and status.session == process.pid and status.state != "Z"]
 
 
+def zombies() -> list[Process]:
+    """Return the session leaders that have exited but are not reaped, if this process has any child to reap."""
+    try:
+        if os.waitid(os.P_ALL, 0, os.WEXITED | os.WNOHANG | os.WNOWAIT) is None:
+            return []
+    except ChildProcessError:
+        return []
+    statuses = ((pid, stat(pid)) for pid in pids())
+    return [Process(pid, one.started) for pid, one in statuses if one and one.state == "Z" and one.session == pid]
+
+
 def pids() -> list[int]:
     """Return the pids of all processes on this machine."""
     return [int(name) for name in os.listdir("/proc") if name.isdigit()]

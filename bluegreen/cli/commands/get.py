@@ -12,7 +12,7 @@ import click
 from attrs import evolve
 
 from bluegreen.cli.exit_codes import Exit
-from bluegreen.cli.lookup import find, store_of
+from bluegreen.cli.lookup import copy_notice, find, store_of
 from bluegreen.cli.options import LOCAL, CommonOptions, command, timeout_option
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.plain import echo
@@ -61,6 +61,7 @@ async def get(
     screen.no_supervisor = no_supervisor_notice(common.flags, local=common.backend == LOCAL)
     controlled = await store_of(common).controlled(name) if name else None
     handle = controlled or await find(common, name)
+    screen.no_supervisor = copy_notice(common, handle) or screen.no_supervisor
     if watch:
         return await _watch(handle, screen)
     view = (await read_state(handle)).view()
@@ -99,7 +100,8 @@ async def list_(common: CommonOptions, screen: Screen) -> Exit:
 
     Example: bluegreen list
     """
-    rows = [await _row(handle) for handle in await store_of(common).all()]
+    handles = await store_of(common).all()
+    rows = [await _row(handle) for handle in handles]
     if screen.output is not OutputFormat.TEXT:
         screen.data(rows)
     elif not rows:
@@ -109,10 +111,16 @@ async def list_(common: CommonOptions, screen: Screen) -> Exit:
 
         columns = ("NAME", "PHASE", "CURRENT", "STABLE", "IMAGE", "SUPERVISOR", "AVAILABLE")
         screen.draw(table(columns, [_cells(row) for row in rows]))
-        down = [row for row in rows if row["down"]]
-        for row in down:  # On standard error, so that scripts can read the table.
-            echo(f"{row['name']} is down: {row['outage']}", err=True)
-        if any(row["driver"] is None for row in down):
+        needs_supervisor = False
+        for handle, row in zip(handles, rows, strict=True):  # On standard error, so that scripts can read the table.
+            if row["phase"] == "Unknown" and not row["down"]:
+                echo(f"{row['name']} cannot be read: {row['message']}", err=True)
+            elif row["down"] and (notice := copy_notice(common, handle)):
+                echo(notice, err=True)
+            elif row["down"]:
+                echo(f"{row['name']} is down: {row['outage']}", err=True)
+                needs_supervisor = needs_supervisor or row["driver"] is None
+        if needs_supervisor:
             echo(no_supervisor_notice(common.flags, local=common.backend == LOCAL), err=True)
     return Exit.OK
 
@@ -198,7 +206,8 @@ async def status(common: CommonOptions, screen: Screen, name: str | None, timeou
         print_how_to_continue(common, screen, handle.name, view)
     if driver is None and (code is Exit.TIMED_OUT or outage(view)):
         serve = f"bluegreen serve {handle.name}{common.flags}"
-        screen.echo(f"No supervisor process is running, so the rollout cannot make progress. Start one with {serve}")
+        notice = f"No supervisor process is running, so the rollout cannot make progress. Start one with {serve}"
+        screen.echo(copy_notice(common, handle) or notice)
     return code
 
 

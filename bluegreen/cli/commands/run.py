@@ -30,11 +30,14 @@ from bluegreen.engine.job.signals import StopSignal
 from bluegreen.errors import PermanentBackendError
 from bluegreen.io.descriptors import DescriptorLimit
 from bluegreen.io.file_watch import FileWatch
+from bluegreen.io.processes import Process, zombies
 
 RETRY_S = 1.0
 """The shortest interval, in seconds, at which `serve` looks for rollouts to supervise."""
 RETRY_MAX_S = 15.0
 """The maximum delay, in seconds, before `serve` retries a rollout. The delay doubles after each failure."""
+REAP_S = 2.0
+"""Seconds that a supervisor has to read the exit code of its process, before `serve` reaps it."""
 
 
 @click.command("run")
@@ -139,9 +142,20 @@ async def serve(common: CommonOptions, screen: Screen, names: tuple[str, ...]) -
                     missing = [name for name in names if name not in existing] or ([] if selected else ["a rollout"])
                     if missing:
                         screen.failure(f"Waiting for {', '.join(missing)} to be declared with bluegreen run -f FILE")
+                    if exited := zombies():
+                        group.create_task(_reap(exited, stop))
                     await _wait_for_rollouts(files, served.values(), stop)
     screen.echo("Stopped. Replicas keep running, but are not supervised unless another bluegreen serve is running.")
     return Exit.OK
+
+
+async def _reap(exited: Collection[Process], stop: StopSignal) -> None:
+    """Reap the children that no supervisor waits for any more, such as those that `delete` has stopped."""
+    from bluegreen.backends.local.runtime.process import exit_code
+
+    await stop.sleep(REAP_S)
+    for process in exited:
+        exit_code(process)
 
 
 async def _wait_for_rollouts(files: FileWatch, served: Collection[asyncio.Task[None]], stop: StopSignal) -> None:
@@ -175,4 +189,13 @@ async def _serve(common: CommonOptions, handle: RolloutHandle, stop: StopSignal)
         except Exception as error:  # A failure in one rollout must not stop the supervision of the others.
             screen.failure(f"{handle.name}: {error_text(error)}")
             wait_s = min(wait_s * 2, RETRY_MAX_S)
-        await stop.sleep(wait_s)
+        await _wait_to_retry(handle, stop, wait_s)
+
+
+async def _wait_to_retry(handle: RolloutHandle, stop: StopSignal, wait_s: float) -> None:
+    """Wait for `wait_s` seconds. A change of the rollout's files, such as a restore, shortens that to `RETRY_S`."""
+    with FileWatch(handle.watched_paths()) as files:
+        is_watching = not files.changed.done()
+        await stop.sleep(RETRY_S if is_watching else wait_s)
+        if not files.changed.done() and wait_s > RETRY_S:
+            await stop.or_(files.changed, wait_s - RETRY_S)

@@ -55,7 +55,7 @@ def test_list_reports_an_interrupted_deletion_and_delete_finishes_it(cli: Cli, m
     with pytest.raises(local.BeingDeleted, match="is being deleted"):
         local.DriverLock(place).acquire()
     (row,) = json.loads(cli("list", "-o", "json").stdout)
-    assert "was interrupted (finish it with `bluegreen delete shop`)" in row["message"]
+    assert "was interrupted (finish it with `bluegreen delete shop --state-dir " in row["message"]
     assert manifest.live() == "shop:v1"
     cli("delete", "shop", "--yes")
     assert "refused" in manifest.live()

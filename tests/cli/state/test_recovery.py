@@ -2,6 +2,7 @@
 
 import os
 import random
+import shlex
 import shutil
 import signal
 import subprocess
@@ -11,8 +12,11 @@ import pytest
 
 from bluegreen.backends import local
 from bluegreen.cli.exit_codes import Exit
+from bluegreen.core.snapshot import Key
+from bluegreen.core.spec import RevisionId
+from bluegreen.hooks.command import CommandHooks
 from tests.cli.state.support import Shop, copy_tree, files_of, garbage
-from tests.cli.support import APP, Cli, eventually
+from tests.cli.support import APP, BLUEGREEN, ROOT, Cli, environment, eventually
 
 pytestmark = [pytest.mark.search, pytest.mark.real]
 
@@ -110,3 +114,88 @@ def test_serve_supervises_a_rollout_beside_damaged_ones_and_takes_a_replaced_loc
     (crashed,) = shop.replicas()
     os.kill(crashed, signal.SIGKILL)
     eventually(lambda: crashed not in shop.replicas() and shop.manifest.live() == "shop:v1")
+
+
+def back_up_as_the_manual_says(shop: Shop) -> subprocess.CompletedProcess[str]:
+    recipe = (ROOT / "docs/how-to/backup-and-restore.md").read_text().split("```sh\n")[1].split("```")[0]
+    lines = [
+        f'bluegreen() {{ (cd {shlex.quote(str(ROOT))} && {shlex.join(BLUEGREEN)} "$@"); }}',
+        f'python3() {{ {shlex.quote(sys.executable)} "$@"; }}',
+        f"STATE={shlex.quote(str(shop.place.folder))}",
+        recipe.partition("\n")[2],
+    ]
+    command = ["sh", "-c", "\n".join(lines)]
+    return subprocess.run(command, cwd=shop.root, env=environment(), capture_output=True, text=True, check=False)
+
+
+def test_a_backup_at_another_path_takes_over_the_proxy_once_the_original_is_gone(shop: Shop) -> None:
+    shop.release()
+    processes = shop.processes()
+    assert back_up_as_the_manual_says(shop).returncode == 0
+    with shop.under_load():
+        shutil.rmtree(shop.cli.state_dir)
+        shop.cli.state_dir = shop.root / "state.new"
+        shop.cli.state_dir.mkdir()
+        (shop.root / "backup").rename(shop.place.folder)
+        shop.release()
+        assert shop.processes() == processes
+    shop.cli("delete", "--yes")
+    assert shop.processes() == set()
+
+
+def test_the_backup_fails_without_a_database_and_creates_none(shop: Shop) -> None:
+    shop.place.create()
+    (shop.place.folder / "home").touch()
+    failed = back_up_as_the_manual_says(shop)
+    assert (failed.returncode, "the file is missing" in failed.stderr) == (Exit.BACKEND, True)
+    assert not shop.place.database.exists()
+    assert not (shop.root / "backup").exists()
+
+
+async def test_delete_stops_a_command_hook_whose_folder_was_removed(shop: Shop) -> None:
+    shop.place.create()
+    argv = [sys.executable, "-S", "-c", "import time; time.sleep(120)", f"{shop.root}/"]
+    hooks = CommandHooks(shop.place.folder / local.HOOKS)
+    await hooks.start(Key(RevisionId("v1"), 1, "migrate", 0), {"argv": argv})
+    eventually(lambda: bool(shop.replicas()))
+    shutil.rmtree(shop.place.folder)
+    shop.cli("delete", "shop", "--yes")
+    assert shop.replicas() == set()
+
+
+def test_serve_reaps_the_processes_that_delete_stopped(shop: Shop) -> None:
+    shop.release()
+    killed = shop.processes()
+    for pid in killed:
+        os.kill(pid, signal.SIGKILL)
+    shop.serve()
+    eventually(lambda: not killed & shop.processes() and shop.manifest.live() == "shop:v1")
+    children = shop.processes()
+    shop.cli("delete", "--yes")
+    eventually(lambda: not any(os.path.exists(f"/proc/{pid}") for pid in children))
+
+
+def test_messages_about_a_copy_or_a_renamed_folder_name_a_step_that_helps(shop: Shop) -> None:
+    shop.release()
+    copy = Cli(shop.root / "copy")
+    copy_tree(shop.cli.state_dir, copy.state_dir)
+    for command in ("get", "list"):
+        done = copy(command)
+        assert "is a copy of" in " ".join((done.stdout + done.stderr).split())
+        assert "bluegreen serve" not in done.stdout + done.stderr
+    beside = shop.cli.state_dir / "default.shop.old"
+    copy_tree(shop.place.folder, beside)
+    assert f"`rm -r {beside}`" in shop.cli("delete", "shop.old", "--yes", code=Exit.BACKEND).stderr
+    shutil.rmtree(beside)
+    shop.place.folder.rename(beside)
+    assert f"`mv {beside} {shop.place.folder}`" in shop.cli("get", "shop", code=Exit.BACKEND).stderr
+    beside.rename(shop.place.folder)
+
+
+def test_list_explains_a_damaged_database_with_commands_for_its_state_directory(shop: Shop) -> None:
+    shop.place.create()
+    shop.place.database.touch()
+    explanation = shop.cli("list").stderr
+    option = f"--state-dir {shop.cli.state_dir}`"
+    for part in ("the file is empty", "not even the proxy", "--image", f"-f FILE {option}", f"delete shop {option}"):
+        assert part in explanation

@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 import os
-import pwd
 import shlex
 from collections.abc import Iterator
 from contextlib import closing, suppress
 from pathlib import Path
 
 from bluegreen.backends.local.state import database
-from bluegreen.backends.local.state.faults import disk_error
+from bluegreen.backends.local.state.faults import disk_error, permission_error, user_name
 from bluegreen.backends.local.state.members import all_members, home_of, real
 from bluegreen.backends.local.state.state_dir import Place, has_state
 from bluegreen.errors import BluegreenError, PermanentBackendError
@@ -22,33 +21,47 @@ class NotTheOriginal(PermanentBackendError):
 
 
 def require_writable(place: Place) -> None:
-    """Raise `PermanentBackendError` if the folder is another user's or is on a read-only file system."""
-    with suppress(FileNotFoundError, NotADirectoryError):
+    """Raise `PermanentBackendError` if the state is another user's or is on a read-only file system."""
+    with suppress(FileNotFoundError, NotADirectoryError, PermissionError):
         is_new = not place.folder.exists()
         directory = place.state_dir if is_new else place.folder
         owner = directory.stat().st_uid
         if owner != os.geteuid() and not (is_new and owner == 0):  # root may provide a directory for all users
-            name = _user_name(owner)
+            name = user_name(owner)
             raise PermanentBackendError(
-                f"{directory} belongs to user {name}, not to {_user_name(os.geteuid())}; nothing was changed",
-                remedy=f"run this command as that user, for example with sudo -u {shlex.quote(name)}",
+                f"{directory} belongs to user {name}, not to {user_name(os.geteuid())}; nothing was changed",
+                remedy=f"run this command as that user, for example with sudo -u {shlex.quote(name)}; "
+                "if that user restored or copied your state, change its owner with `chown -R`",
             )
     if (error := disk_error(place.folder)) and error.permanent:
         raise error
+    if error := permission_error(place.database, os.R_OK | os.W_OK):
+        raise error
+
+
+def original_of(place: Place) -> Path | None:
+    """Return the other folder that the rollout's running processes belong to, if there is one."""
+    folder = real(place.folder)
+    return next((owner for owner in _owners(place, folder) if owner != folder), None)
 
 
 def require_original(place: Place) -> None:
     """Raise `NotTheOriginal` if using this folder would take over processes that belong to another folder."""
-    folder = real(place.folder)
-    other = next((owner for owner in _owners(place, folder) if owner != folder), None)
-    if other is None:
+    if (other := original_of(place)) is None:
         return
     use = f"use --state-dir {shlex.quote(str(other.parent))}"
-    if not folder.exists():
-        raise NotTheOriginal(f"{place.folder} was moved to {other}", remedy=f"{use}, or move it back")
+    if_moved = f"{use}, or move it back"
+    if_copied = f"{use}; to restore this copy, put it in the place of the original"
+    if other.parent == real(place.state_dir):
+        if_moved = f"move it back with `{shlex.join(['mv', str(other), str(place.folder)])}`"
+        if_copied = (
+            f"move the copy out of the state directory, or remove it with `rm -r {shlex.quote(str(place.folder))}`"
+        )
+    if not place.folder.exists():
+        raise NotTheOriginal(f"{place.folder} was moved to {other}", remedy=if_moved)
     raise NotTheOriginal(
         f"{place.folder} is a copy of {other}, whose processes are running; nothing was changed",
-        remedy=f"{use}; to restore this copy, put it in the place of the original",
+        remedy=if_copied,
     )
 
 
@@ -86,10 +99,3 @@ def _owners(place: Place, folder: Path) -> Iterator[Path]:
             yield owner
     if stored and home and os.path.isdir(home):  # as after a move to another file system, which no process shows
         yield home
-
-
-def _user_name(uid: int) -> str:
-    try:
-        return pwd.getpwuid(uid).pw_name
-    except KeyError:
-        return f"#{uid}"

@@ -20,7 +20,7 @@ from typing import Any, Final
 from attrs import frozen
 
 from bluegreen.backends.local.state import schema, snapshot
-from bluegreen.backends.local.state.faults import StateReplaced, disk_error, translate_errors
+from bluegreen.backends.local.state.faults import StateReplaced, damaged, disk_error, translate_errors
 from bluegreen.errors import BackendError, BluegreenError
 
 _BUSY_TIMEOUT_MS: Final = 5000
@@ -189,6 +189,8 @@ class Database:
         )
         try:
             connection.row_factory = sqlite3.Row
+            if not connection.execute("SELECT 1 FROM sqlite_master").fetchall():  # it was emptied after it was read
+                raise damaged(self._path, "the file is empty")
             connection.execute("PRAGMA journal_mode = WAL").fetchall()
             connection.execute(f"PRAGMA synchronous = {'FULL' if self._durable else 'NORMAL'}")
             schema.migrate(connection)

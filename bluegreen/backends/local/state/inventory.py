@@ -4,12 +4,11 @@ from __future__ import annotations
 
 import logging
 import os
-import shlex
 from pathlib import Path
 
 from bluegreen.backends.local.state import database
 from bluegreen.backends.local.state.access import require_original
-from bluegreen.backends.local.state.faults import damaged
+from bluegreen.backends.local.state.faults import damaged, delete_command, permission_error
 from bluegreen.backends.local.state.lock import is_half_deleted
 from bluegreen.backends.local.state.members import all_members, members_of, real
 from bluegreen.backends.local.state.state_dir import Place, has_state, place_named
@@ -35,6 +34,8 @@ def require_state(place: Place) -> None:
     """Raise an error that names the cause if the rollout is half deleted, or its state was moved or lost."""
     require_not_half_deleted(place)
     if is_lost(place):
+        if error := permission_error(place.database):  # the state only seems to be missing
+            raise error
         require_original(place)
         what = "the file" if place.folder.is_dir() else "its directory"
         raise damaged(place.database, f"{what} is missing, although the rollout's processes are running")
@@ -43,9 +44,8 @@ def require_state(place: Place) -> None:
 def require_not_half_deleted(place: Place) -> None:
     """Raise `PermanentBackendError` if a deletion of the rollout was interrupted."""
     if is_half_deleted(place):
-        name = shlex.quote(place.name if place.namespace == "default" else f"{place.namespace}/{place.name}")
         raise PermanentBackendError(
-            f"the deletion of {place.folder} was interrupted", remedy=f"finish it with `bluegreen delete {name}`"
+            f"the deletion of {place.folder} was interrupted", remedy=f"finish it with `{delete_command(place)}`"
         )
 
 

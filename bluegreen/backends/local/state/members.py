@@ -2,7 +2,8 @@
 
 A process has two signals. Its marker names the folder from which it was started. Its standard output and error are a
 log in that folder, and the kernel reports where that log is now. Either signal may be missing: earlier versions put no
-folder in the marker, and a program that sets its process title overwrites its environment.
+folder in the marker, and a program that sets its process title overwrites its environment. The runner of a
+command hook has only the first signal, in the description of its job.
 
 A copy of a folder has the same contents as the original, so each supervisor writes the folder's path to the file
 `home`. A folder whose `home` names another folder is a copy if that folder exists, and was moved if it does not.
@@ -10,6 +11,7 @@ A copy of a folder has the same contents as the original, so each supervisor wri
 
 from __future__ import annotations
 
+import json
 import os
 import re
 from contextlib import suppress
@@ -25,6 +27,7 @@ from bluegreen.errors import BackendError
 from bluegreen.io.processes import Process, pids, stat
 
 HOME: Final = "home"
+_HOOK_JOB: Final = "BLUEGREEN_JOB"
 _MARKER: Final = re.compile(r"(?P<replica>.+-[0-9]+)\.[0-9a-f]+")
 _LOG: Final = re.compile(
     r"(?P<folder>/.*\.[^/]*)/(?:logs/(?P<replica>[^/]+-\d+)|proxy/caddy)\.log(?:\.1)?(?: \(deleted\))?", re.DOTALL
@@ -33,7 +36,7 @@ _LOG: Final = re.compile(
 
 @frozen
 class Member:
-    """A process of a replica or of the proxy. `replica` is `REVISION-NUMBER`, or "" for the proxy."""
+    """A process of a replica, of the proxy or of a hook. `replica` is `REVISION-NUMBER`, or "" for the others."""
 
     process: Process
     session: int
@@ -101,28 +104,42 @@ def _inspect(pid: int) -> Member | None:
     status = stat(pid)
     if status is None or status.state == "Z":
         return None
-    marker = _marker(pid)
+    environment = _environment(pid)
+    marker = _variable(environment, MARKER)
     log = _log(pid)
     start, _, quoted = marker.partition("@")
     started_in = Path(os.fsdecode(unquote_to_bytes(quoted))) if quoted.startswith("/") and "%00" not in quoted else None
+    started_in = started_in or _hook_folder(_variable(environment, _HOOK_JOB))
     logs_to = Path(log["folder"]) if log else None
     folder = started_in or logs_to
     if folder is None or _identity(f"/proc/{pid}/root{folder}") != _identity(str(folder)):
         return None  # in a container, the same path is another folder
-    if status.has_terminal and not _marker(status.session):
+    if status.has_terminal and not _variable(_environment(status.session), MARKER):
         return None  # a user's command, which was given a replica's environment or writes to its log
     named = _MARKER.fullmatch(start) or log
     replica = (named and named["replica"]) or ""
     return Member(Process(pid, status.started), status.session, replica, marker, started_in, logs_to)
 
 
-def _marker(pid: int) -> str:
-    prefix = f"{MARKER}=".encode()
+def _environment(pid: int) -> list[bytes]:
     with suppress(OSError), open(f"/proc/{pid}/environ", "rb") as file:
-        for entry in file.read().split(b"\0"):
-            if entry.startswith(prefix):
-                return entry.removeprefix(prefix).decode(errors="replace")
-    return ""
+        return file.read().split(b"\0")
+    return []
+
+
+def _variable(environment: list[bytes], name: str) -> str:
+    prefix = f"{name}=".encode()
+    value = next((entry.removeprefix(prefix) for entry in environment if entry.startswith(prefix)), b"")
+    return value.decode(errors="replace")
+
+
+def _hook_folder(job: str) -> Path | None:
+    """Return the rollout's folder, given the job of a hook's runner. The job names `FOLDER/hooks/RUN`."""
+    with suppress(ValueError, LookupError, TypeError):
+        hooks = Path(json.loads(job)["folder"]).parent if job else None
+        if hooks and hooks.is_absolute() and hooks.name == "hooks" and "." in hooks.parent.name:
+            return real(hooks.parent)
+    return None
 
 
 def _log(pid: int) -> re.Match[str] | None:

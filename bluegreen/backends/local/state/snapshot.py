@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from bluegreen.backends.local.state import schema
-from bluegreen.backends.local.state.faults import damaged, translate_errors
+from bluegreen.backends.local.state.faults import damaged, permission_error, translate_errors
 from bluegreen.errors import BackendError, BluegreenError
 
 _ATTEMPTS: Final = 200
@@ -39,7 +39,7 @@ def stamp(path: Path | str) -> FileStamp | None:
     except (FileNotFoundError, NotADirectoryError):
         return None
     except OSError as error:
-        raise BackendError(f"cannot read {path}: {error.strerror}") from error
+        raise permission_error(Path(path)) or BackendError(f"cannot read {path}: {error.strerror}") from error
     if not stat.S_ISREG(status.st_mode):
         return None
     return FileStamp((status.st_dev, status.st_ino), status.st_size, status.st_mtime_ns)
@@ -58,9 +58,10 @@ def read(path: Path) -> sqlite3.Connection:
         before = stamps(path)
         copy = sqlite3.connect(":memory:", isolation_level=None, check_same_thread=False)
         try:
-            with translate_errors(path):
+            with translate_errors(path, checks_file=True):
                 is_isolated = _load(path, *before, copy)
                 _check(path, copy)
+            with translate_errors(path):
                 schema.migrate(copy)
         except BluegreenError:
             copy.close()
