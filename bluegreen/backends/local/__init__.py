@@ -5,7 +5,7 @@ affect the others. One bluegreen process at a time, the supervisor, starts and r
 They keep running when the supervisor exits. The next supervisor adopts them.
 
     engine -> LocalWorkloads -> state.db (desired state) -> Supervisor -> replicas (one process and one port each)
-    engine -> LocalRouter -> Proxy -> active and preview route files, read by Caddy -> the replicas' ports
+    engine -> LocalRouter -> Proxy -> active and preview routes, read by Caddy -> the replicas' ports
 
 The modules that validate or run a pod are imported inside functions, because read-only commands do not need them.
 
@@ -13,7 +13,7 @@ The modules that validate or run a pod are imported inside functions, because re
     workloads, router, records  the adapters that the engine calls
     gateways                    routers for the user's own proxy, such as nginx, in place of Caddy or beside it
     supervision, replicas       keep the proxy and the replicas running
-    proxy                       Caddy, its route files, and the upgrade from the proxies of version 0.1
+    proxy                       Caddy, its routes, and the upgrade from the proxies of version 0.1
     runtime                     runs a pod template as a process, and probes it
     state                       the state directory: database, lock and logs
     declare                     fixes a revision's directory, environment, user and secrets
