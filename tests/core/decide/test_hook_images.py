@@ -8,7 +8,7 @@ from attrs import evolve
 from bluegreen import Degraded, Healthy
 from bluegreen.core import commands
 from bluegreen.core.actions import RunHook
-from bluegreen.core.decide import decide
+from bluegreen.core.decide import _decide, decide
 from bluegreen.core.decide.images import IMAGES_NOTE
 from bluegreen.core.record import LayerMemory
 from bluegreen.core.release_variables import container_images, expand_variables, hook_variables, image_variables
@@ -152,3 +152,10 @@ def test_only_references_to_the_given_variables_are_expanded() -> None:
 def test_a_variable_without_a_value_is_empty() -> None:
     variables = hook_variables(next_hook(Play(hooks=(hook(BEFORE_PREVIEW),))).hook["release"])
     assert (variables["BLUEGREEN_IMAGE"], variables["BLUEGREEN_STABLE_IMAGE"]) == ("v1", "")
+
+
+@pytest.mark.parametrize("keeps_time", [True, False])
+def test_the_images_are_stored_except_for_the_model_checker(keeps_time: bool) -> None:
+    play = Play(hooks=(hook(BEFORE_PREVIEW),))
+    record = _decide(play.rollout, None, play.look(), play.now, keeps_time=keeps_time).record
+    assert bool(record.layer(IMAGES_NOTE).on) == keeps_time
