@@ -16,6 +16,8 @@ from bluegreen.errors import BackendError, PermanentBackendError, RecordDamaged,
 
 _BUSY: Final = (sqlite3.SQLITE_BUSY, sqlite3.SQLITE_LOCKED, sqlite3.SQLITE_PROTOCOL)
 _CORRUPT: Final = (sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB)
+_DAMAGE_MESSAGES: Final = ("Could not decode to UTF-8", "no such table")
+"""How the messages begin for damage that has no result code of its own."""
 _FROM_THE_SYSTEM: Final = (
     sqlite3.SQLITE_FULL,
     sqlite3.SQLITE_IOERR,
@@ -125,7 +127,7 @@ def translate_errors(path: Path, *, checks_file: bool = False) -> Generator[None
         if code in _FROM_THE_SYSTEM or isinstance(error, sqlite3.ProgrammingError):  # the connection is closed
             cause = disk_error(path) or permission_error(path, os.R_OK if checks_file else os.R_OK | os.W_OK)
             raise cause or BackendError(f"{path} is temporarily unavailable: {error}") from error
-        is_invalid_text = isinstance(error, UnicodeDecodeError) or str(error).startswith("Could not decode to UTF-8")
-        if checks_file or code in _CORRUPT or is_invalid_text:
+        is_invalid = isinstance(error, UnicodeDecodeError) or str(error).startswith(_DAMAGE_MESSAGES)
+        if checks_file or code in _CORRUPT or is_invalid:
             raise damaged(path, error) from error
         raise StatementFailed(path, error) from error
