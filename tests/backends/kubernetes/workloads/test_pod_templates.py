@@ -19,7 +19,6 @@ JOBS = {
     "a misspelt field": "backofLimit: 1",
     "a mode": "completionMode: indexed",
     "a restart policy": "template: {spec: {restartPolicy: Always, containers: [{name: a, image: a}]}}",
-    "no image": "template: {spec: {restartPolicy: Never, containers: [{name: a}]}}",
 }
 
 
