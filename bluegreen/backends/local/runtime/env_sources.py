@@ -33,7 +33,7 @@ class ObjectReference:
 
     @property
     def id(self) -> str:
-        """A text such as `Secret shop` or `Secret shop/password`, which is used in messages and stored in files."""
+        """The name in messages and the key in stored copies, such as `Secret shop` or `Secret shop/password`."""
         return f"{self.kind} {self.name}" + (f"/{self.key}" if self.key else "")
 
 
