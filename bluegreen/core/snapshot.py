@@ -15,6 +15,7 @@ from attrs import field, frozen
 
 from bluegreen import deprecated_names
 from bluegreen.core.spec import JSON, RevisionId
+from bluegreen.core.spec.windows import Calendar
 
 T = TypeVar("T")
 """The type of the value in an `Observed`."""
@@ -256,6 +257,21 @@ class ActionFailure:
 
 
 @frozen
+class ApprovalDecision:
+    """One user's approval or rejection of a gate, for one revision in one attempt.
+
+    The backend must have verified that `approver` made the decision, and is allowed to.
+    """
+
+    gate: str
+    revision: RevisionId
+    attempt: int
+    approver: str
+    approved: bool
+    reason: str = ""
+
+
+@frozen
 class Snapshot:
     """One observation of the workloads and all routers of a rollout.
 
@@ -264,6 +280,8 @@ class Snapshot:
     - `outcomes`: the results of finished measurements and hooks that have not been saved in the record yet.
     - `running`: the keys of the measurements and hooks that are still running.
     - `troubles`: the actions that failed on their last try.
+    - `calendars`: the release calendars that apply to the rollout.
+    - `approvals`: the users' decisions about the rollout, or None if the backend cannot verify who a user is.
     """
 
     workloads: Observed[WorkloadsState] | Unobserved
@@ -272,6 +290,8 @@ class Snapshot:
     outcomes: tuple[Outcome, ...] = ()
     running: frozenset[Key] = field(default=frozenset())
     troubles: tuple[ActionFailure, ...] = ()
+    calendars: tuple[Calendar, ...] | Unobserved = field(default=(), kw_only=True)
+    approvals: tuple[ApprovalDecision, ...] | Unobserved | None = field(default=None, kw_only=True)
 
 
 _TYPES: Final[Mapping[type, Mapping[str, tuple[type, ...]]]] = {
@@ -295,7 +315,7 @@ def check_types(state: object, due: type) -> None:
     """
     if not isinstance(state, due):
         raise TypeError(f"expected a {due.__name__}, got {type(state).__name__}")
-    for name, kinds in _TYPES[due].items():
+    for name, kinds in _TYPES.get(due, {}).items():
         if not isinstance(value := getattr(state, name), kinds):
             expected = " or ".join(kind.__name__ for kind in kinds if kind is not type(None))
             raise TypeError(f"{due.__name__}.{name} must be of type {expected}, got {value!r:.100}")

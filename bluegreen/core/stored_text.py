@@ -53,3 +53,11 @@ def adopted_revision(revision: str | None) -> str:
     Readers of the history search for this text to find out which revision was adopted.
     """
     return f"revision {revision} "
+
+
+WINDOW_GATE: Final = "window"
+APPROVAL_GATE_PREFIX: Final = "approval/"
+"""The start of the name of an approval gate. The rest is the `gate` of its rule."""
+APPROVER_PREFIX: Final = "approver/"
+"""In `Record.approvals`, the start of the `gate` of one user's verified approval. The rest is the rule's `gate`."""
+REJECTED: Final = "rejected"

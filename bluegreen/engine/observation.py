@@ -106,12 +106,39 @@ class WorldReader:
                 group.create_task(read_part(f"router {router.name}", router, _observer(router, rollout), RouterState))
                 for router in routers
             ]
+            calendars = self._start_read(group, "the calendars", self._backend._calendars, rollout)
+            read_approvals = self._backend._approvals if rollout.policy.approvals else None
+            approvals = self._start_read(group, "the approvals", read_approvals, rollout)
             workloads = await read_part("the workloads", adapter, lambda: adapter.observe(rollout), WorkloadsState)
         layers = tuple(LayerSeen(router.name, part.result()) for router, part in zip(routers, parts, strict=True))
         snapshot = Snapshot(
-            workloads, layers, self._clock.started_at, outcomes=outcomes, running=running, troubles=troubles
+            workloads,
+            layers,
+            self._clock.started_at,
+            outcomes=outcomes,
+            running=running,
+            troubles=troubles,
+            calendars=calendars.result() if calendars else (),
+            approvals=approvals.result() if approvals else None,
         )
         return Observation(stored, rollout, snapshot)
+
+    def _start_read(
+        self,
+        group: asyncio.TaskGroup,
+        what: str,
+        read: Callable[[Rollout], Awaitable[tuple[T, ...]]] | None,
+        rollout: Rollout,
+    ) -> asyncio.Task[tuple[T, ...] | Unobserved] | None:
+        """Start reading a list that only some backends have. Return None if this one does not."""
+        if read is None:
+            return None
+
+        async def items() -> tuple[T, ...] | Unobserved:
+            part = await self._read_part(what, read, lambda: read(rollout), tuple)
+            return part.value if isinstance(part, Observed) else part
+
+        return group.create_task(items())
 
     async def _read_part(
         self, what: str, adapter: object, read: Callable[[], Awaitable[T]], expected_type: type[T]

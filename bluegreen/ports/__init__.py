@@ -21,6 +21,7 @@ from bluegreen.core.record import Record
 from bluegreen.core.snapshot import (
     EVERYTHING,
     NOTHING,
+    ApprovalDecision,
     Foreign,
     Key,
     Nothing,
@@ -33,6 +34,7 @@ from bluegreen.core.snapshot import (
     WorkloadsState,
 )
 from bluegreen.core.spec import JSON, RevisionId, Rollout, revision_name
+from bluegreen.core.spec.windows import Calendar
 from bluegreen.errors import (
     BackendError,
     Conflict,
@@ -294,6 +296,14 @@ class Backend:
 
     It never raises, and never makes the engine wait for another holder.
     """
+    _calendars: Callable[[Rollout], Awaitable[tuple[Calendar, ...]]] | None = field(
+        default=None, kw_only=True, repr=False, alias="_calendars"
+    )
+    """Returns the calendars that apply to the rollout, at every observation. While it raises, promotions are held."""
+    _approvals: Callable[[Rollout], Awaitable[tuple[ApprovalDecision, ...]]] | None = field(
+        default=None, kw_only=True, repr=False, alias="_approvals"
+    )
+    """Returns the verified decisions about a rollout that has `approvals`. While it raises, no approval gate passes."""
 
     def __attrs_post_init__(self) -> None:
         given: object = self.routers

@@ -20,6 +20,7 @@ from bluegreen.core.spec.analysis import (
 )
 from bluegreen.core.spec.check import problems
 from bluegreen.core.spec.policy import (
+    ApprovalRule,
     GateSpec,
     Hook,
     HookPoint,
@@ -44,10 +45,12 @@ from bluegreen.core.spec.rollout import (
     revision_name,
 )
 from bluegreen.core.spec.values import JSON, RevisionId
+from bluegreen.core.spec.windows import Window, WindowKind
 
 __all__ = [
     "JSON",
     "Analysis",
+    "ApprovalRule",
     "Arg",
     "BlueGreen",
     "Comparison",
@@ -75,6 +78,8 @@ __all__ = [
     "SequentialTest",
     "Service",
     "ServicePort",
+    "Window",
+    "WindowKind",
     "WorkloadRef",
     "policy_values",
     "problems",

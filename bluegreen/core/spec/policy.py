@@ -9,6 +9,7 @@ from attrs import field, frozen
 
 from bluegreen.core.spec.analysis import SecretKeyRef
 from bluegreen.core.spec.values import JSON, keys_only, without_models
+from bluegreen.core.spec.windows import Window
 
 
 @frozen
@@ -33,6 +34,20 @@ class OnDeadline(StrEnum):
     ABORT = "abort"
     CONTINUE = "continue"
     HOLD = "hold"
+
+
+@frozen
+class ApprovalRule:
+    """A gate that passes when `min_approvals` different users have approved the release with a RolloutApproval.
+
+    It needs the controller. `on_deadline` is `hold` or `abort`. A rule for the gate `window` is not a gate of its own:
+    it sets who may override a closed window.
+    """
+
+    gate: str
+    min_approvals: int = 1
+    deadline_seconds: int | None = None
+    on_deadline: OnDeadline = OnDeadline.HOLD
 
 
 @frozen
@@ -164,3 +179,5 @@ class RolloutPolicy:
     drain_max_seconds: float | None = None
     declared_gates: tuple[GateSpec, ...] = ()
     sources: Mapping[str, PolicySource] = field(factory=dict[str, PolicySource], eq=_defaults_in)
+    approvals: tuple[ApprovalRule, ...] = field(default=(), kw_only=True)
+    windows: tuple[Window, ...] = field(default=(), kw_only=True)
