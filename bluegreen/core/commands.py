@@ -34,10 +34,20 @@ from bluegreen.core.spec import HookPoint, RevisionId, Rollout
 from bluegreen.errors import IllegalCommand, Problem, SpecError, StaleCommand
 
 
-def _must_be_current(record: Record, revision: RevisionId, command: str) -> None:
+def must_be_current(record: Record, revision: RevisionId, command: str) -> None:
+    """Raise `StaleCommand` if `revision` is not the current one. `command` is the verb for the message."""
     if revision != record.current:
         current = f"the current revision is {record.current}" if record.current else "no release has started yet"
         raise StaleCommand(f"cannot {command} revision {revision}: {current}; check the status and try again")
+
+
+def must_be_in_attempt(record: Record, revision: RevisionId, attempt: int) -> None:
+    """Raise `StaleCommand` if `revision` is the current one, but `attempt` is not its current attempt."""
+    if revision == record.current and attempt != record.attempt:
+        raise StaleCommand(
+            f"the command is for attempt {attempt} of revision {revision}, but the current attempt is "
+            f"{record.attempt}; check the status and try again"
+        )
 
 
 def promote(record: Record, revision: RevisionId, by: str, now: datetime) -> Record:
@@ -49,7 +59,7 @@ def promote(record: Record, revision: RevisionId, by: str, now: datetime) -> Rec
     If the release is waiting on an inconclusive analysis, this command reruns the analysis, as in Argo. To accept the
     inconclusive result instead, use `approve`.
     """
-    _must_be_current(record, revision, "promote")
+    must_be_current(record, revision, "promote")
     phase = record.phase
     if isinstance(phase, Paused | Promoting) and phase.reason is PauseReason.INCONCLUSIVE:
         rerun = Approval(phase.gate, revision, record.attempt, by, now, again=True)
@@ -58,9 +68,9 @@ def promote(record: Record, revision: RevisionId, by: str, now: datetime) -> Rec
     return approve(record, revision, by, now, gate=PROMOTION)
 
 
-def approve(record: Record, revision: RevisionId, by: str, now: datetime, *, gate: str) -> Record:
-    """Approve the named gate for this revision in the current attempt."""
-    _must_be_current(record, revision, "promote" if gate == PROMOTION else f"approve {gate} for")
+def approve(record: Record, revision: RevisionId, by: str, now: datetime, *, gate: str, why: str = "") -> Record:
+    """Approve the named gate for this revision in the current attempt. The history notes `why`."""
+    must_be_current(record, revision, "promote" if gate == PROMOTION else f"approve {gate} for")
     if record.approved(gate):
         return record
     phase = record.phase
@@ -73,7 +83,8 @@ def approve(record: Record, revision: RevisionId, by: str, now: datetime, *, gat
         raise IllegalCommand(f"revision {revision} is {phase_name}: {hint}")
     approval = Approval(gate, revision, record.attempt, by, now)
     record = evolve(record, approvals=(*record.approvals, approval))
-    return noted(record, stored_text.PROMOTED if gate == PROMOTION else f"{stored_text.APPROVED} {gate}", now, by=by)
+    what = stored_text.PROMOTED if gate == PROMOTION else f"{stored_text.APPROVED} {gate}"
+    return noted(record, what, now, by=by, why=why)
 
 
 def promote_full(record: Record, revision: RevisionId, by: str, now: datetime) -> Record:
@@ -82,7 +93,7 @@ def promote_full(record: Record, revision: RevisionId, by: str, now: datetime) -
     If the attempt has already failed (Degraded), this requests a new attempt without gates. In both cases, traffic
     moves to the revision only once its replicas are available.
     """
-    _must_be_current(record, revision, "fully promote")
+    must_be_current(record, revision, "fully promote")
     phase = record.phase
     if isinstance(phase, Healthy):
         raise IllegalCommand(f"revision {revision} is Healthy: it is already promoted")
@@ -100,7 +111,7 @@ def promote_full(record: Record, revision: RevisionId, by: str, now: datetime) -
 
 def terminate(record: Record, revision: RevisionId, by: str, now: datetime, *, gate: str) -> Record:
     """Stop the analysis run of a gate. A run without a verdict becomes inconclusive, and an operator must decide."""
-    _must_be_current(record, revision, f"terminate {gate} of")
+    must_be_current(record, revision, f"terminate {gate} of")
     memory = next((entry for entry in record.gates if entry.gate == gate), None)
     if memory is None or memory.run is None:
         raise IllegalCommand(f"gate {gate} has no analysis run for revision {revision}: there is nothing to terminate")
@@ -117,7 +128,7 @@ def abort(record: Record, revision: RevisionId, by: str, now: datetime, *, why: 
     During a release, traffic returns to the stable revision. After the release has completed (Healthy), traffic returns
     to the revision that was stable before. Raises `IllegalCommand` if that revision is no longer running.
     """
-    _must_be_current(record, revision, "abort")
+    must_be_current(record, revision, "abort")
     phase = record.phase
     if isinstance(phase, Degraded) and phase.reason not in RECOVERING | {Reason.FROZEN}:
         return evolve(record, request=None) if record.request else record
@@ -162,7 +173,7 @@ def retry(record: Record, revision: RevisionId, by: str, now: datetime) -> Recor
 
     The new attempt waits until no delayed traffic switch from the previous attempt can still take effect.
     """
-    _must_be_current(record, revision, "retry")
+    must_be_current(record, revision, "retry")
     if not isinstance(record.phase, Degraded):
         raise IllegalCommand(
             f"revision {revision} is {type(record.phase).__name__}: only a Degraded rollout can be retried"

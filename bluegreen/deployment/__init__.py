@@ -4,6 +4,8 @@ deploy      the public `deploy()` and `deploy_async()`
 run         the steps of one release: prepare, apply, reconcile or follow, report
 follow      reconciles the rollout, or follows the process that does and takes over when it exits
 hand_over   leaves the release to the controller, if the cluster has a Rollout object
+commands    promote, abort, approve and retry on any backend
+controlled  the same commands for a Rollout object, as requests to its controller
 observe     reads a rollout without changing it
 progress    where progress is shown
 stores      the rollouts in a state directory or a cluster

@@ -5,14 +5,11 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncGenerator, Callable, Iterable
 from datetime import datetime
-from difflib import get_close_matches
 from types import TracebackType
 from typing import Any, Self, TypeVar, overload
 
 from bluegreen import deprecated_names
 from bluegreen.core import commands
-from bluegreen.core.decide.gates import gates_of
-from bluegreen.core.gates import PROMOTION, Stage
 from bluegreen.core.record import Degraded, Healthy, Paused, Phase, Record
 from bluegreen.core.snapshot import Observed, RevisionState
 from bluegreen.core.spec import RevisionId, Rollout
@@ -23,7 +20,7 @@ from bluegreen.engine.driver import Driver, Step
 from bluegreen.engine.events import Observer
 from bluegreen.engine.status import StatusReader
 from bluegreen.engine.tasks import Tasks
-from bluegreen.engine.validation import validate
+from bluegreen.engine.validation import must_have_gate, validate
 from bluegreen.errors import IllegalCommand, RolloutDegraded, SpecError, WaitTimedOut
 from bluegreen.ports import Backend, Stored
 from bluegreen.views.rollout import RolloutView
@@ -187,15 +184,11 @@ class Engine:
         """Skip every gate of the current attempt. See `commands.promote_full`."""
         await self._command(lambda record, now: commands.promote_full(record, revision, by, now))
 
-    async def approve(self, revision: RevisionId, *, gate: str, by: str) -> None:
+    async def approve(self, revision: RevisionId, *, gate: str, by: str, why: str = "") -> None:
         """Approve one gate. See `commands.approve`. Raises `IllegalCommand` if the rollout has no such gate."""
         stored = await self.backend.records.load()
-        known = [candidate.name for stage in Stage for candidate in gates_of(stored.rollout or self.rollout, stage)]
-        if gate not in (*known, PROMOTION):
-            near = get_close_matches(gate, known, 1)
-            hint = f"did you mean {near[0]}?" if near else f"available gates: {', '.join(known) or 'none'}"
-            raise IllegalCommand(f"the rollout has no gate {gate!r}; {hint}")
-        await self._command(lambda record, now: commands.approve(record, revision, by, now, gate=gate))
+        must_have_gate(stored.rollout or self.rollout, gate)
+        await self._command(lambda record, now: commands.approve(record, revision, by, now, gate=gate, why=why))
 
     async def abort(self, revision: RevisionId, *, by: str, why: str = "") -> None:
         """Abort the release and roll traffic back. See `commands.abort`."""

@@ -11,13 +11,15 @@ from contextlib import suppress
 from difflib import get_close_matches
 from typing import Any, Final
 
-from bluegreen.core.gates import Stage
+from bluegreen.core.decide.gates import gates_of
+from bluegreen.core.gates import PROMOTION, Stage
 from bluegreen.core.placeholders import filled, unfilled
 from bluegreen.core.python_gates import FunctionGate
 from bluegreen.core.spec import Analysis, Metric, OnDeadline, Rollout
 from bluegreen.core.spec.check import POST_ANALYSIS, PRE_ANALYSIS
+from bluegreen.core.stored_text import WINDOW_GATE
 from bluegreen.engine.providers import FUNCTION, ProviderMissing, find_provider
-from bluegreen.errors import Problem, SpecError, did_you_mean
+from bluegreen.errors import IllegalCommand, Problem, SpecError, did_you_mean
 from bluegreen.plugins import METRICS, NoSuchPlugin, check_of, find, installed
 from bluegreen.ports import Backend
 from bluegreen.ports.functions import FunctionProvider, is_callable_with_one_argument_or_none
@@ -179,3 +181,12 @@ def _condition_problems(metric: Metric, *, gives_list: bool) -> Iterator[Problem
         if gives_list and program.list_fault and not metric.both and not metric.dry_run:
             message = "the query returns a list, but the condition expects a single value"
             yield Problem((key,), message, "write result[0] instead of result")
+
+
+def must_have_gate(rollout: Rollout, gate: str) -> None:
+    """Raise `IllegalCommand` if the rollout has no gate with this name. A calendar gives any rollout `window`."""
+    known = [candidate.name for stage in Stage for candidate in gates_of(rollout, stage)]
+    if gate not in (*known, PROMOTION, WINDOW_GATE):
+        near = get_close_matches(gate, known, 1)
+        hint = f"did you mean {near[0]}?" if near else f"available gates: {', '.join(known) or 'none'}"
+        raise IllegalCommand(f"the rollout has no gate {gate!r}; {hint}")

@@ -52,10 +52,15 @@ def latest_record(declared: Object, rollout: Rollout, record: Record | None, now
     saved, a new record is built from Argo's status. The result is None if that status shows no revision that has ever
     had live traffic.
     """
-    updated_at = {condition["type"]: str(condition.get("lastUpdateTime", "")) for condition in conditions_in(declared)}
-    if record is not None and updated_at.get(PROGRESSING, "") <= updated_at.get(RECORD, ""):
+    if record is not None and not is_written_by_argo(declared):
         return record
     return record_from_argo(declared, rollout, now, attempts=record.attempt if record else 0)
+
+
+def is_written_by_argo(declared: Object) -> bool:
+    """Return True if Argo's controller has written the status since the record was saved, if it ever was."""
+    updated_at = {condition["type"]: str(condition.get("lastUpdateTime", "")) for condition in conditions_in(declared)}
+    return updated_at.get(PROGRESSING, "") > updated_at.get(RECORD, "")
 
 
 def record_from_argo(declared: Object, rollout: Rollout, now: datetime, *, attempts: int = 0) -> Record | None:

@@ -7,6 +7,7 @@ Modules
     phase, conditions    the state of the release
     replica_counts       the numbers of running replicas
     client_requests      the status fields that clients write, for example to abort or promote
+    command_requests     the conditions that `bluegreen abort` and similar commands add
     duration             how long the attempt has taken
     parser               reads an existing status
     kstatus              adapts the status for tools that wait for it with kstatus, such as Flux and Helm
@@ -20,6 +21,7 @@ from typing import Any, Final
 
 from bluegreen.backends.kubernetes.client.kinds import Object
 from bluegreen.controller.status.client_requests import RequestFields
+from bluegreen.controller.status.command_requests import request_types
 from bluegreen.controller.status.conditions import (
     INVALID_SPEC,
     RECORD,
@@ -76,7 +78,7 @@ def status_of(
     unreadable = _permanent_errors(snapshot)
     wrong = wrong or unreadable
     known_types = [kind for kind, value in ((REPLICA_FAILURE, failure), (WARNINGS, warnings)) if value is not None]
-    removed_types = [INVALID_SPEC, RECORD, STANDBY, *known_types]
+    removed_types = [INVALID_SPEC, RECORD, STANDBY, *known_types, *request_types(declared)]
     conditions = conditions_of(rollout, record, counts, phase, unreadable=bool(unreadable))
     old_duration: Mapping[str, Any] = before.get("duration") or {}
     warning_conditions = [Condition(WARNINGS, "True", "Lint", warnings)] if warnings else []

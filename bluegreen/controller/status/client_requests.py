@@ -3,6 +3,8 @@
 A client makes a request by changing a status field, such as `abort` or `promoteFull`. The controller computes the
 values of these fields from the record, so any other value in the object is a new request. The next status write brings
 the fields and the record into agreement again, so each request is carried out only once.
+
+bluegreen's own commands add a condition with the details (`command_requests`), which the same write removes.
 """
 
 from __future__ import annotations
@@ -15,15 +17,17 @@ from typing import Any, Final, TypeAlias
 from attrs import frozen
 
 from bluegreen.backends.kubernetes.client.kinds import Object
+from bluegreen.controller.status.command_requests import CommandRequest, requests_in
 from bluegreen.controller.status.parser import status_in
 from bluegreen.core import commands, stored_text
 from bluegreen.core.gates import PROMOTION
 from bluegreen.core.record import RECOVERING, Degraded, Paused, PauseReason, Promoting, Reason, Record
-from bluegreen.core.spec import RevisionId
-from bluegreen.errors import CommandError
+from bluegreen.core.spec import RevisionId, Rollout
+from bluegreen.errors import CommandError, IllegalCommand
 
 BLUE_GREEN: Final = "BlueGreenPause"
 INCONCLUSIVE: Final = "InconclusiveAnalysisRun"
+NO_EFFECT: Final = "the request has no effect"
 _PAUSES: Final = {
     PauseReason.PERSON: BLUE_GREEN,
     PauseReason.CLOCK: BLUE_GREEN,
@@ -64,31 +68,112 @@ class RequestFields:
         return RequestFields(_pause(record), _aborted_at(record), _promotes_fully(record))
 
 
-def apply_client_requests(declared: Object, record: Record, now: datetime) -> Record:
+@frozen
+class RequestResult:
+    """What became of one request. `id` is empty for Argo's fields. A request without `error` may have no effect."""
+
+    id: str
+    changed: bool
+    error: CommandError | None = None
+
+
+@frozen
+class _Pending:
+    """A request of either form. `label` names it in the history."""
+
+    label: str
+    by: str
+    apply: Callable[[Record], Record]
+    aborts: bool
+    id: str = ""
+
+
+def apply_client_requests(declared: Object, record: Record, now: datetime, rollout: Rollout | None = None) -> Record:
     """Return the record with the requests in the Rollout's status applied, such as abort, retry or promote.
 
     `declared` is the Rollout object that `record` was read from. If it has no requests, `record` itself is returned. A
     request that is stale, or not valid in the current phase, is ignored, and a history entry says so.
     """
+    return carry_out_requests(declared, record, now, rollout)[0]
+
+
+def carry_out_requests(
+    declared: Object, record: Record, now: datetime, rollout: Rollout | None = None
+) -> tuple[Record, list[RequestResult]]:
+    """Like `apply_client_requests`, but also return the result of each request. Nothing after an abort is applied."""
+    results: list[RequestResult] = []
+    aborted = False
+    for request in _pending(declared, record, now, rollout):
+        updated = record
+        refusal = None
+        try:
+            if aborted and not request.aborts:
+                raise IllegalCommand("an abort was requested first; try again when the controller has recorded it")
+            updated = request.apply(record)
+        except CommandError as error:
+            refusal = error
+        results.append(RequestResult(request.id, updated is not record, refusal))
+        aborted = aborted or (request.aborts and updated is not record)
+        if updated is record:
+            why = f"{request.label}: {refusal or NO_EFFECT}" + (request_mark(request.id) if request.id else "")
+            updated = commands.noted(record, stored_text.IGNORED, now, by=request.by, why=why)
+        record = updated
+    return record, results
+
+
+def request_mark(request_id: str) -> str:
+    """Return the end of the history entry of an ignored request, by which its client finds the entry."""
+    return f" (request {request_id})"
+
+
+def argo_fields(request: CommandRequest, record: Record) -> dict[str, Any]:
+    """Return the status fields with which Argo's clients make the same request. Empty if they cannot make it."""
+    fields = {"abort": {"abort": True}, "retry": {"abort": False}, "promote-full": {"promoteFull": True}}
+    if request.command in fields:
+        return fields[request.command]
+    pause = _pause(record)
+    if pause is None:
+        return {}
+    if request.command == "promote":
+        resumes = pause.gate == PROMOTION or pause.reason == INCONCLUSIVE
+    else:
+        resumes = request.command == "approve" and pause.gate == request.gate and pause.reason != INCONCLUSIVE
+    return {"pauseConditions": None} if resumes else {}
+
+
+def _pending(declared: Object, record: Record, now: datetime, rollout: Rollout | None) -> list[_Pending]:
+    """Return the requests of both forms in the order to apply them. A field that repeats a condition is left out."""
     status = status_in(declared)
     revision = RevisionId(status.get("currentPodHash", ""))
-    for field, command in _requests(status, record):
-        by = _client(declared, field)
-        try:
-            updated = command(record, revision, by, now)
-            why = "the request has no effect"
-        except CommandError as error:
-            updated = record
-            why = str(error)
-        record = (
-            updated
-            if updated is not record
-            else commands.noted(record, stored_text.IGNORED, now, by=by, why=f"{field}: {why}")
+    requests = list(requests_in(declared))
+    written = [item for request in requests if request.is_for(record) for item in argo_fields(request, record).items()]
+    fields = list(_requests(declared, status, record))
+    if ("abort", False) in written and status.get("abort") and ("abort", commands.abort) not in fields:
+        fields.append(("abort", commands.abort))  # it was set again after a retry, and so matches the record
+    pending = [
+        _Pending(
+            request.command or "request",
+            request.author,
+            partial(request.apply, rollout=rollout, now=now),
+            request.command == "abort",
+            request.id,
         )
-    return record
+        for request in requests
+    ]
+    for field, command in fields:
+        if (field, status.get(field)) not in written:
+            by = _client(declared, field)
+            aborts = command is commands.abort
+            apply = partial(_apply_field, command, revision, by, now)
+            pending.insert(len(pending) if aborts else len(pending) - len(requests), _Pending(field, by, apply, aborts))
+    return pending
 
 
-def _requests(status: Mapping[str, Any], record: Record) -> Iterator[tuple[str, _Command]]:
+def _apply_field(command: _Command, revision: RevisionId, by: str, now: datetime, record: Record) -> Record:
+    return command(record, revision, by, now)
+
+
+def _requests(declared: Object, status: Mapping[str, Any], record: Record) -> Iterator[tuple[str, _Command]]:
     """Yield each request that a client has written into the status, as the field's name and the command to apply.
 
     A request is a field whose value does not match the record. If an abort is requested, nothing else is yielded.
@@ -104,10 +189,18 @@ def _requests(status: Mapping[str, Any], record: Record) -> Iterator[tuple[str, 
     if status.get("promoteFull") and not expected.promote_full:
         yield "promoteFull", commands.promote_full
     if expected.pause and status.get("controllerPause") and not status.get("pauseConditions"):
-        yield "pauseConditions", _resume(expected.pause)
+        yield "pauseConditions", _resume(declared, expected.pause)
 
 
-def _resume(pause: PauseCondition) -> _Command:
+def _resume(declared: Object, pause: PauseCondition) -> _Command:
+    def refuse(_record: Record, _revision: RevisionId, _by: str, _now: datetime) -> Record:
+        metadata = declared["metadata"]
+        gate = pause.gate.removeprefix(stored_text.APPROVAL_GATE_PREFIX)
+        command = f"bluegreen approve {metadata['name']} --gate {gate} --backend kubernetes -n {metadata['namespace']}"
+        raise IllegalCommand(f"promote does not pass the gate {pause.gate}; an approver must run: {command}")
+
+    if pause.gate.startswith(stored_text.APPROVAL_GATE_PREFIX):
+        return refuse
     if pause.gate == PROMOTION or pause.reason == INCONCLUSIVE:
         return commands.promote
     return partial(commands.approve, gate=pause.gate)

@@ -45,6 +45,8 @@ class RolloutHandle(Protocol):
 
     plain: str
     namespace: str
+    is_controlled: bool = False
+    """True for a Rollout object. Only its controller writes its record, so commands are requests to the controller."""
 
     @property
     def name(self) -> str:

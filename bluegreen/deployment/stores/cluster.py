@@ -16,6 +16,7 @@ from attrs import evolve
 
 from bluegreen.backends import kubernetes
 from bluegreen.backends.kubernetes import Connection
+from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import AlreadyExists, Forbidden, NotFound
 from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, POD, ROLLOUTS, SERVICE, Kind, Object, labels_of
 from bluegreen.backends.kubernetes.preflight import object_warnings
@@ -305,12 +306,18 @@ class ControlledRollout(ClusterRollout):
     CLI commands can read its state with the user's own permissions, but cannot reconcile it themselves.
     """
 
+    is_controlled = True
+
     def __init__(self, cluster: ClusterRolloutStore, kind: Kind, plain: str, namespace: str) -> None:
         super().__init__(cluster, plain, namespace)
         self.kind = kind
 
     async def driver(self) -> str:
         return "its controller"
+
+    async def api(self) -> Api:
+        """Return the client for the cluster, which has the user's own permissions."""
+        return (await self._cluster.connection()).api
 
     async def stored(self) -> Stored:
         return await (await self._records()).load()

@@ -33,7 +33,7 @@ def effective_record(body: Object, rollout: Rollout, record: Record | None, now:
     record = latest_record(body, rollout, record, now)
     if record is None:
         return None
-    return abort_for_canary(body, apply_client_requests(body, record, now), now)
+    return abort_for_canary(body, apply_client_requests(body, record, now, rollout), now)
 
 
 def check_not_deleted(body: Object) -> None:

@@ -1,0 +1,115 @@
+"""The requests that `bluegreen promote`, `abort`, `approve` and `retry` leave in a Rollout's status.
+
+Only the controller writes the record. Argo's status fields cannot carry a gate, a reason or a user's name, and Argo's
+CRD drops any other field. So each request is a status condition of its own, with JSON as its message. The controller
+removes the condition in the write that records the result.
+
+A client also sets Argo's field for the same request if there is one, which an older controller acts on.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+from datetime import datetime
+from typing import Any, Final
+
+from attrs import asdict, frozen
+
+from bluegreen.backends.kubernetes.client.kinds import Object
+from bluegreen.controller.status.parser import conditions_in, format_time
+from bluegreen.core import commands, stored_text
+from bluegreen.core.history import WHY_MAX
+from bluegreen.core.record import Record
+from bluegreen.core.spec import RevisionId, Rollout
+from bluegreen.engine.validation import must_have_gate
+from bluegreen.errors import IllegalCommand
+
+REQUEST_PREFIX: Final = "bluegreen.dev/Request-"
+"""The start of the type of a request's condition. The rest is the request's ID."""
+_NAME_MAX: Final = 100
+
+
+@frozen
+class CommandRequest:
+    """A command for one revision in one attempt. `by` is the name that the client claims, which nothing verifies."""
+
+    id: str
+    command: str
+    revision: str = ""
+    attempt: int = 0
+    gate: str = ""
+    by: str = ""
+    reason: str = ""
+
+    @property
+    def author(self) -> str:
+        """The name for the history, marked so that it cannot pass for the name of a verified approver."""
+        return f"{self.by} (unverified)" if self.by else "a client"
+
+    def condition(self, now: datetime) -> dict[str, Any]:
+        """Return the status condition that carries this request."""
+        message = json.dumps({name: value for name, value in asdict(self).items() if value and name != "id"})
+        times = dict.fromkeys(("lastTransitionTime", "lastUpdateTime"), format_time(now))
+        return {"type": REQUEST_PREFIX + self.id, "status": "True", "reason": "Requested", "message": message, **times}
+
+    def is_for(self, record: Record) -> bool:
+        """Return True if the request names the record's current revision and attempt."""
+        return (self.revision, self.attempt) == (record.current, record.attempt)
+
+    def apply(self, record: Record, rollout: Rollout | None, now: datetime) -> Record:
+        """Return the record with the command applied. Raises `StaleCommand` or `IllegalCommand`.
+
+        Without `rollout`, the name of an ordinary gate is not checked.
+        """
+        revision = RevisionId(self.revision)
+        commands.must_be_in_attempt(record, revision, self.attempt)
+        match self.command:
+            case "promote":
+                return commands.promote(record, revision, self.author, now)
+            case "promote-full":
+                return commands.promote_full(record, revision, self.author, now)
+            case "abort":
+                return commands.abort(record, revision, self.author, now, why=self.reason)
+            case "retry":
+                return commands.retry(record, revision, self.author, now)
+            case "approve":
+                self._check_gate(rollout)
+                return commands.approve(record, revision, self.author, now, gate=self.gate, why=self.reason)
+            case _:
+                raise IllegalCommand("the request is malformed, or is for a newer controller")
+
+    def _check_gate(self, rollout: Rollout | None) -> None:
+        has_rule = rollout is not None and any(rule.gate == self.gate for rule in rollout.policy.approvals)
+        reserved = self.gate.startswith((stored_text.APPROVAL_GATE_PREFIX, stored_text.APPROVER_PREFIX))
+        if reserved or (has_rule and self.gate == stored_text.WINDOW_GATE):
+            raise IllegalCommand(f"only a RolloutApproval can approve {self.gate}, and bluegreen approve creates one")
+        if rollout is not None:
+            must_have_gate(rollout, self.gate)
+
+
+def requests_in(body: Object) -> Iterator[CommandRequest]:
+    """Yield the requests in an object's status, oldest first. A malformed one has an empty `command`."""
+    for condition in conditions_in(body):
+        if condition["type"].startswith(REQUEST_PREFIX):
+            yield _parse(_text(condition["type"].removeprefix(REQUEST_PREFIX), _NAME_MAX), condition.get("message"))
+
+
+def request_types(body: Object) -> list[str]:
+    """Return the types of the conditions that carry requests."""
+    return [condition["type"] for condition in conditions_in(body) if condition["type"].startswith(REQUEST_PREFIX)]
+
+
+def _parse(request_id: str, message: Any) -> CommandRequest:
+    try:
+        fields = json.loads(message)
+        texts = {name: _text(fields.get(name, ""), WHY_MAX) for name in ("command", "revision", "gate", "reason")}
+        by = _text(fields.get("by", ""), _NAME_MAX)
+        return CommandRequest(request_id, attempt=int(fields.get("attempt", 0)), by=" ".join(by.split()), **texts)
+    except (ValueError, TypeError, AttributeError, OverflowError, RecursionError):
+        return CommandRequest(request_id, "")
+
+
+def _text(value: str, limit: int) -> str:
+    """Shorten a client's text, and replace unpaired surrogates, which could not be stored."""
+    return value[:limit].encode(errors="replace").decode()

@@ -1,0 +1,10 @@
+"""Commands for a Rollout object. Only its controller writes the record, so each command is a request.
+
+rollout_object   reads the object and its record
+send             leaves a request in the object's status
+approval         creates a RolloutApproval
+receipt          what was sent, and whether the controller has recorded it
+follow           follows the release afterwards
+
+These need to read only the Rollout object, so they work with the smallest roles, and while the spec is invalid.
+"""

@@ -1,0 +1,81 @@
+"""Approves or rejects a gate that has an approval rule, by creating a RolloutApproval in the user's own name."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from bluegreen.backends.kubernetes.client.errors import Forbidden, NotInstalled, Refused
+from bluegreen.backends.kubernetes.client.kinds import ROLLOUT_APPROVAL, Kind
+from bluegreen.core import commands
+from bluegreen.core.record import RECOVERING, Degraded, Healthy, Promoting, Record
+from bluegreen.core.spec import ApprovalRule, Rollout
+from bluegreen.core.stored_text import APPROVAL_GATE_PREFIX, WINDOW_GATE
+from bluegreen.deployment.commands import OperatorCommand
+from bluegreen.deployment.controlled.receipt import ApprovalReceipt
+from bluegreen.deployment.controlled.rollout_object import RolloutObject, server_message
+from bluegreen.errors import IllegalCommand, PermanentBackendError
+
+_SELF_REVIEW: Final = Kind("authentication.k8s.io/v1", "SelfSubjectReview", "selfsubjectreviews", namespaced=False)
+
+
+def rule_for(order: OperatorCommand, rollout: Rollout | None, record: Record) -> ApprovalRule | None:
+    """Return the approval rule of the command's gate, or None if it is an ordinary gate.
+
+    `rollout` is None if its policy cannot be read. Every gate that has not started as an ordinary one is then taken to
+    have a rule. Raises `IllegalCommand` for a gate `approval/NAME` without a rule.
+    """
+    name = order.gate.removeprefix(APPROVAL_GATE_PREFIX)
+    if rollout is None:
+        is_ordinary = name == order.gate != WINDOW_GATE and any(memory.gate == name for memory in record.gates)
+        return None if is_ordinary else ApprovalRule(name)
+    rule = next((rule for rule in rollout.policy.approvals if rule.gate == name), None)
+    if rule is None and name != order.gate:
+        known = ", ".join(rule.gate for rule in rollout.policy.approvals) or "none"
+        raise IllegalCommand(f"the rollout has no approval rule for the gate {name!r}; its rules: {known}")
+    return rule
+
+
+async def create_approval(
+    current: RolloutObject, order: OperatorCommand, rule: ApprovalRule, *, is_declared: bool
+) -> ApprovalReceipt:
+    """Create the RolloutApproval for the current attempt. `is_declared` is False if `rule` is only assumed."""
+    _check_open(current, order, rule)
+    metadata = current.body["metadata"]
+    review = await current.api.create(_SELF_REVIEW, "", {})
+    approver = str(review["status"]["userInfo"]["username"])
+    spec = {
+        "rollout": metadata["name"],
+        "revision": order.revision,
+        "attempt": current.record.attempt,
+        "gate": rule.gate,
+        "decision": order.name,
+        "approver": approver,
+        **({"reason": order.reason} if order.reason else {}),
+    }
+    body = {"metadata": {"generateName": f"{metadata['name']}-"}, "spec": spec}
+    try:
+        created = await current.api.create(ROLLOUT_APPROVAL, metadata["namespace"], body)
+    except NotInstalled as error:
+        remedy = "install it with bluegreen install --with approvals"
+        raise PermanentBackendError("the cluster does not have the kind RolloutApproval", remedy=remedy) from error
+    except (Forbidden, Refused) as error:
+        problem = f"the API server refused the decision of {approver} on gate {rule.gate}: {server_message(error)}"
+        remedy = "an approver needs the verb create on rolloutapprovals, and the verb approve on this gate"
+        raise PermanentBackendError(problem, remedy=remedy) from error
+    needed = rule.min_approvals if is_declared else None
+    name = created["metadata"]["name"]
+    return ApprovalReceipt(current.record.attempt, name, rule.gate, approver, order.name == "approve", needed)
+
+
+def _check_open(current: RolloutObject, order: OperatorCommand, rule: ApprovalRule) -> None:
+    """Raise `StaleCommand` or `IllegalCommand` if the decision could no longer count."""
+    record = current.record
+    commands.must_be_current(record, order.revision, f"{order.name} {rule.gate} for")
+    if order.attempt is not None:
+        commands.must_be_in_attempt(record, order.revision, order.attempt)
+    phase = record.phase
+    if isinstance(phase, Degraded) and phase.reason not in RECOVERING:
+        raise IllegalCommand(f"revision {order.revision} is Degraded: use retry to start a new attempt")
+    if isinstance(phase, Healthy) or (isinstance(phase, Promoting) and current.status.active == order.revision):
+        hint = "there is nothing left to approve" if order.name == "approve" else "use abort or undo to roll back"
+        raise IllegalCommand(f"revision {order.revision} already has the live traffic: {hint}")

@@ -1,0 +1,100 @@
+"""What a command sent to a controller, and how to find out whether the controller has recorded it."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from datetime import UTC, datetime
+from typing import TypeAlias
+
+from attrs import frozen
+
+from bluegreen.controller.status.client_requests import NO_EFFECT, carry_out_requests, request_mark
+from bluegreen.controller.status.command_requests import REQUEST_PREFIX, request_types
+from bluegreen.controller.status.parser import conditions_in
+from bluegreen.controller.status.record_condition import record_text
+from bluegreen.core import stored_text
+from bluegreen.core.record import Degraded, Healthy, Record
+from bluegreen.deployment.controlled.rollout_object import RolloutObject
+from bluegreen.errors import Conflict, IllegalCommand
+
+_RECORDED = "The controller has recorded the request."
+
+
+@frozen
+class RequestReceipt:
+    """A request in the Rollout's status. `id` is empty if none was needed, because the same one was made before.
+
+    `record_json` is the record that the request was validated against.
+    """
+
+    attempt: int
+    id: str = ""
+    record_json: str = ""
+    has_argo_form: bool = False
+
+    async def confirmation(self, current: RolloutObject) -> str | None:
+        """Return a sentence that confirms the request, or None while it waits. Raises `IllegalCommand` if ignored."""
+        if not self.id:
+            _, results = carry_out_requests(current.body, current.record, datetime.now(UTC))
+            return None if any(result.changed for result in results) else _RECORDED
+        if REQUEST_PREFIX + self.id in request_types(current.body):
+            return None if record_text(current.body) == self.record_json else await self._withdraw(current)
+        for entry in current.record.history:
+            why = entry.why.removesuffix(request_mark(self.id))
+            if entry.what == stored_text.IGNORED and why != entry.why and not why.endswith(NO_EFFECT):
+                raise IllegalCommand(f"the controller ignored the request to {why}")
+        return _RECORDED
+
+    async def _withdraw(self, current: RolloutObject) -> str | None:
+        """Remove the condition that an older controller has passed over, so that no later one carries it out."""
+        others = [item for item in conditions_in(current.body) if item["type"] != REQUEST_PREFIX + self.id]
+        with suppress(Conflict):
+            await current.patch_status({"conditions": others})
+            if not self.has_argo_form:
+                raise IllegalCommand("the controller is too old for this request, so nothing was changed: upgrade it")
+            return "The controller is older than this command, so the history has neither your name nor your reason."
+        return None
+
+    def delay_notice(self, current: RolloutObject) -> str:
+        """Explain that the request has not been recorded."""
+        cause = "is running" if self.has_argo_form or not self.id else "is running, and is not older than this command"
+        return (
+            "No controller has recorded the request, so it has had no effect yet. It stays in the Rollout object until "
+            f"a controller carries it out. Check that the controller {cause}."
+        )
+
+
+@frozen
+class ApprovalReceipt:
+    """A RolloutApproval named `name`. `needed` is the rule's `minApprovals`, or None if the rule cannot be read."""
+
+    attempt: int
+    name: str
+    gate: str
+    approver: str
+    approved: bool
+    needed: int | None
+
+    async def confirmation(self, current: RolloutObject) -> str | None:
+        """Return a sentence that confirms the decision, or None while the controller has not counted it."""
+        record = current.record
+        if self.approved and self.approver in (approvers := self._approvers(record)):
+            count = f"{len(approvers)} of {self.needed}" if self.needed else str(len(approvers))
+            noun = "approval" if (self.needed or len(approvers)) == 1 else "approvals"
+            return f"Gate {self.gate} has {count} {noun}: {', '.join(approvers)}."
+        has_ended = record.attempt != self.attempt or isinstance(record.phase, Healthy | Degraded)
+        return "" if has_ended else None
+
+    def _approvers(self, record: Record) -> list[str]:
+        key = (stored_text.APPROVER_PREFIX + self.gate, self.attempt)
+        return sorted({entry.by for entry in record.approvals if (entry.gate, entry.attempt) == key})
+
+    def delay_notice(self, current: RolloutObject) -> str:
+        """Explain that the decision has not been counted."""
+        return (
+            f"No controller has counted RolloutApproval {self.name} yet. Check that the controller is running, and "
+            f"that the policy has a rule for the gate {self.gate}. Its last message: {current.record.phase.message}"
+        )
+
+
+Receipt: TypeAlias = RequestReceipt | ApprovalReceipt

@@ -1,0 +1,69 @@
+"""Reads a Rollout object and the record in its status."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from attrs import frozen
+
+from bluegreen.backends.kubernetes.client.api import Api
+from bluegreen.backends.kubernetes.client.errors import NotFound, NotInstalled
+from bluegreen.backends.kubernetes.client.kinds import Kind, Object
+from bluegreen.backends.kubernetes.rollout_client import RolloutStatus
+from bluegreen.controller.argo.takeover import is_written_by_argo
+from bluegreen.controller.status.record_condition import record_in
+from bluegreen.core.record import Record
+from bluegreen.deployment.stores.base import NoSuchRollout, RolloutHandle
+from bluegreen.deployment.stores.cluster import ControlledRollout
+from bluegreen.errors import IllegalCommand, PermanentBackendError
+
+
+class NotManaged(IllegalCommand):
+    """The Rollout object has no current record: bluegreen's controller has not seen it, or Argo's manages it."""
+
+
+@frozen
+class RolloutObject:
+    """One version of a Rollout object. `record` is what the controller saved, without the requests that wait."""
+
+    api: Api
+    kind: Kind
+    body: Object
+    record: Record
+
+    @staticmethod
+    async def read(handle: RolloutHandle) -> RolloutObject:
+        """Fetch the object. Raises `NoSuchRollout` if it is deleted, and `NotManaged` if it has no current record."""
+        assert isinstance(handle, ControlledRollout)
+        api = await handle.api()
+        try:
+            body = await api.get(handle.kind, handle.namespace, handle.plain)
+        except NotInstalled:
+            raise
+        except NotFound:
+            body = None
+        if body is None or "deletionTimestamp" in body["metadata"]:
+            raise NoSuchRollout(f"Rollout {handle.name} was deleted")
+        record = record_in(body)
+        if record is None or is_written_by_argo(body):
+            raise NotManaged(
+                f"{handle.name} is a Rollout object that bluegreen's controller does not manage: start that "
+                "controller, or use kubectl argo rollouts if Argo's controller manages it"
+            )
+        return RolloutObject(api, handle.kind, body, record)
+
+    @property
+    def status(self) -> RolloutStatus:
+        """The status fields that Argo defines."""
+        return RolloutStatus.of(self.body)
+
+    async def patch_status(self, fields: dict[str, Any]) -> None:
+        """Change status fields. Raises `Conflict` if the object has changed since it was read."""
+        metadata = self.body["metadata"]
+        patch = {"metadata": {"resourceVersion": metadata["resourceVersion"]}, "status": fields}
+        await self.api.patch(self.kind, metadata["namespace"], metadata["name"], patch, part="status")
+
+
+def server_message(error: PermanentBackendError) -> str:
+    """Return the API server's refusal without the client's general remedy, which is about manifests and Roles."""
+    return str(error).removesuffix(f" ({error.remedy})")

@@ -1,0 +1,63 @@
+"""Leaves a command in the status of a Rollout object, for its controller to validate again and record."""
+
+from __future__ import annotations
+
+import secrets
+from contextlib import suppress
+from datetime import UTC, datetime
+
+from bluegreen.backends.kubernetes.client.errors import Forbidden
+from bluegreen.controller.status.client_requests import argo_fields, carry_out_requests
+from bluegreen.controller.status.command_requests import CommandRequest
+from bluegreen.controller.status.parser import conditions_in
+from bluegreen.controller.status.record_condition import record_text
+from bluegreen.core.history import WHY_MAX
+from bluegreen.core.spec import Rollout
+from bluegreen.deployment.commands import OperatorCommand, cannot_reject
+from bluegreen.deployment.controlled.approval import create_approval, rule_for
+from bluegreen.deployment.controlled.receipt import Receipt, RequestReceipt
+from bluegreen.deployment.controlled.rollout_object import RolloutObject, server_message
+from bluegreen.deployment.run import user
+from bluegreen.deployment.stores.base import RolloutHandle
+from bluegreen.errors import Conflict, PermanentBackendError, SpecError
+
+
+async def send_to_controller(handle: RolloutHandle, order: OperatorCommand) -> Receipt:
+    """Validate the command as the controller will, and send it. See `send_command`."""
+    rollout = None
+    if order.name in ("approve", "reject"):
+        with suppress(Forbidden, SpecError):  # an approver may be unable to read the policy
+            rollout = await handle.declared()
+        current = await RolloutObject.read(handle)
+        if rule := rule_for(order, rollout, current.record):
+            return await create_approval(current, order, rule, is_declared=rollout is not None)
+        if order.name == "reject":
+            raise cannot_reject(order.gate)
+    while True:
+        try:
+            return await _leave_request(await RolloutObject.read(handle), order, rollout)
+        except Conflict:
+            continue
+        except Forbidden as error:
+            problem = f"cannot {order.name} {handle.name}: {server_message(error)}"
+            raise PermanentBackendError(problem, remedy="the role rollout-promoter has the permission") from error
+
+
+async def _leave_request(current: RolloutObject, order: OperatorCommand, rollout: Rollout | None) -> Receipt:
+    """Add the request to those that wait, unless it would have no effect. Raises `Conflict` if the object changed."""
+    record = current.record
+    now = datetime.now(UTC)
+    attempt = record.attempt if order.attempt is None else order.attempt
+    reason = order.reason[:WHY_MAX]
+    request = CommandRequest(secrets.token_hex(4), order.name, order.revision, attempt, order.gate, user(), reason)
+    fields = argo_fields(request, record) if request.is_for(record) else {}
+    change = {**fields, "conditions": [*conditions_in(current.body), request.condition(now)]}
+    requested = {**current.body, "status": {**current.body["status"], **change}}
+    _, results = carry_out_requests(requested, record, now, rollout)
+    result = next(result for result in results if result.id == request.id)
+    if result.error is not None:
+        raise result.error
+    if not result.changed:
+        return RequestReceipt(attempt)
+    await current.patch_status(change)
+    return RequestReceipt(attempt, request.id, record_text(current.body), has_argo_form=bool(fields))
