@@ -61,6 +61,9 @@ def promote(record: Record, revision: RevisionId, by: str, now: datetime) -> Rec
 def approve(record: Record, revision: RevisionId, by: str, now: datetime, *, gate: str) -> Record:
     """Approve the named gate for this revision in the current attempt."""
     _must_be_current(record, revision, "promote" if gate == PROMOTION else f"approve {gate} for")
+    if gate.startswith((stored_text.APPROVAL_GATE_PREFIX, stored_text.APPROVER_PREFIX)):
+        rule = gate.partition("/")[2]
+        raise IllegalCommand(f"gate {gate} counts only RolloutApproval objects: use bluegreen approve --gate {rule}")
     if record.approved(gate):
         return record
     phase = record.phase
@@ -77,7 +80,9 @@ def approve(record: Record, revision: RevisionId, by: str, now: datetime, *, gat
 
 
 def promote_full(record: Record, revision: RevisionId, by: str, now: datetime) -> Record:
-    """Return the record with every gate of this attempt skipped. The history notes who requested it (`by`).
+    """Return the record with the gates of this attempt skipped, except approvals and windows.
+
+    The history notes who requested it (`by`).
 
     If the attempt has already failed (Degraded), this requests a new attempt without gates. In both cases, traffic
     moves to the revision only once its replicas are available.
@@ -95,7 +100,9 @@ def promote_full(record: Record, revision: RevisionId, by: str, now: datetime) -
             return record
         record = record.ended_runs(now, f"skipped by {by}")
         record = evolve(record, waiver=Waiver(revision, record.attempt, stored_text.PROMOTE_FULL, by, now))
-    return noted(record, stored_text.PROMOTED_FULLY, now, by=by, why="every gate of this attempt is skipped")
+    return noted(
+        record, stored_text.PROMOTED_FULLY, now, by=by, why="this attempt skips all gates but approvals and windows"
+    )
 
 
 def terminate(record: Record, revision: RevisionId, by: str, now: datetime, *, gate: str) -> Record:

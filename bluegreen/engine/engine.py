@@ -12,6 +12,7 @@ from typing import Any, Self, TypeVar, overload
 from bluegreen import deprecated_names
 from bluegreen.core import commands
 from bluegreen.core.decide.gates import gates_of
+from bluegreen.core.decide.restrictions import window_name
 from bluegreen.core.gates import PROMOTION, Stage
 from bluegreen.core.record import Degraded, Healthy, Paused, Phase, Record
 from bluegreen.core.snapshot import Observed, RevisionState
@@ -184,14 +185,15 @@ class Engine:
         await self._command(lambda record, now: commands.promote(record, revision, by, now))
 
     async def promote_full(self, revision: RevisionId, *, by: str) -> None:
-        """Skip every gate of the current attempt. See `commands.promote_full`."""
+        """Skip the gates of the current attempt, except approvals and windows. See `commands.promote_full`."""
         await self._command(lambda record, now: commands.promote_full(record, revision, by, now))
 
     async def approve(self, revision: RevisionId, *, gate: str, by: str) -> None:
         """Approve one gate. See `commands.approve`. Raises `IllegalCommand` if the rollout has no such gate."""
         stored = await self.backend.records.load()
-        known = [candidate.name for stage in Stage for candidate in gates_of(stored.rollout or self.rollout, stage)]
-        if gate not in (*known, PROMOTION):
+        rollout = stored.rollout or self.rollout
+        known = [candidate.name for stage in Stage for candidate in gates_of(rollout, stage)]
+        if gate not in (*known, PROMOTION, window_name(rollout)):  # a calendar gives any rollout a window
             near = get_close_matches(gate, known, 1)
             hint = f"did you mean {near[0]}?" if near else f"available gates: {', '.join(known) or 'none'}"
             raise IllegalCommand(f"the rollout has no gate {gate!r}; {hint}")

@@ -30,6 +30,10 @@ Safety rules
        - Losing the record waives nothing. It is never a first deployment while another revision has replicas.
          A revision is not started while a router that selects all revisions would give it traffic before its gates.
        - Only the declared scale-down delay and rollback window give a fast track. Draining connections does not.
+       - Approvals and release windows are not waived by a first deployment or by promote-full, and must still pass when
+         the first router moves. If a first replica would get live traffic at once, they must pass before it starts.
+       - They are waived by the fast track, and for a revision that was stable and was never aborted or undone. A window
+         is also waived by promote-full while the stable revision has nothing available.
     5. An abort always rolls traffic back, subject to rule 1.
     6. All routers route to the same revision, or are being moved to it. If a split has to be kept, the rollout is
        Degraded.
@@ -67,6 +71,7 @@ Phase transitions (one decision may make several)
     Promoting -> Healthy        every router switched, and every remaining gate passed
     Promoting -> Degraded       a router switch timed out, a gate failed, the revision died, or an operator aborted
     Promoting -> Progressing    the template changed (traffic returns to the stable revision first)
+    Promoting -> Paused         a window closed, or an approval was withdrawn, before the first router moved
     Healthy -> Progressing      the template changed
     Healthy -> Degraded         the revision died while the previous one was fully available, or an operator aborted
     Degraded -> Progressing     the template changed, a retry, promote-full, or a stalled revision made progress
@@ -78,6 +83,7 @@ Modules
     lost_record                 which revision is stable if there is no record, and what a first deployment is
     phases, progressing_phase   one function for each phase
     suspension                  how checks wait while the rollout is scaled to zero
+    gate_order, restrictions    which gates an attempt must pass
     gates                       evaluating gates
     images                      which container images a revision has
     traffic                     which revision each router routes to

@@ -9,18 +9,18 @@ from attrs import evolve
 
 from bluegreen.core import stored_text
 from bluegreen.core.actions import Cancel, Task, task_label
-from bluegreen.core.check_gate import CheckGate
 from bluegreen.core.decide.decision import Plan
+from bluegreen.core.decide.gate_order import gates_of as gates_of
+from bluegreen.core.decide.gate_order import required_gates, waiver_for
 from bluegreen.core.decide.images import gate_images
 from bluegreen.core.decide.moments import clamped
+from bluegreen.core.decide.restrictions import needs_verified_approval
 from bluegreen.core.gates import (
     PROMOTION,
     Answer,
     CannotSay,
-    ClockGate,
     Gate,
     HookGate,
-    ManualGate,
     No,
     OnDeadline,
     Release,
@@ -29,58 +29,9 @@ from bluegreen.core.gates import (
     Yes,
 )
 from bluegreen.core.python_gates import MUST_HOLD_SUFFIX, MissingGate
-from bluegreen.core.record import RECOVERING, Degraded, GateMemory, Healthy, Reason, Waiver
+from bluegreen.core.record import RECOVERING, Degraded, GateMemory, Healthy, Reason
 from bluegreen.core.runs import AnalysisRun
 from bluegreen.core.snapshot import Key
-from bluegreen.core.spec import Analysis, Rollout
-from bluegreen.core.spec.check import POST_ANALYSIS, PRE_ANALYSIS
-
-
-def gates_of(rollout: Rollout, stage: Stage, *, with_missing: bool = False) -> tuple[Gate, ...]:
-    """Return the gates that run at one point of a release (`stage`), such as before promotion, in evaluation order.
-
-    Before promotion, the order is custom gates, analysis, the caller's check, pause, hooks. As in Argo, the pause
-    follows the checks that can fail (autoPromotionSeconds counts from then). The hooks run last, when traffic is about
-    to move.
-    After promotion, the order is hooks, custom gates, analysis.
-
-    A gate whose code is missing is listed before promotion. Its real stage is unknown, so `with_missing` lists it at
-    any stage.
-    """
-    custom = tuple(
-        gate
-        for gate in rollout.gates
-        if (gate.stage == stage and not _follows_analysis(gate)) or (with_missing and isinstance(gate, MissingGate))
-    )
-    hooks = tuple(gate for gate in map(HookGate, rollout.policy.hooks) if gate.stage is stage)
-    strategy = rollout.strategy
-    if stage is Stage.PRE_PROMOTION:
-        analysis = _analysis_gate(PRE_ANALYSIS, stage, strategy.pre_promotion_analysis)
-        holds = (gate for gate in rollout.gates if _follows_analysis(gate))
-        return (*custom, *analysis, *holds, *_pause_gate(rollout), *hooks)
-    if stage is Stage.POST_PROMOTION:
-        return (*hooks, *custom, *_analysis_gate(POST_ANALYSIS, stage, strategy.post_promotion_analysis))
-    return (*hooks, *custom)
-
-
-def _follows_analysis(gate: Gate) -> bool:
-    return isinstance(gate, CheckGate) or getattr(gate, "follows_analysis", False)
-
-
-def _analysis_gate(name: str, stage: Stage, analysis: Analysis | None) -> tuple[Gate, ...]:
-    if analysis is None:
-        return ()
-    # Imported on first use: it accounts for a third of the library's import time, and few callers need it at once.
-    from bluegreen.core.analysis import AnalysisGate
-
-    return (AnalysisGate(name, stage, analysis),)
-
-
-def _pause_gate(rollout: Rollout) -> tuple[Gate, ...]:
-    strategy = rollout.strategy
-    if not strategy.auto_promotion_enabled:
-        return (ManualGate(),)
-    return (ClockGate(strategy.auto_promotion_seconds),) if strategy.auto_promotion_seconds else ()
 
 
 def acknowledge(plan: Plan) -> None:
@@ -141,21 +92,7 @@ def _open_stages(plan: Plan) -> set[Stage]:
         return set() if phase.reason is Reason.FROZEN else {Stage.ON_ABORT}
     if isinstance(phase, Healthy) or record.current == record.stable:
         return set()
-    return {stage for stage in Stage if stage is not Stage.ON_ABORT and _waiver_for(plan, stage) is None}
-
-
-def _waiver_for(plan: Plan, stage: Stage) -> Waiver | None:
-    """Return the reason to skip the gates at this point of the release (`stage`), or None if they must run.
-
-    Gates are skipped after `promote --full`, in a rollback to a recent revision, and in a first deployment. There are
-    two exceptions. Gates that run after an abort are never skipped. Gates that run before the revision gets replicas
-    are not skipped in a first deployment.
-    """
-    waiver = plan.record.waived()
-    needed = stage is Stage.ON_ABORT or (
-        stage is Stage.PRE_PREVIEW and waiver and waiver.why == stored_text.FIRST_DEPLOYMENT
-    )
-    return None if needed else waiver
+    return {stage for stage in Stage if stage is not Stage.ON_ABORT and waiver_for(plan, stage) is None}
 
 
 def gates_asked(plan: Plan) -> bool:
@@ -172,18 +109,18 @@ def checks_due(plan: Plan) -> bool:
     """
     gates = gates_of(plan.rollout, Stage.PRE_PROMOTION)
     due = any(gate.name != PROMOTION or not plan.record.approved(PROMOTION) for gate in gates)
-    return due and not gates_asked(plan) and _waiver_for(plan, Stage.PRE_PROMOTION) is None
+    return due and not gates_asked(plan) and waiver_for(plan, Stage.PRE_PROMOTION) is None
 
 
-def ask(plan: Plan, stage: Stage) -> tuple[Gate, No | WaitUntil | CannotSay] | None:
-    """Evaluate the gates of one release stage, such as pre-promotion, in order.
+def ask(
+    plan: Plan, stage: Stage, only: tuple[Gate, ...] | None = None
+) -> tuple[Gate, No | WaitUntil | CannotSay] | None:
+    """Evaluate the gates of one release stage, such as pre-promotion, in order, or `only` some of them.
 
     Return the first gate that is pending or has failed, with its result. Return None if all gates have passed, or are
     skipped in this attempt.
     """
-    if _waiver_for(plan, stage):
-        return None
-    for gate in gates_of(plan.rollout, stage, with_missing=True):
+    for gate in required_gates(plan, stage) if only is None else only:
         if isinstance(gate, MissingGate) and _is_unresolved(plan, gate, stage):
             if stage is Stage.PRE_PREVIEW and _has_preview(plan):
                 continue
@@ -351,7 +288,7 @@ def _answer(plan: Plan, gate: Gate, memory: GateMemory) -> Answer:
         stable=record.stable,
         attempt=record.attempt,
         asked_at=memory.asked_at,
-        approval=record.approved(gate.name),
+        approval=None if needs_verified_approval(gate) else record.approved(gate.name),
         outcomes=record.outcomes,
         asked=record.asked,
         again=record.asked_again(gate.name),

@@ -14,6 +14,7 @@ from bluegreen.core.decide.gates import ask, ask_after_abort, failure_message, g
 from bluegreen.core.decide.progressing_phase import DEAD_AFTER_S, progressing
 from bluegreen.core.decide.refusals import concerns_router, postpone_deadline, refusal
 from bluegreen.core.decide.release_lifecycle import complete, fail
+from bluegreen.core.decide.restrictions import restrictions
 from bluegreen.core.decide.suspension import resume_analysis, suspend_analysis
 from bluegreen.core.decide.timekeeping import in_time
 from bluegreen.core.decide.traffic import (
@@ -82,6 +83,38 @@ def promoting(plan: Plan) -> None:
         why = f"revision {current} {stored_text.NOTHING_AVAILABLE}: its replicas became unavailable during promotion"
         fail(plan, Reason.NOT_AVAILABLE, why, may_freeze=moved)
         return
+    if moved or not _is_held(plan, current):
+        _switch_routers(plan, current, stable, moved=moved)
+
+
+def _is_held(plan: Plan, current: RevisionId) -> bool:
+    """Evaluate the approvals and the window again before the first router moves. Return True if one no longer passes.
+
+    A switch that was already requested is cancelled. If it takes effect first, the promotion continues.
+    """
+    gates = restrictions(plan)
+    if not gates or _had_traffic(plan, current) or (waiting := ask(plan, Stage.PRE_PROMOTION, gates)) is None:
+        return False
+    gate, answer = waiting
+    plan.remember(layers=tuple(evolve(layer, off_since=None) for layer in plan.record.layers))  # the router deadlines
+    if isinstance(answer, No) or not plan.pending_layers():
+        plan.enter(Progressing(current, plan.now))
+        return True
+    for name, state in plan.layers:
+        if state is not None:
+            end_pending(plan, name, state)
+    plan.set_message(f"the traffic switch is on hold; {waiting_message(gate, answer.reason)}")
+    return True
+
+
+def _had_traffic(plan: Plan, current: RevisionId) -> bool:
+    """Return True if the record shows that this promotion has moved traffic, although no router shows that now."""
+    later_gates = {gate.name for gate in gates_of(plan.rollout, Stage.POST_PROMOTION)}
+    is_confirmed = any(plan.record.layer(name).on == current for name, _ in plan.layers)
+    return is_confirmed or any(memory.gate in later_gates for memory in plan.record.gates)
+
+
+def _switch_routers(plan: Plan, current: RevisionId, stable: RevisionId | None, *, moved: bool) -> None:
     for name, state in plan.layers:
         if _has_switched(plan, name, state, current):
             continue

@@ -12,10 +12,11 @@ from bluegreen.core.decide.decision import Plan
 from bluegreen.core.decide.gates import ask, checks_due, failure_message, gates_asked, gates_of, reason_of
 from bluegreen.core.decide.refusals import refused_backend
 from bluegreen.core.decide.release_lifecycle import fail
+from bluegreen.core.decide.restrictions import note_decisions, rejected_gates, restrictions
 from bluegreen.core.decide.suspension import resume_analysis, suspend_analysis
 from bluegreen.core.decide.timekeeping import in_time, time_notes
 from bluegreen.core.decide.traffic import all_followed, bring_back, preview_behind, router_names, stranded, track
-from bluegreen.core.gates import PROMOTION, CannotSay, No, Stage, WaitUntil
+from bluegreen.core.gates import PROMOTION, CannotSay, Gate, No, Stage, WaitUntil
 from bluegreen.core.outages import reason_text, unserved_routers
 from bluegreen.core.record import RECOVERING, Degraded, Healthy, Paused, PauseReason, Progressing, Promoting, Reason
 from bluegreen.core.snapshot import Everything
@@ -66,32 +67,62 @@ def _advance(plan: Plan) -> None:
     if current == stable:
         _return_to_stable(plan, current)
         return
-    if not (forced or _may_prepare(plan, stable)):
-        _wait_for_rollback(plan, current, stable)
-        return
-    if stable is None and waiver is None and (routers := _routers_that_bypass_gates(plan, current)):
-        _wait_for_stable(plan, current, routers)
-        return
-    if not _gates_passed(plan, Stage.PRE_PREVIEW):
-        return  # the revision gets no replicas until these gates pass
-    plan.preparing = True
-    plan.full_size = waiver is not None
-    if why := _start_failure(plan, current):
-        fail(plan, Reason.NOT_AVAILABLE, why)
-        return
-    _prepare(plan, current, stable, forced)
-    if forced and stable is not None and not isinstance(plan.record.phase, Promoting):
-        bring_back(plan, stable, empty_only=True)
-    if stable is not None and isinstance(plan.record.phase, Progressing | Paused):
+    note_decisions(plan)
+    if _gates_passed(plan, Stage.PRE_PROMOTION, rejected_gates(plan)) and _may_start(plan, current, stable, forced):
+        _start(plan, current, stable, forced)
+    if forced and stable is not None and not (plan.given_up or isinstance(plan.record.phase, Promoting)):
+        bring_back(plan, stable, empty_only=not _is_held_off_target(plan, current))
+    if plan.preparing and stable is not None and isinstance(plan.record.phase, Progressing | Paused):
         _report_if_stranded(plan, current, stable)
 
 
-def _gates_passed(plan: Plan, stage: Stage) -> bool:
-    """Return True if all gates of `stage` (such as pre-promotion) have passed.
+def _may_start(plan: Plan, current: RevisionId, stable: RevisionId | None, forced: bool) -> bool:
+    """Return True if the revision may have replicas. Otherwise set the phase that says what it is waiting for."""
+    if not (forced or _may_prepare(plan, stable)):
+        _wait_for_rollback(plan, current, stable)
+        return False
+    if stable is None and plan.record.waived() is None and (routers := _routers_that_bypass_gates(plan, current)):
+        _wait_for_stable(plan, current, routers)
+        return False
+    if not _gates_passed(plan, Stage.PRE_PREVIEW):
+        return False
+    is_exposed = stable is None and _first_replica_gets_traffic(plan, current)
+    return not is_exposed or _gates_passed(plan, Stage.PRE_PROMOTION, restrictions(plan))
+
+
+def _start(plan: Plan, current: RevisionId, stable: RevisionId | None, forced: bool) -> None:
+    plan.preparing = True
+    plan.full_size = plan.record.waived() is not None
+    if why := _start_failure(plan, current):
+        fail(plan, Reason.NOT_AVAILABLE, why)
+    else:
+        _prepare(plan, current, stable, forced)
+
+
+def _first_replica_gets_traffic(plan: Plan, current: RevisionId) -> bool:
+    """Return True if the revision has no replicas, and a router may send live traffic to the first one."""
+    state = plan.revisions.get(current)
+    return not (state and state.replicas) and any(
+        router is None or router.active == current or isinstance(router.active, Everything) for _, router in plan.layers
+    )
+
+
+def _is_held_off_target(plan: Plan, current: RevisionId) -> bool:
+    """Return True if an approval or a window holds a `promote --full` while some router routes to another revision.
+
+    The wait may be long, so traffic must not stay split, or on the revision of an unfinished release.
+    """
+    phase = plan.record.phase
+    is_held = isinstance(phase, Paused) and bool(phase.gate)
+    return is_held and any(state is not None and state.active != current for _, state in plan.layers)
+
+
+def _gates_passed(plan: Plan, stage: Stage, only: tuple[Gate, ...] | None = None) -> bool:
+    """Return True if all gates of `stage` (such as pre-promotion), or `only` the given ones, have passed.
 
     Otherwise pause the rollout if a gate is pending, or fail the attempt if a gate has failed.
     """
-    if (waiting := ask(plan, stage)) is None:
+    if (waiting := ask(plan, stage, only)) is None:
         return True
     gate, answer = waiting
     match answer:

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 from bluegreen.core.spec.analysis import Analysis, Metric
 from bluegreen.core.spec.policy import Hook, HookPoint, OnDeadline
+from bluegreen.core.spec.restriction_check import approval_problems, window_problems
 from bluegreen.core.spec.sequential_check import sequential_test_problems
 from bluegreen.errors import Problem
 
@@ -75,6 +76,8 @@ def problems(rollout: Rollout) -> list[Problem]:
             errors.append(Problem(path, f"{value} is {reason}", f"the maximum is {MOST}"))
     errors += _name_problems(rollout) + _relation_problems(rollout)
     errors += hook_problems(rollout.policy.hooks, ("spec", "policy", "hooks"))
+    errors += approval_problems(rollout.policy.approvals, ("spec", "policy", "approvals"))
+    errors += window_problems(rollout.policy.windows, ("spec", "policy", "windows"))
     for key, analysis in (
         (PRE_ANALYSIS, rollout.strategy.pre_promotion_analysis),
         (POST_ANALYSIS, rollout.strategy.post_promotion_analysis),
@@ -118,6 +121,7 @@ def _gate_problems(rollout: Rollout) -> list[Problem]:
     strategy = rollout.strategy
     custom = [gate.name for gate in rollout.gates]
     declared = [f"{hook.point}/{hook.name}" for hook in rollout.policy.hooks]
+    declared += [f"approval/{rule.gate}" for rule in rollout.policy.approvals]
     if not strategy.auto_promotion_enabled or strategy.auto_promotion_seconds:
         declared.append(PROMOTION)  # a custom gate with this name could end the manual pause
     if strategy.pre_promotion_analysis:

@@ -7,10 +7,12 @@ from collections.abc import Iterator
 from bluegreen.core import stored_text
 from bluegreen.core.actions import Point
 from bluegreen.core.decide.gates import gates_of
+from bluegreen.core.decide.restrictions import declared_restrictions
 from bluegreen.core.gates import OnDeadline, Release, Stage, Yes
 from bluegreen.core.record import Healthy, Record
 from bluegreen.core.snapshot import Nothing
 from bluegreen.core.spec import RevisionId, Rollout
+from bluegreen.testing.invariants.restrictions import broken_restrictions
 from bluegreen.testing.invariants.trace_queries import Broken, Facts, has_failed, is_active_point
 from bluegreen.testing.trace import Turn
 
@@ -46,6 +48,8 @@ def check_all_gates_passed(facts: Facts) -> Iterator[Broken]:
         event = f"{turn.who} promoted {revision} on router {action.layer} in attempt {record.attempt}"
         for problem in _gates_not_passed(turn.look.rollout, record, revision, Stage.PRE_PREVIEW, Stage.PRE_PROMOTION):
             yield Broken(landed.number, f"{event} although {problem}")
+        if not any(router and router.active == revision for router in turn.layers.values()):
+            yield from (Broken(landed.number, f"{event} although {why}") for why in broken_restrictions(turn))
         current = landed.after.record
         if current is not None and current.attempt != record.attempt and current.stable != revision:
             yield Broken(landed.number, f"{event}, but the write took effect in attempt {current.attempt}")
@@ -93,7 +97,8 @@ def _check_passes_justified(turn: Turn) -> Iterator[Broken]:
     already_passed = (
         {(entry.gate, entry.attempt) for entry in before.gates if entry.answer == "yes"} if before else set()
     )
-    gates = {gate.name: gate for stage in Stage for gate in gates_of(rollout, stage)}
+    restricting = declared_restrictions(rollout)  # these depend on the snapshot, and are checked when traffic moves
+    gates = {gate.name: gate for stage in Stage for gate in gates_of(rollout, stage) if gate not in restricting}
     for memory in record.gates:
         if memory.answer != "yes" or (memory.gate, memory.attempt) in already_passed or memory.gate not in gates:
             continue

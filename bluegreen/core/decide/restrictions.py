@@ -1,0 +1,116 @@
+"""The gates that restrict who may promote and when: approvals and the release window.
+
+Unlike other gates, they also apply to a first deployment and to `promote --full`, and they must keep passing until the
+first router has moved. They never hold a return to a revision that was stable.
+"""
+
+from __future__ import annotations
+
+from attrs import evolve
+
+from bluegreen.core import stored_text
+from bluegreen.core.approvals import ApprovalGate
+from bluegreen.core.commands import fast_track_reason
+from bluegreen.core.decide.decision import Plan
+from bluegreen.core.gates import Gate
+from bluegreen.core.record import Approval
+from bluegreen.core.spec import ApprovalRule, Rollout
+from bluegreen.core.spec.restriction_check import APPROVERS_MAX
+from bluegreen.core.windows import WindowGate
+
+
+def declared_restrictions(rollout: Rollout) -> tuple[Gate, ...]:
+    """Return the approval gates and the window gate that the rollout's policy declares, without their inputs."""
+    policy = rollout.policy
+    approvals = (ApprovalGate(rule) for rule in policy.approvals if rule.gate != stored_text.WINDOW_GATE)
+    return (*approvals, *([WindowGate(policy.windows, name=window_name(rollout))] if policy.windows else ()))
+
+
+def window_name(rollout: Rollout) -> str:
+    """Return the name of the window gate. A custom gate that is named `window` keeps its name."""
+    is_taken = any(gate.name == stored_text.WINDOW_GATE for gate in rollout.gates)
+    return "calendar/window" if is_taken else stored_text.WINDOW_GATE
+
+
+def restrictions(plan: Plan) -> tuple[Gate, ...]:
+    """Return the approval gates and the window gate of the current attempt, with their inputs from the snapshot."""
+    policy = plan.rollout.policy
+    name = window_name(plan.rollout)
+    # A gate that has started is also kept when its calendar is deleted, so that it passes and is not left pending.
+    has_window = policy.windows or plan.snapshot.calendars or any(memory.gate == name for memory in plan.record.gates)
+    if not (policy.approvals or has_window) or fast_track_reason(plan.record):
+        return ()
+    approvals = {rule.gate: _approval_gate(plan, rule) for rule in policy.approvals}
+    override = approvals.pop(stored_text.WINDOW_GATE, None)
+    exemption = _rollback_exemption(plan) or _outage_exemption(plan)
+    window = WindowGate(policy.windows, plan.snapshot.calendars, override, exemption, name)
+    return (*approvals.values(), *([window] if has_window else ()))
+
+
+def needs_verified_approval(gate: Gate) -> bool:
+    """Return True if an operator's `approve` command, whose user name is only claimed, does not pass the gate."""
+    return isinstance(gate, ApprovalGate) or (isinstance(gate, WindowGate) and gate.override is not None)
+
+
+def rejected_gates(plan: Plan) -> tuple[Gate, ...]:
+    """Return the approval gates that a user has rejected in the current attempt."""
+    return tuple(gate for gate in restrictions(plan) if isinstance(gate, ApprovalGate) and gate.rejection)
+
+
+def note_decisions(plan: Plan) -> None:
+    """Add each new approval to the record and its history. Add a rejection to the history: it ends the attempt."""
+    record = plan.record
+    assert record.current is not None  # every attempt has a revision
+    for rule in plan.rollout.policy.approvals if restrictions(plan) else ():
+        gate = _approval_gate(plan, rule)
+        known = _recorded_approvers(plan, rule)
+        new = [approval for approval in gate.approvals if approval.approver not in known]
+        for approval in new[: max(APPROVERS_MAX - len(known), 0)]:
+            name = stored_text.APPROVER_PREFIX + rule.gate
+            stored = Approval(name, record.current, record.attempt, approval.approver, plan.now)
+            plan.remember(approvals=(*plan.record.approvals, stored))
+            plan.note(f"{stored_text.APPROVED} {rule.gate}", by=approval.approver, why=approval.reason)
+        if gate.rejection and rule.gate != stored_text.WINDOW_GATE:
+            plan.note(f"{stored_text.REJECTED} {rule.gate}", by=gate.rejection.approver, why=gate.rejection.reason)
+
+
+def _approval_gate(plan: Plan, rule: ApprovalRule) -> ApprovalGate:
+    was_complete = len(_recorded_approvers(plan, rule)) >= rule.min_approvals
+    gate = ApprovalGate(rule, plan.snapshot.approvals, _rollback_exemption(plan), was_complete)
+    if not isinstance(gate.decisions, tuple):
+        return gate
+    subject = (rule.gate, plan.record.current, plan.record.attempt)
+    own = (decision for decision in gate.decisions if (decision.gate, decision.revision, decision.attempt) == subject)
+    return evolve(gate, decisions=tuple(own))
+
+
+def _recorded_approvers(plan: Plan, rule: ApprovalRule) -> set[str]:
+    return {entry.by for entry in plan.record.approvals if entry.gate == stored_text.APPROVER_PREFIX + rule.gate}
+
+
+def _rollback_exemption(plan: Plan) -> str:
+    """Return why the attempt is a rollback, or "". Its revision must have been stable, and never aborted or undone."""
+    is_rollback = plan.record.current in plan.record.proven or _was_adopted(plan)
+    return "not required, because this revision was stable before" if is_rollback else ""
+
+
+def _was_adopted(plan: Plan) -> bool:
+    """Return True if the current revision was live when the record was created, and has not been aborted since."""
+    current = plan.record.current
+    was_adopted = False
+    for entry in plan.record.history:
+        if entry.what == stored_text.ADOPTED and entry.why.startswith(stored_text.adopted_revision(current)):
+            was_adopted = True
+        elif entry.revision == current and entry.what in (stored_text.ABORTED, stored_text.COMPLETED):
+            was_adopted = False  # from then on, `proven` has the answer
+    return was_adopted
+
+
+def _outage_exemption(plan: Plan) -> str:
+    """Return why no window holds this `promote --full`, or ""."""
+    waiver = plan.record.waived()
+    stable = plan.record.stable
+    is_down = stable is not None and plan.workloads is not None and not plan.available(stable)
+    if waiver and waiver.why == stored_text.PROMOTE_FULL and is_down:
+        return f"not required for promote --full, because revision {stable} {stored_text.NOTHING_AVAILABLE}"
+    return ""

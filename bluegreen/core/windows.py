@@ -1,0 +1,168 @@
+"""Release windows: whether promotions are allowed at a given time, when they will be, and the gate that waits for that.
+
+A promotion is allowed if no `deny` window is active, and every calendar with `allow` windows has an active one. A
+window includes its start and excludes its end. Its duration is elapsed time, also across a change of the clocks.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from datetime import UTC, datetime, timedelta
+from typing import ClassVar, Final
+from zoneinfo import ZoneInfo
+
+from attrs import frozen
+
+from bluegreen.core import stored_text
+from bluegreen.core.approvals import ApprovalGate
+from bluegreen.core.gates import Answer, CannotSay, OnDeadline, Release, Stage, WaitUntil, Yes
+from bluegreen.core.snapshot import Unobserved
+from bluegreen.core.spec.windows import Calendar, Window, WindowKind
+
+HORIZON: Final = timedelta(days=5 * 366)
+"""How far a search follows recurring windows. It includes a leap day."""
+GATE_STEPS: Final = 100
+"""Maximum number of closed periods that one decision steps over. A later decision continues from there."""
+SEARCH_STEPS: Final = 20_000
+"""Maximum number of closed periods that `next_opening` steps over."""
+
+
+@frozen
+class Closure:
+    """Why promotions are not allowed at some time: an active `deny` window, or an `allow` window that is not active.
+
+    `until` is when this reason ends, or None if it never does. Another reason may apply by then.
+    """
+
+    calendar: Calendar
+    window: Window
+    until: datetime | None
+
+    @property
+    def reason(self) -> str:
+        """A phrase such as `denied by calendar holidays (year end)`."""
+        source = f"calendar {self.calendar.name}" if self.calendar.name else "the rollout's policy"
+        if self.window.kind is WindowKind.ALLOW:
+            return f"outside the allowed windows of {source}"
+        return f"denied by {source}" + (f" ({self.window.description})" if self.window.description else "")
+
+    def local_time(self, moment: datetime) -> str:
+        """Format a time in the window's zone."""
+        local = moment.astimezone(ZoneInfo(self.window.time_zone))
+        return f"{local:%a %Y-%m-%d %H:%M}{f':{local:%S}' if local.second else ''} {self.window.time_zone}"
+
+
+def closure(calendars: Sequence[Calendar], now: datetime) -> Closure | None:
+    """Return the longest-lasting reason why promotions are not allowed at `now`, or None if they are allowed."""
+    now = now.astimezone(UTC)
+    return max((found for calendar in calendars for found in _closures(calendar, now)), key=_end, default=None)
+
+
+def next_opening(calendars: Sequence[Calendar], now: datetime) -> datetime | None:
+    """Return the first time from `now` on at which promotions are allowed, or None if the search finds none."""
+    moment, is_open = _search(calendars, now, SEARCH_STEPS)
+    return moment if is_open else None
+
+
+def _search(calendars: Sequence[Calendar], now: datetime, steps: int) -> tuple[datetime | None, bool]:
+    """Step over closed periods. Return the time reached, or None for never, and whether it is known to be open."""
+    moment = now
+    limit = now + HORIZON
+    for _ in range(steps):
+        closed = closure(calendars, moment)
+        if closed is None:
+            return moment, True
+        if closed.until is None:
+            return None, False
+        if closed.window.schedule and moment > limit:
+            break
+        moment = closed.until
+    return moment, False
+
+
+def _end(closed: Closure) -> datetime:
+    return closed.until or datetime.max.replace(tzinfo=UTC)
+
+
+def _closures(calendar: Calendar, now: datetime) -> Iterator[Closure]:
+    for window in calendar.windows:
+        if window.kind is WindowKind.DENY and _is_active(window, now):
+            yield Closure(calendar, window, _active_until(window, now))
+    allowed = [window for window in calendar.windows if window.kind is WindowKind.ALLOW]
+    if allowed and not any(_is_active(window, now) for window in allowed):
+        yield min((Closure(calendar, window, _next_start(window, now)) for window in allowed), key=_end)
+
+
+def _is_active(window: Window, now: datetime) -> bool:
+    if not window.schedule:
+        return (window.start is None or window.start <= now) and (window.end is None or now < window.end)
+    start = _next_start(window, now - timedelta(seconds=window.duration_seconds))
+    return start is not None and start <= now
+
+
+def _active_until(window: Window, now: datetime) -> datetime | None:
+    """Return the end of a window that is active at `now`. Of overlapping occurrences, the latest counts."""
+    if not window.schedule:
+        return window.end and window.end.astimezone(UTC)
+    duration = timedelta(seconds=window.duration_seconds)
+    # In the hour that repeats when the clocks go back, a backward search misses a start in that hour's first pass.
+    latest = next(_starts(window, now.replace(microsecond=1), reverse=True), None)
+    starts = (latest, _next_start(window, now - duration))
+    return max(start for start in starts if start is not None and start <= now) + duration
+
+
+def _next_start(window: Window, after: datetime) -> datetime | None:
+    if not window.schedule:
+        return window.start.astimezone(UTC) if window.start and window.start > after else None
+    return next((start for start in _starts(window, after) if start > after), None)
+
+
+def _starts(window: Window, origin: datetime, *, reverse: bool = False) -> Iterator[datetime]:
+    from cronsim import CronSim  # few rollouts have schedules
+
+    local = origin.astimezone(ZoneInfo(window.time_zone))
+    return (start.astimezone(UTC) for start in CronSim(window.schedule, local, reverse=reverse))
+
+
+@frozen
+class WindowGate:
+    """A gate that passes while promotions are allowed by the policy's `windows` and by all `calendars`.
+
+    An operator's approval overrides it, unless the policy has a rule for that: then only the verified approvals of
+    `override` do. A non-empty `exemption` is the reason why windows do not hold the attempt.
+    """
+
+    windows: tuple[Window, ...]
+    calendars: tuple[Calendar, ...] | Unobserved = ()
+    override: ApprovalGate | None = None
+    exemption: str = ""
+    name: str = stored_text.WINDOW_GATE
+
+    stage: ClassVar[Stage] = Stage.PRE_PROMOTION
+    must_hold: ClassVar[bool] = True
+    deadline_seconds: ClassVar[int | None] = None
+    on_deadline: ClassVar[OnDeadline] = OnDeadline.HOLD
+
+    def answer(self, release: Release, now: datetime) -> Answer:
+        """Pass if the window is open or overridden. Otherwise wait until it opens."""
+        if self.exemption:
+            return Yes(self.exemption)
+        waiting = self._waiting(now)
+        if waiting is None:
+            return Yes("the release window is open")
+        override = self.override.answer(release, now) if self.override else None
+        return override if isinstance(override, Yes) else waiting
+
+    def _waiting(self, now: datetime) -> WaitUntil | CannotSay | None:
+        if isinstance(self.calendars, Unobserved):
+            return CannotSay(f"cannot read the release calendars, so promotion is on hold: {self.calendars.error}")
+        calendars = (Calendar("", self.windows), *self.calendars)
+        closed = closure(calendars, now)
+        if closed is None:
+            return None
+        moment, is_open = _search(calendars, now, GATE_STEPS)
+        message = f"promotion is {closed.reason}"
+        if moment is None:
+            return CannotSay(f"{message}; no opening is scheduled")
+        outlook = "opens" if is_open else "stays closed at least until"
+        return WaitUntil(moment, f"{message}; the window {outlook} {closed.local_time(moment)}")

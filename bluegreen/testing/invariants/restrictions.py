@@ -1,0 +1,70 @@
+"""Part of invariant 4: when traffic starts to move, the approvals are complete and the release window is open."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from bluegreen.core import stored_text
+from bluegreen.core.decide.restrictions import window_name
+from bluegreen.core.record import Record
+from bluegreen.core.snapshot import Observed, Unobserved
+from bluegreen.core.spec import ApprovalRule
+from bluegreen.core.spec.windows import Calendar
+from bluegreen.core.windows import closure
+from bluegreen.testing.trace import Turn
+
+
+def broken_restrictions(turn: Turn) -> Iterator[str]:
+    """Yield each reason why the decision of `turn` must not move the first router to the current revision.
+
+    The snapshot is checked, and not the gates' stored results, which may be out of date.
+    """
+    record = turn.decision.record
+    policy = turn.look.rollout.policy
+    if not (policy.approvals or policy.windows or turn.look.snapshot.calendars) or _is_exempt(record):
+        return
+    for rule in policy.approvals:
+        if rule.gate != stored_text.WINDOW_GATE and not _is_approved(turn, rule):
+            yield f"gate {rule.gate} lacks approvals"
+    if _is_closed(turn) and not _is_overridden(turn) and not _is_forced_in_outage(turn):
+        yield "the release window is closed"
+
+
+def _is_exempt(record: Record) -> bool:
+    """Return True for a rollback, and for a promotion that is repeating a switch after an outside edit."""
+    adopted = stored_text.adopted_revision(record.current)
+    was_adopted = any(entry.what == stored_text.ADOPTED and entry.why.startswith(adopted) for entry in record.history)
+    return record.current in record.proven or was_adopted or any(layer.heals for layer in record.layers)
+
+
+def _is_approved(turn: Turn, rule: ApprovalRule) -> bool:
+    record = turn.decision.record
+    seen = turn.look.snapshot.approvals
+    decisions = [
+        decision
+        for decision in (seen if isinstance(seen, tuple) else ())
+        if (decision.gate, decision.revision, decision.attempt) == (rule.gate, record.current, record.attempt)
+    ]
+    approvers = {decision.approver for decision in decisions}
+    return all(decision.approved for decision in decisions) and len(approvers) >= rule.min_approvals
+
+
+def _is_closed(turn: Turn) -> bool:
+    calendars = turn.look.snapshot.calendars
+    own = Calendar("", turn.look.rollout.policy.windows)
+    return isinstance(calendars, Unobserved) or closure((own, *calendars), turn.look.at) is not None
+
+
+def _is_overridden(turn: Turn) -> bool:
+    rollout = turn.look.rollout
+    rule = next((rule for rule in rollout.policy.approvals if rule.gate == stored_text.WINDOW_GATE), None)
+    return _is_approved(turn, rule) if rule else bool(turn.decision.record.approved(window_name(rollout)))
+
+
+def _is_forced_in_outage(turn: Turn) -> bool:
+    record = turn.decision.record
+    waiver = record.waived()
+    workloads = turn.look.snapshot.workloads
+    if not (waiver and waiver.why == stored_text.PROMOTE_FULL and record.stable and isinstance(workloads, Observed)):
+        return False
+    return not any(state.id == record.stable and state.available for state in workloads.value.revisions)
