@@ -34,20 +34,10 @@ from bluegreen.core.spec import HookPoint, RevisionId, Rollout
 from bluegreen.errors import IllegalCommand, Problem, SpecError, StaleCommand
 
 
-def must_be_current(record: Record, revision: RevisionId, command: str) -> None:
-    """Raise `StaleCommand` if `revision` is not the current one. `command` is the verb for the message."""
+def _must_be_current(record: Record, revision: RevisionId, command: str) -> None:
     if revision != record.current:
         current = f"the current revision is {record.current}" if record.current else "no release has started yet"
         raise StaleCommand(f"cannot {command} revision {revision}: {current}; check the status and try again")
-
-
-def must_be_in_attempt(record: Record, revision: RevisionId, attempt: int) -> None:
-    """Raise `StaleCommand` if `revision` is the current one, but `attempt` is not its current attempt."""
-    if revision == record.current and attempt != record.attempt:
-        raise StaleCommand(
-            f"the command is for attempt {attempt} of revision {revision}, but the current attempt is "
-            f"{record.attempt}; check the status and try again"
-        )
 
 
 def promote(record: Record, revision: RevisionId, by: str, now: datetime) -> Record:
@@ -59,7 +49,7 @@ def promote(record: Record, revision: RevisionId, by: str, now: datetime) -> Rec
     If the release is waiting on an inconclusive analysis, this command reruns the analysis, as in Argo. To accept the
     inconclusive result instead, use `approve`.
     """
-    must_be_current(record, revision, "promote")
+    _must_be_current(record, revision, "promote")
     phase = record.phase
     if isinstance(phase, Paused | Promoting) and phase.reason is PauseReason.INCONCLUSIVE:
         rerun = Approval(phase.gate, revision, record.attempt, by, now, again=True)
@@ -70,7 +60,10 @@ def promote(record: Record, revision: RevisionId, by: str, now: datetime) -> Rec
 
 def approve(record: Record, revision: RevisionId, by: str, now: datetime, *, gate: str, why: str = "") -> Record:
     """Approve the named gate for this revision in the current attempt. The history notes `why`."""
-    must_be_current(record, revision, "promote" if gate == PROMOTION else f"approve {gate} for")
+    _must_be_current(record, revision, "promote" if gate == PROMOTION else f"approve {gate} for")
+    if gate.startswith((stored_text.APPROVAL_GATE_PREFIX, stored_text.APPROVER_PREFIX)):
+        rule = gate.partition("/")[2]
+        raise IllegalCommand(f"gate {gate} counts only RolloutApproval objects: use bluegreen approve --gate {rule}")
     if record.approved(gate):
         return record
     phase = record.phase
@@ -88,12 +81,14 @@ def approve(record: Record, revision: RevisionId, by: str, now: datetime, *, gat
 
 
 def promote_full(record: Record, revision: RevisionId, by: str, now: datetime) -> Record:
-    """Return the record with every gate of this attempt skipped. The history notes who requested it (`by`).
+    """Return the record with the gates of this attempt skipped, except approvals and windows.
+
+    The history notes who requested it (`by`).
 
     If the attempt has already failed (Degraded), this requests a new attempt without gates. In both cases, traffic
     moves to the revision only once its replicas are available.
     """
-    must_be_current(record, revision, "fully promote")
+    _must_be_current(record, revision, "fully promote")
     phase = record.phase
     if isinstance(phase, Healthy):
         raise IllegalCommand(f"revision {revision} is Healthy: it is already promoted")
@@ -106,12 +101,14 @@ def promote_full(record: Record, revision: RevisionId, by: str, now: datetime) -
             return record
         record = record.ended_runs(now, f"skipped by {by}")
         record = evolve(record, waiver=Waiver(revision, record.attempt, stored_text.PROMOTE_FULL, by, now))
-    return noted(record, stored_text.PROMOTED_FULLY, now, by=by, why="every gate of this attempt is skipped")
+    return noted(
+        record, stored_text.PROMOTED_FULLY, now, by=by, why="this attempt skips all gates but approvals and windows"
+    )
 
 
 def terminate(record: Record, revision: RevisionId, by: str, now: datetime, *, gate: str) -> Record:
     """Stop the analysis run of a gate. A run without a verdict becomes inconclusive, and an operator must decide."""
-    must_be_current(record, revision, f"terminate {gate} of")
+    _must_be_current(record, revision, f"terminate {gate} of")
     memory = next((entry for entry in record.gates if entry.gate == gate), None)
     if memory is None or memory.run is None:
         raise IllegalCommand(f"gate {gate} has no analysis run for revision {revision}: there is nothing to terminate")
@@ -128,7 +125,7 @@ def abort(record: Record, revision: RevisionId, by: str, now: datetime, *, why: 
     During a release, traffic returns to the stable revision. After the release has completed (Healthy), traffic returns
     to the revision that was stable before. Raises `IllegalCommand` if that revision is no longer running.
     """
-    must_be_current(record, revision, "abort")
+    _must_be_current(record, revision, "abort")
     phase = record.phase
     if isinstance(phase, Degraded) and phase.reason not in RECOVERING | {Reason.FROZEN}:
         return evolve(record, request=None) if record.request else record
@@ -173,7 +170,7 @@ def retry(record: Record, revision: RevisionId, by: str, now: datetime) -> Recor
 
     The new attempt waits until no delayed traffic switch from the previous attempt can still take effect.
     """
-    must_be_current(record, revision, "retry")
+    _must_be_current(record, revision, "retry")
     if not isinstance(record.phase, Degraded):
         raise IllegalCommand(
             f"revision {revision} is {type(record.phase).__name__}: only a Degraded rollout can be retried"

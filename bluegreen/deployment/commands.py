@@ -8,12 +8,12 @@ from typing import TYPE_CHECKING, Literal, TypeAlias
 
 from attrs import frozen
 
-from bluegreen.core import commands
 from bluegreen.core.record import Record
 from bluegreen.core.spec import RevisionId
 from bluegreen.deployment.run import user
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.engine import Engine
+from bluegreen.engine.validation import must_be_in_attempt
 from bluegreen.errors import IllegalCommand
 
 if TYPE_CHECKING:
@@ -85,8 +85,7 @@ class _CommandEngine(Engine):
 
     async def _command(self, command: Callable[[Record, datetime], Record]) -> None:
         def guarded(record: Record, now: datetime) -> Record:
-            if self._order.attempt is not None:
-                commands.must_be_in_attempt(record, self._order.revision, self._order.attempt)
+            must_be_in_attempt(record, self._order.revision, self._order.attempt)
             return command(record, now)
 
         await super()._command(guarded)

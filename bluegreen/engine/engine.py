@@ -181,7 +181,7 @@ class Engine:
         await self._command(lambda record, now: commands.promote(record, revision, by, now))
 
     async def promote_full(self, revision: RevisionId, *, by: str) -> None:
-        """Skip every gate of the current attempt. See `commands.promote_full`."""
+        """Skip the gates of the current attempt, except approvals and windows. See `commands.promote_full`."""
         await self._command(lambda record, now: commands.promote_full(record, revision, by, now))
 
     async def approve(self, revision: RevisionId, *, gate: str, by: str, why: str = "") -> None:

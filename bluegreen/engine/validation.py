@@ -12,14 +12,15 @@ from difflib import get_close_matches
 from typing import Any, Final
 
 from bluegreen.core.decide.gates import gates_of
+from bluegreen.core.decide.restrictions import window_name
 from bluegreen.core.gates import PROMOTION, Stage
 from bluegreen.core.placeholders import filled, unfilled
 from bluegreen.core.python_gates import FunctionGate
+from bluegreen.core.record import Record
 from bluegreen.core.spec import Analysis, Metric, OnDeadline, Rollout
 from bluegreen.core.spec.check import POST_ANALYSIS, PRE_ANALYSIS
-from bluegreen.core.stored_text import WINDOW_GATE
 from bluegreen.engine.providers import FUNCTION, ProviderMissing, find_provider
-from bluegreen.errors import IllegalCommand, Problem, SpecError, did_you_mean
+from bluegreen.errors import IllegalCommand, Problem, SpecError, StaleCommand, did_you_mean
 from bluegreen.plugins import METRICS, NoSuchPlugin, check_of, find, installed
 from bluegreen.ports import Backend
 from bluegreen.ports.functions import FunctionProvider, is_callable_with_one_argument_or_none
@@ -183,10 +184,19 @@ def _condition_problems(metric: Metric, *, gives_list: bool) -> Iterator[Problem
             yield Problem((key,), message, "write result[0] instead of result")
 
 
+def must_be_in_attempt(record: Record, revision: str, attempt: int | None) -> None:
+    """Raise `StaleCommand` if `revision` is the current one, but `attempt` is given and is not its current attempt."""
+    if revision == record.current and attempt not in (None, record.attempt):
+        raise StaleCommand(
+            f"the command is for attempt {attempt} of revision {revision}, but the current attempt is "
+            f"{record.attempt}; check the status and try again"
+        )
+
+
 def must_have_gate(rollout: Rollout, gate: str) -> None:
     """Raise `IllegalCommand` if the rollout has no gate with this name. A calendar gives any rollout `window`."""
     known = [candidate.name for stage in Stage for candidate in gates_of(rollout, stage)]
-    if gate not in (*known, PROMOTION, WINDOW_GATE):
+    if gate not in (*known, PROMOTION, window_name(rollout)):
         near = get_close_matches(gate, known, 1)
         hint = f"did you mean {near[0]}?" if near else f"available gates: {', '.join(known) or 'none'}"
         raise IllegalCommand(f"the rollout has no gate {gate!r}; {hint}")

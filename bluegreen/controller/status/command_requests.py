@@ -19,10 +19,11 @@ from attrs import asdict, frozen
 from bluegreen.backends.kubernetes.client.kinds import Object
 from bluegreen.controller.status.parser import conditions_in, format_time
 from bluegreen.core import commands, stored_text
+from bluegreen.core.decide.restrictions import window_name
 from bluegreen.core.history import WHY_MAX
 from bluegreen.core.record import Record
 from bluegreen.core.spec import RevisionId, Rollout
-from bluegreen.engine.validation import must_have_gate
+from bluegreen.engine.validation import must_be_in_attempt, must_have_gate
 from bluegreen.errors import IllegalCommand
 
 REQUEST_PREFIX: Final = "bluegreen.dev/Request-"
@@ -63,7 +64,7 @@ class CommandRequest:
         Without `rollout`, the name of an ordinary gate is not checked.
         """
         revision = RevisionId(self.revision)
-        commands.must_be_in_attempt(record, revision, self.attempt)
+        must_be_in_attempt(record, revision, self.attempt)
         match self.command:
             case "promote":
                 return commands.promote(record, revision, self.author, now)
@@ -80,12 +81,14 @@ class CommandRequest:
                 raise IllegalCommand("the request is malformed, or is for a newer controller")
 
     def _check_gate(self, rollout: Rollout | None) -> None:
-        has_rule = rollout is not None and any(rule.gate == self.gate for rule in rollout.policy.approvals)
-        reserved = self.gate.startswith((stored_text.APPROVAL_GATE_PREFIX, stored_text.APPROVER_PREFIX))
-        if reserved or (has_rule and self.gate == stored_text.WINDOW_GATE):
-            raise IllegalCommand(f"only a RolloutApproval can approve {self.gate}, and bluegreen approve creates one")
-        if rollout is not None:
-            must_have_gate(rollout, self.gate)
+        if rollout is None:
+            return
+        has_rule = any(rule.gate == stored_text.WINDOW_GATE for rule in rollout.policy.approvals)
+        if has_rule and self.gate == window_name(rollout):
+            raise IllegalCommand(
+                "only RolloutApproval objects override the window: use bluegreen approve --gate window"
+            )
+        must_have_gate(rollout, self.gate)
 
 
 def requests_in(body: Object) -> Iterator[CommandRequest]:

@@ -13,6 +13,7 @@ from bluegreen.core.stored_text import APPROVAL_GATE_PREFIX, WINDOW_GATE
 from bluegreen.deployment.commands import OperatorCommand
 from bluegreen.deployment.controlled.receipt import ApprovalReceipt
 from bluegreen.deployment.controlled.rollout_object import RolloutObject, server_message
+from bluegreen.engine.validation import must_be_in_attempt
 from bluegreen.errors import IllegalCommand, PermanentBackendError
 
 _SELF_REVIEW: Final = Kind("authentication.k8s.io/v1", "SelfSubjectReview", "selfsubjectreviews", namespaced=False)
@@ -70,9 +71,8 @@ async def create_approval(
 def _check_open(current: RolloutObject, order: OperatorCommand, rule: ApprovalRule) -> None:
     """Raise `StaleCommand` or `IllegalCommand` if the decision could no longer count."""
     record = current.record
-    commands.must_be_current(record, order.revision, f"{order.name} {rule.gate} for")
-    if order.attempt is not None:
-        commands.must_be_in_attempt(record, order.revision, order.attempt)
+    commands._must_be_current(record, order.revision, f"{order.name} {rule.gate} for")
+    must_be_in_attempt(record, order.revision, order.attempt)
     phase = record.phase
     if isinstance(phase, Degraded) and phase.reason not in RECOVERING:
         raise IllegalCommand(f"revision {order.revision} is Degraded: use retry to start a new attempt")
