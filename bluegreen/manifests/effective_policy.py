@@ -1,6 +1,7 @@
 """Merge the RolloutPolicies that apply to a rollout.
 
 The rollout's own policy overrides the namespace's default policy, which overrides the cluster's default policy.
+Approvals add up instead, so that no policy can remove those of another.
 """
 
 from __future__ import annotations
@@ -15,6 +16,7 @@ from bluegreen.core.spec import BlueGreen, PolicySource, Rollout, RolloutPolicy
 from bluegreen.errors import SpecError
 from bluegreen.manifests.analysis.metric import ResolvedMetric
 from bluegreen.manifests.analysis.metric_rules import NO_DATA_RULES, SettingsBySource, merge_settings
+from bluegreen.manifests.kinds.approvals import with_added
 from bluegreen.manifests.kinds.policy import DEFAULT, DeclaredPolicy, DefaultFor
 from bluegreen.manifests.kinds.rollout import DeclaredRollout
 from bluegreen.manifests.schema.fields import Field, snake_case
@@ -55,7 +57,7 @@ class EffectivePolicy:
         sources = dict[str, PolicySource]()
         for source in reversed(PolicySource):
             for name, value in _values(self.declared[source]) if source in self.declared else ():
-                merged[name] = value
+                merged[name] = with_added(value, merged.get(name, ())) if name == "approvals" else value
                 if name.partition(".")[0] in DEFAULT:
                     sources[name] = source
         for key, analysis_metrics in metrics.items():

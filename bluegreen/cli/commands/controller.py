@@ -150,7 +150,7 @@ def controller(log_format: str, debug: bool, **options: Any) -> None:
 @_lease_name_option
 @_lease_duration_option
 @_metrics_address_option
-@click.option("--with", "added", multiple=True, metavar="FEATURE", help="Add RBAC for a feature, such as gatewayApi.")
+@click.option("--with", "added", multiple=True, metavar="FEATURE", help="Add a feature: gatewayApi, approvals, ...")
 @click.option("--without", "omitted", multiple=True, metavar="FEATURE", help="Omit RBAC for a feature, such as istio.")
 @click.option("--no-flow-schema", is_flag=True, help="Omit the FlowSchema object. Use this on Kubernetes before 1.29.")
 @click.option("--argo-kinds", is_flag=True, help="Print only the Argo Rollouts CRDs, for a cluster that lacks them.")

@@ -4,7 +4,7 @@ installation(image, namespace)                    everything except Argo's CRDs
 installation(image, namespace, namespaced=True)   for one namespace, for a user who can only write to that namespace
 argo_crds()                                       Argo's CRDs, for clusters that never had Argo Rollouts
 
-The module `crds` builds the CustomResourceDefinitions, and `rbac` builds the roles.
+The module `crds` builds the CustomResourceDefinitions, `rbac` the roles, and `admission` the admission policies.
 """
 
 from __future__ import annotations
@@ -15,8 +15,19 @@ from typing import TYPE_CHECKING, Any, Final
 
 from bluegreen import deprecated_names
 from bluegreen.backends.kubernetes.client.kinds import LEASE, Object
-from bluegreen.controller.install.crds import argo_crds, bluegreen_crds
-from bluegreen.controller.install.rbac import NAME, USUAL, controller_rules, lease_rules, user_roles
+from bluegreen.backends.kubernetes.rbac_manifest import rules_of
+from bluegreen.controller.install.admission import admission_objects
+from bluegreen.controller.install.crds import approval_crd, argo_crds, bluegreen_crds
+from bluegreen.controller.install.rbac import (
+    ADMISSION_RIGHTS,
+    APPROVALS,
+    APPROVER_ROLE,
+    NAME,
+    USUAL,
+    controller_rules,
+    lease_rules,
+    user_roles,
+)
 from bluegreen.controller.observability.http_server import PORT
 
 __all__ = ["LABELS", "argo_crds", "bluegreen_crds", "controller", "installation", "user_roles"]
@@ -52,7 +63,8 @@ def installation(
     `instance` is the instance ID, for clusters with several controllers. `features` are the keys of `rbac.FEATURES`
     that the controller gets RBAC permissions for. With `namespaced`, the controller only manages its own namespace, and
     can be installed by a user who can only write to that namespace. The namespace and bluegreen's CRDs must then exist
-    already. Set `flow_schema` to False for Kubernetes versions before 1.29.
+    already. Set `flow_schema` to False for Kubernetes versions before 1.29. The feature `approvals` adds cluster-scoped
+    objects, also with `namespaced`.
 
     `lease_name`, `lease_duration` and `metrics_address` are passed to the controller's options of the same names,
     unless they are empty.
@@ -75,9 +87,18 @@ def installation(
     )
     return [
         *prerequisites,
+        *(approval_objects(namespace if namespaced else "") if APPROVALS in features else []),
         *roles,
         *(body for body in controller_objects if flow_schema or body["kind"] != "FlowSchema"),
     ]
+
+
+def approval_objects(namespace: str = "") -> list[Object]:
+    """Return the objects for approvals that all controllers share. Uninstalling a controller keeps them.
+
+    The approver role is a Role in `namespace`, or a ClusterRole if that is empty.
+    """
+    return [approval_crd(), *admission_objects(), *user_roles(namespace, roles=APPROVER_ROLE)]
 
 
 def controller(
@@ -105,6 +126,9 @@ def controller(
         *_role_with_binding("Role", NAME, [*rules, *own_rules] if namespaced else own_rules, namespace),
         *([] if namespaced else _role_with_binding("ClusterRole", f"{NAME}:{namespace}", rules, namespace)),
     ]
+    if namespaced and APPROVALS in features:
+        name = f"{NAME}:{namespace}:{APPROVALS}"
+        roles += _role_with_binding("ClusterRole", name, rules_of(ADMISSION_RIGHTS), namespace)
     objects: list[Object] = [
         {"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": NAME}},
         *roles,

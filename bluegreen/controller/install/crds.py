@@ -21,6 +21,7 @@ from bluegreen.backends.kubernetes.client.kinds import (
     EXPERIMENT,
     OWN_ROLLOUT,
     ROLLOUT,
+    ROLLOUT_APPROVAL,
     ROLLOUT_POLICY,
     Kind,
     Object,
@@ -159,6 +160,37 @@ def bluegreen_crds() -> list[Object]:
         _definition(OWN_ROLLOUT, "", _OWN_ROLLOUT, _ROLLOUT_COLUMNS, _ROLLOUT_SUBRESOURCES, _OWN_ROLLOUT_STATUS),
         _definition(ROLLOUT_POLICY, "", _ROLLOUT_POLICY, _POLICY_COLUMNS),
     ]
+
+
+def approval_crd() -> Object:
+    """Return the CRD of RolloutApproval. The API server validates all of its fields, and rejects changes to them."""
+
+    def string(description: str, longest: int, **more: Any) -> Schema:
+        return {"description": description, "type": "string", "maxLength": longest, **more}
+
+    required = {
+        "rollout": string("The name of a Rollout in this namespace.", 253, minLength=1),
+        "revision": string("The ID of the revision that the decision is about.", 63, minLength=1),
+        "attempt": {"description": "The number of the attempt to release that revision.", **_INTEGER, "minimum": 1},
+        "gate": string("The gate, as named under approvals in the policy.", 63, minLength=1),
+        "decision": string("One rejection aborts the attempt.", 7, enum=["approve", "reject"]),
+        "approver": string("Your user name, as kubectl auth whoami prints it.", 253, minLength=1),
+    }
+    spec = {
+        "description": "One user's approval or rejection of a release.",
+        "type": "object",
+        "required": list(required),
+        "properties": {**required, "reason": string("A comment for the rollout's history.", 1024)},
+        "x-kubernetes-validations": [{"rule": "self == oldSelf", "message": "a RolloutApproval cannot be changed"}],
+    }
+    status = {
+        "phase": {"description": "Accepted, or Ignored if the controller does not count it.", "type": "string"},
+        "message": {"description": "The reason why it is ignored.", "type": "string"},
+    }
+    columns = [(key.title(), str(schema["type"]), f".spec.{key}") for key, schema in required.items()]
+    return _definition(
+        ROLLOUT_APPROVAL, "", spec, (*columns, _STATUS, _AGE), {"status": {}}, {"type": "object", "properties": status}
+    )
 
 
 def _definition(

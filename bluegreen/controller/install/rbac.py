@@ -17,12 +17,14 @@ from bluegreen.backends.kubernetes.client.kinds import (
     POD,
     REPLICA_SET,
     ROLLOUT,
+    ROLLOUT_APPROVAL,
     ROLLOUT_POLICY,
     SECRET,
     Kind,
     Object,
 )
 from bluegreen.backends.kubernetes.rbac_manifest import POD_TEMPLATE, RIGHTS, Rights, rules_of
+from bluegreen.controller.install.admission import ADMISSION_BINDING, ADMISSION_POLICY
 from bluegreen.controller.install.crds import CLUSTER_WIDE
 
 NAME: Final = "bluegreen-controller"
@@ -38,7 +40,9 @@ _CONTROLLER: Final[Rights] = {
     **dict.fromkeys(_ROLLOUTS, f"{READ} patch: read the spec; write a missing `replicas`, and annotations for Argo"),
     **{_subresource(kind, "status"): "update patch: write the record and the status" for kind in _ROLLOUTS},
     **{
-        _subresource(kind, "finalizers"): "update: set owner references, in clusters that require this permission"
+        _subresource(kind, "finalizers"): (
+            "update: set owner references, in clusters that require this permission; pass the record's admission policy"
+        )
         for kind in _ROLLOUTS
     },
     **dict.fromkeys((ROLLOUT_POLICY, ANALYSIS_TEMPLATE, CLUSTER_ANALYSIS_TEMPLATE), "list watch: read the spec"),
@@ -51,7 +55,12 @@ _CONTROLLER: Final[Rights] = {
     LEASE: "list watch: detect the Argo Rollouts controller in any namespace",
     CONFIG_MAP: "get: find the record of a rollout that runs without the controller",
 }
+APPROVALS: Final = "approvals"
+ADMISSION_RIGHTS: Final[Rights] = dict.fromkeys(
+    (ADMISSION_POLICY, ADMISSION_BINDING), f"{READ}: check that the admission policies for approvals are in force"
+)
 FEATURES: Final[Mapping[str, str]] = {
+    APPROVALS: "`approvals` in a policy, on Kubernetes 1.30 or newer",
     "istio": "routers of kind `istio`",
     "job": "hooks and metrics of kind `job`",
     "Deployment": "`workloadRef` to a Deployment",
@@ -71,6 +80,11 @@ CONTROLLER: Final[Mapping[str, Rights]] = {
     },
     **{feature: rights for feature, rights in RIGHTS.items() if feature not in ("", "alone")},
     "Secret": {SECRET: "get: read the Secrets that a manifest refers to by name"},
+    APPROVALS: {
+        ROLLOUT_APPROVAL: "list watch patch: count approvals; make the Rollout their owner",
+        _subresource(ROLLOUT_APPROVAL, "status"): "patch: report whether an approval counts",
+        **ADMISSION_RIGHTS,
+    },
 }
 """The RBAC permissions of the controller's ServiceAccount, by feature. Those under `""` are always granted."""
 
@@ -111,6 +125,10 @@ USER_ROLES: Final[Mapping[str, tuple[Rights, ...]]] = {
     "rollout-editor": (_VIEW, _PROMOTE, _EDIT),
 }
 """The roles for users and pipelines: to view releases, to promote and abort them, and to edit rollouts."""
+APPROVER_ROLE: Final[Mapping[str, tuple[Rights, ...]]] = {
+    "rollout-approver": (_VIEW, {ROLLOUT_APPROVAL: f"{READ} create"})
+}
+"""The role for users who approve releases. It includes no gate: each needs the verb `approve` on `gates`."""
 _AGGREGATED_TO: Final = {"rollout-viewer": "view", "rollout-editor": "edit"}
 """The built-in Kubernetes role that each role is aggregated to, as in Argo Rollouts."""
 
@@ -125,7 +143,7 @@ def feature_rules(feature: str, namespaced: bool) -> list[dict[str, Any]]:
     return rules_of(_for_scope(CONTROLLER[feature], namespaced))
 
 
-def user_roles(namespace: str = "") -> list[Object]:
+def user_roles(namespace: str = "", *, roles: Mapping[str, tuple[Rights, ...]] = USER_ROLES) -> list[Object]:
     """Return the roles for users and pipelines: Roles in `namespace`, or ClusterRoles if it is empty."""
     return [
         {
@@ -134,7 +152,7 @@ def user_roles(namespace: str = "") -> list[Object]:
             "metadata": {"name": name, **({"namespace": namespace} if namespace else _aggregation_labels(name))},
             "rules": rules_of(*(_for_scope(group, bool(namespace)) for group in rights)),
         }
-        for name, rights in USER_ROLES.items()
+        for name, rights in roles.items()
     ]
 
 
@@ -145,4 +163,5 @@ def _aggregation_labels(name: str) -> dict[str, Any]:
 
 def _for_scope(rights: Rights, namespaced: bool) -> Rights:
     """Return the permissions without cluster-scoped kinds if `namespaced`, because a Role cannot grant those."""
-    return {kind: verbs for kind, verbs in rights.items() if not (namespaced and kind in CLUSTER_WIDE)}
+    cluster_wide = (*CLUSTER_WIDE, *ADMISSION_RIGHTS)
+    return {kind: verbs for kind, verbs in rights.items() if not (namespaced and kind in cluster_wide)}

@@ -82,6 +82,16 @@ _GATE: Final = object_of(
     {"name": string("The name for messages and for bluegreen approve. Default: the name of the plugin.")},
     others=typed("The options of the gate plugin.", "object", "null"),
 )
+_APPROVAL: Final = object_of(
+    "A gate that waits for RolloutApproval objects.",
+    {
+        "gate": string("The name for bluegreen approve and for RBAC. window sets who may override a closed window."),
+        "minApprovals": integer("The number of different users who must approve. Default: 1."),
+        "deadlineSeconds": integer("The time limit for the approvals. Default: no limit."),
+        "onDeadline": one_of("The action when the time limit expires. Default: hold.", ("hold", "abort")),
+    },
+    required=["gate"],
+)
 _DRAIN: Final = {
     "minSeconds": number("The minimum time for which a revision keeps running after it loses traffic. Default: 5."),
     "maxSeconds": number("The maximum time to wait for open connections to close. Default: no limit."),
@@ -123,6 +133,7 @@ _POLICY: Final = {
     ),
     "local": object_of("Settings for the local backend, which runs replicas as processes.", _LOCAL),
     "gates": {**list_of("Gates from plugins.", _GATE), "type": ["array", "object"], "maxProperties": 0},
+    "approvals": list_of("Approvals that a promotion needs, added to those of defaults. Controller only.", _APPROVAL),
     "hooks": object_of("Commands, webhooks or Jobs that run during a release.", _HOOKS),
     "metrics": map_of(
         'Extra settings for metrics. Each key is TEMPLATE/METRIC, METRIC, or "*" for all metrics.',
@@ -141,7 +152,7 @@ POLICY_SPEC: Final = object_of(
         ),
         "defaultFor": one_of(
             "Makes the policy a default for all rollouts in this scope. A default policy can set only settleSeconds, "
-            "drain, layerDeadlineSeconds, onFailure, and the onNoData and minSamples of metrics.",
+            "drain, layerDeadlineSeconds, onFailure, approvals, and the onNoData and minSamples of metrics.",
             DefaultFor,
         ),
         **_POLICY,

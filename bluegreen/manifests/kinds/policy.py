@@ -13,6 +13,7 @@ from attrs import field, frozen
 from bluegreen.core.spec import GateSpec, LocalSpec, OnFailure, ProbeSpec, RouterSpec
 from bluegreen.errors import SpecError, did_you_mean, nearest
 from bluegreen.manifests.analysis.metric_rules import SettingsByMetric, default_metric_settings, metric_settings
+from bluegreen.manifests.kinds.approvals import approvals
 from bluegreen.manifests.kinds.hooks import hooks
 from bluegreen.manifests.schema.fields import (
     Field,
@@ -208,11 +209,12 @@ POLICY: Mapping[str, Reader] = {
     "onFailure": choice(OnFailure),
     "local": _local,
     "gates": _gates,
+    "approvals": approvals,
     "hooks": hooks,
     "metrics": metric_settings,
 }
 DEFAULT: Mapping[str, Reader] = {
-    **{key: POLICY[key] for key in ("settleSeconds", "drain", "layerDeadlineSeconds", "onFailure")},
+    **{key: POLICY[key] for key in ("settleSeconds", "drain", "layerDeadlineSeconds", "onFailure", "approvals")},
     "metrics": default_metric_settings,
 }
 """The readers for the fields that a namespace or cluster default policy can set."""
