@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import shlex
+from contextlib import suppress
 from difflib import get_close_matches
 from functools import cache
 
 from bluegreen.cli.options import CommonOptions
 from bluegreen.deployment.stores.base import NoSuchRollout, RolloutHandle, RolloutStore
 from bluegreen.deployment.stores.selection import open_store
+from bluegreen.errors import PermanentBackendError
 
 
 @cache
@@ -47,6 +49,22 @@ def copy_notice(common: CommonOptions, handle: RolloutHandle) -> str:
 
 def _names_of(handle: RolloutHandle) -> tuple[str, ...]:
     return handle.name, handle.plain, f"{handle.namespace}/{handle.plain}"
+
+
+async def find_any(common: CommonOptions, name: str | None) -> RolloutHandle:
+    """Like `find`, but `name` can also be a Rollout object that a controller manages."""
+    store = store_of(common)
+    controlled = await store.controlled(name) if name else None
+    if controlled is None:
+        return await find(common, name)
+    from bluegreen.deployment.controlled.rollout_object import NotManaged, RolloutObject  # slow to import
+
+    try:
+        await RolloutObject.read(controlled)
+    except NotManaged:  # The rollout may still be running without a controller.
+        with suppress(PermanentBackendError):
+            return next((handle for handle in await store.all() if name in _names_of(handle)), controlled)
+    return controlled
 
 
 async def find(common: CommonOptions, name: str | None) -> RolloutHandle:

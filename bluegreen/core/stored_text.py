@@ -43,6 +43,8 @@ NO_ANSWER: Final = "no answer"
 """The prefix of `GateMemory.why` when the gate missed its deadline."""
 NOTHING_AVAILABLE: Final = "has nothing available"
 """Part of a phase's message when a revision that should serve traffic has no available replica."""
+ALL_TRAFFIC_ON: Final = "all traffic is on revision"
+"""Followed by the stable revision, part of a Degraded phase's message once every router has been rolled back."""
 SUSPENDED: Final = "suspended because spec.replicas was set to 0"
 """Part of a Promoting phase's message, a `GateMemory.why` or an analysis run's message, until replicas are back."""
 

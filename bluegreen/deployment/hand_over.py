@@ -15,7 +15,9 @@ from attrs import evolve
 
 from bluegreen.backends.kubernetes.client.kinds import Object
 from bluegreen.backends.kubernetes.rollout_client import RolloutClient, RolloutStatus
+from bluegreen.core.record import Paused, Promoting
 from bluegreen.core.spec import RevisionId, Rollout
+from bluegreen.core.stored_text import WINDOW_GATE
 from bluegreen.deployment.progress import ProgressOutput
 from bluegreen.engine.job.end_condition import Ending, Until
 from bluegreen.engine.job.evidence import JobEvidence, rollback_incomplete, stop_reason
@@ -26,6 +28,7 @@ from bluegreen.engine.job.report import ReleaseReport, ReleaseResult
 from bluegreen.engine.job.signals import StopSignal
 from bluegreen.engine.job.state import RolloutState
 from bluegreen.errors import BackendError, BluegreenError, Conflict, PermanentBackendError
+from bluegreen.views.text import WINDOW_HINT
 
 FOLLOW_S: Final = 0.5
 """The interval, in seconds, at which the status of a Rollout object is read."""
@@ -138,6 +141,8 @@ class HandOver:
             self._was_seen = True
             self._evidence.revision = RevisionId(status.current) if status.current else self._evidence.revision
             line = f"{self._evidence.rollout.name}: {status.phase}" + (f": {status.message}" if status.message else "")
+            if status.held and status.phase != "Degraded":
+                line = paused_line(self._evidence.rollout.name, status.held)
             if line != self._shown:
                 self._shown = line
                 progress.echo(line)
@@ -166,6 +171,9 @@ class HandOver:
             return _incomplete(status, None)
         if status.phase == "Healthy":
             return JobOutcome(ReleaseResult.RELEASED, "released", status.message, Exit.OK)
+        if status.held and status.phase != "Degraded":
+            waits = status.held.until is not None and self._options.until is not Until.PAUSED
+            return None if waits else JobOutcome(ReleaseResult.WAITING, "paused", status.held.message, Exit.PAUSED)
         if status.phase == "Paused" and not self._is_timed_pause(status):
             return JobOutcome(ReleaseResult.WAITING, "paused", status.message, Exit.PAUSED)
         if status.phase == "Degraded":
@@ -232,6 +240,12 @@ class HandOver:
         if outcome is None and self._rollback_since_s is not None:
             return _incomplete(self._status, code)
         return outcome or JobOutcome(ReleaseResult.LATE, ROLLBACK_INCOMPLETE, "the rollback was not confirmed", code)
+
+
+def paused_line(name: str, phase: Paused | Promoting) -> str:
+    """Describe what a release waits for. The message in the status of a paused Rollout does not say."""
+    hint = f"\n{WINDOW_HINT}" if phase.gate == WINDOW_GATE and phase.until else ""
+    return f"{name}: {type(phase).__name__} ({phase.reason}): {phase.message}{hint}"
 
 
 def _is_stalled(status: RolloutStatus) -> bool:

@@ -12,10 +12,14 @@ from bluegreen.backends.kubernetes.client.errors import Forbidden, NotFound, Not
 from bluegreen.backends.kubernetes.client.kinds import OWN_ROLLOUT, ROLLOUT, Object, annotations_of
 from bluegreen.backends.kubernetes.workloads.pod_template import template_hash, template_text, without_added_metadata
 from bluegreen.backends.kubernetes.workloads.workload_ref import KINDS
+from bluegreen.codec import load_record
+from bluegreen.core.record import Paused
 from bluegreen.core.spec import JSON, Rollout
-from bluegreen.errors import CommandError
+from bluegreen.core.stored_text import APPROVAL_GATE_PREFIX, WINDOW_GATE
+from bluegreen.errors import CommandError, RecordError
 
 HEALTHY: Final = "Healthy"
+RECORD_CONDITION: Final = "bluegreen.dev/Record"
 _WORKLOAD_GENERATION: Final = "rollout.argoproj.io/workload-generation"
 
 
@@ -25,7 +29,8 @@ class RolloutStatus:
 
     `current`, `stable` and `active` are revisions. `pause` is the reason of the first pause condition. `template` is
     the pod template in the spec, if any. `digest` identifies that template or else the workload's, and is empty if
-    neither is known. `version` is the object's resourceVersion.
+    neither is known. `version` is the object's resourceVersion. `held` is the phase in the controller's record, while
+    the release waits for an approval or a window. Argo's fields cannot express either.
     """
 
     phase: str
@@ -40,6 +45,7 @@ class RolloutStatus:
     digest: str
     version: str
     uid: str
+    held: Paused | None = None
 
     @staticmethod
     def of(obj: Object, workload: Object | None = None) -> RolloutStatus:
@@ -61,7 +67,17 @@ class RolloutStatus:
             digest=template_hash(template_text(_without_empty(released))) if released else "",
             version=str(obj["metadata"]["resourceVersion"]),
             uid=str(obj["metadata"]["uid"]),
+            held=_held(status),
         )
+
+
+def _held(status: Object) -> Paused | None:
+    for condition in status.get("conditions") or ():
+        with suppress(RecordError, KeyError, TypeError):  # any client can write a condition
+            phase = load_record(condition["message"]).phase if condition["type"] == RECORD_CONDITION else None
+            if isinstance(phase, Paused) and (phase.gate == WINDOW_GATE or phase.gate.startswith(APPROVAL_GATE_PREFIX)):
+                return phase
+    return None
 
 
 def _is_workload_seen(obj: Object, workload: Object | None) -> bool:

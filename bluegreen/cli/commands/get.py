@@ -12,7 +12,7 @@ import click
 from attrs import evolve
 
 from bluegreen.cli.exit_codes import Exit
-from bluegreen.cli.lookup import copy_notice, find, store_of
+from bluegreen.cli.lookup import copy_notice, find, find_any, store_of
 from bluegreen.cli.options import LOCAL, CommonOptions, command, timeout_option
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.plain import echo
@@ -20,6 +20,7 @@ from bluegreen.cli.output.progress import no_supervisor_notice
 from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.next_steps import print_how_to_continue
 from bluegreen.core.spec import JSON
+from bluegreen.core.stored_text import APPROVAL_GATE_PREFIX, WINDOW_GATE
 from bluegreen.deployment.observe import RolloutReader, read_state
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.engine.job.end_condition import Goal
@@ -71,6 +72,8 @@ async def get(
     from bluegreen.cli.output.render import tree
 
     screen.draw(tree(view, view.at, screen.no_supervisor))
+    if view.gate == WINDOW_GATE or view.gate.startswith(APPROVAL_GATE_PREFIX):
+        print_how_to_continue(common, screen, handle.name, view)
     return Exit.OK
 
 
@@ -178,9 +181,15 @@ async def status(common: CommonOptions, screen: Screen, name: str | None, timeou
     release is unfinished and no supervisor is running, it exits with code 5 after a few seconds. Use --timeout 0 to
     print the current state without waiting.
 
+    A closed release window that has a next opening is not a result, so the command waits for it.
+
     Example: bluegreen status shop --timeout 300
     """
-    handle = await find(common, name)
+    handle = await find_any(common, name)
+    if handle.is_controlled:
+        from bluegreen.cli.release.controlled import report_status  # slow to import
+
+        return await report_status(common, screen, handle, timeout_s)
     rollout = await handle.declared()
     quiet = Screen(common.output)
     with StopSignal(timeout_s) as stop:
@@ -202,7 +211,7 @@ async def status(common: CommonOptions, screen: Screen, name: str | None, timeou
     view = state.view(decided=ending.code is not None)
     code = ending.code if ending.code is not None else stop.received or Exit.TIMED_OUT
     quiet.summary(view)
-    if code is Exit.PAUSED:
+    if code is Exit.PAUSED or view.gate == WINDOW_GATE:
         print_how_to_continue(common, screen, handle.name, view)
     if driver is None and (code is Exit.TIMED_OUT or outage(view)):
         serve = f"bluegreen serve {handle.name}{common.flags}"
@@ -221,7 +230,7 @@ async def history(common: CommonOptions, screen: Screen, name: str | None) -> Ex
 
     Example: bluegreen history shop
     """
-    handle = await find(common, name)
+    handle = await find_any(common, name)
     record = (await handle.stored()).record
     if screen.output is not OutputFormat.TEXT:
         screen.data(history_rows(record) if record else [])

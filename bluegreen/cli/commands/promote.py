@@ -4,16 +4,18 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Awaitable, Callable
+from functools import partial
 
 import click
 
 from bluegreen.cli.exit_codes import Exit
-from bluegreen.cli.lookup import backend_line, find
+from bluegreen.cli.lookup import backend_line, find, find_any
 from bluegreen.cli.options import CommonOptions, reconciling_command, timeout_option
 from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.release_command import current_revision, release_command, save_and_follow
 from bluegreen.core import commands
 from bluegreen.core.spec import RevisionId
+from bluegreen.deployment.commands import OperatorCommand, send_command
 from bluegreen.deployment.observe import read_state
 from bluegreen.deployment.run import user
 from bluegreen.deployment.stores.base import RolloutHandle
@@ -21,16 +23,20 @@ from bluegreen.engine import Engine
 from bluegreen.engine.job.end_condition import Goal, Until
 from bluegreen.views.rollout import summary
 
+_ID_LENGTH = 8
+"""An argument with this many digits or more is a revision ID that happens to have no letters."""
+
 name_argument = click.argument("name", required=False)
 revision_option = click.option(
     "--revision", metavar="N", help="Revision number or ID. Default: the revision being released."
 )
+why_option = click.option("--why", default="", metavar="TEXT", help="Reason to record in the history.")
 
 
 @click.command("promote")
 @name_argument
 @revision_option
-@click.option("--full", is_flag=True, help="Skip all gates of this attempt. The history records your user name.")
+@click.option("--full", is_flag=True, help="Skip this attempt's gates, except approvals and release windows.")
 @release_command
 async def promote(
     common: CommonOptions,
@@ -43,22 +49,22 @@ async def promote(
 ) -> Exit:
     """Promote a paused release to live traffic.
 
-    This ends the pause before promotion, for the current attempt only. With --full, all gates are skipped, but traffic
-    still moves only to available replicas.
+    This ends the pause before promotion, for the current attempt only. With --full, analyses, hooks and custom gates
+    are skipped too, but approvals and release windows are not. Traffic still moves only to available replicas. The
+    history records your user name.
 
     Example: bluegreen promote shop
     """
-
-    def request(engine: Engine, current: RevisionId) -> Awaitable[None]:
-        return (engine.promote_full if full else engine.promote)(current, by=user())
-
-    return await _act(common, screen, name, revision, request, "Promotion requested", Goal(Until(until)), timeout_s)
+    order = partial(OperatorCommand, "promote-full" if full else "promote")
+    return await _act(common, screen, name, revision, order, "Promotion requested", Goal(Until(until)), timeout_s)
 
 
 @click.command("approve")
 @name_argument
 @revision_option
 @click.option("--gate", required=True, metavar="GATE", help="Name of the gate to approve.")
+@why_option
+@click.option("--reject", is_flag=True, help="Reject the release, which aborts it. The gate needs an approval rule.")
 @release_command
 async def approve(
     common: CommonOptions,
@@ -66,27 +72,29 @@ async def approve(
     name: str | None,
     revision: str | None,
     gate: str,
+    why: str,
+    reject: bool,
     until: str,
     timeout_s: float | None,
 ) -> Exit:
     """Approve one gate for the current attempt.
 
     The gate passes, even if its analysis is inconclusive or its hook is still running. `bluegreen get` shows the names
-    of the gates that have started.
+    of the gates that have started. --gate window overrides a closed release window or a freeze.
+
+    If the policy has an approval rule for the gate, this creates a RolloutApproval in your Kubernetes user name. The
+    command exits with code 4 if the release still needs other users' approvals.
 
     Example: bluegreen approve shop --gate prePromotionAnalysis
     """
-
-    def request(engine: Engine, current: RevisionId) -> Awaitable[None]:
-        return engine.approve(current, gate=gate, by=user())
-
-    return await _act(common, screen, name, revision, request, f"Gate {gate} approved", Goal(Until(until)), timeout_s)
+    order = partial(OperatorCommand, "reject" if reject else "approve", gate=gate, reason=why)
+    return await _act(common, screen, name, revision, order, f"Gate {gate} approved", Goal(Until(until)), timeout_s)
 
 
 @click.command("abort")
 @name_argument
 @revision_option
-@click.option("--why", default="", metavar="TEXT", help="Reason to record in the history.")
+@why_option
 @timeout_option
 @reconciling_command
 async def abort(
@@ -98,11 +106,8 @@ async def abort(
 
     Example: bluegreen abort shop --why "errors at the checkout"
     """
-
-    def request(engine: Engine, current: RevisionId) -> Awaitable[None]:
-        return engine.abort(current, by=user(), why=why)
-
-    return await _act(common, screen, name, revision, request, "Abort requested", Goal(rollback=True), timeout_s)
+    order = partial(OperatorCommand, "abort", reason=why)
+    return await _act(common, screen, name, revision, order, "Abort requested", Goal(rollback=True), timeout_s)
 
 
 @click.command("retry")
@@ -116,11 +121,8 @@ async def retry(
 
     Example: bluegreen retry shop
     """
-
-    def request(engine: Engine, current: RevisionId) -> Awaitable[None]:
-        return engine.retry(current, by=user())
-
-    return await _act(common, screen, name, revision, request, "Retry requested", Goal(Until(until)), timeout_s)
+    order = partial(OperatorCommand, "retry")
+    return await _act(common, screen, name, revision, order, "Retry requested", Goal(Until(until)), timeout_s)
 
 
 @click.command("pause")
@@ -170,28 +172,34 @@ async def _act(
     screen: Screen,
     name: str | None,
     revision: str | None,
-    request: Callable[[Engine, RevisionId], Awaitable[None]],
+    order_for: Callable[[RevisionId], OperatorCommand],
     confirmation: str,
     goal: Goal,
     timeout_s: float | None,
 ) -> Exit:
     """Carry out a command such as promote or abort, follow the release until `goal`, and return the exit code.
 
-    `request` saves the command. It applies to `revision`, or to the revision being released if that is None.
+    `order_for` returns the command for `revision`, or for the revision being released if that is None.
     `confirmation` is printed once the command is saved.
     """
-    handle = await find(common, name)
+    handle = await find_any(common, name)
+    if handle.is_controlled:
+        from bluegreen.cli.release.controlled import released_revision, request_and_follow  # slow to import
+
+        target = await _revision_id(handle, revision) if revision else await released_revision(handle)
+        return await request_and_follow(common, screen, handle, order_for(target), goal, timeout_s)
 
     async def save(engine: Engine) -> RevisionId:
-        target = await _revision_id(handle, revision) if revision else await current_revision(handle, engine)
-        await request(engine, target)
-        return target
+        order = order_for(await _revision_id(handle, revision) if revision else await current_revision(handle, engine))
+        await send_command(handle, order.name, order.revision, gate=order.gate, reason=order.reason)
+        return order.revision
 
     return await save_and_follow(common, screen, handle, save, confirmation, goal, timeout_s)
 
 
 async def _revision_id(handle: RolloutHandle, number_or_id: str) -> RevisionId:
     """Return the ID of the revision with this number. Anything that is not a known number is taken as an ID."""
-    revisions = (await read_state(handle)).view().revisions if number_or_id.isdecimal() else ()
+    is_number = number_or_id.isdecimal() and len(number_or_id) < _ID_LENGTH
+    revisions = (await read_state(handle)).view().revisions if is_number else ()
     ids = {str(revision.ordinal): revision.id for revision in revisions}
     return RevisionId(ids.get(number_or_id, number_or_id))

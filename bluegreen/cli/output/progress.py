@@ -5,9 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 from datetime import datetime, timedelta
 
+from bluegreen.core.stored_text import WINDOW_GATE
 from bluegreen.views.analysis import new_measurements
 from bluegreen.views.availability import available_text, images_text, outage_notice
 from bluegreen.views.rollout import NO_TARGET, RevisionView, RolloutView
+from bluegreen.views.text import WINDOW_HINT
 
 UNREADY_DELAY = timedelta(seconds=3)
 """How long a replica must be unready before the reason is shown. Every replica is unready briefly at startup."""
@@ -77,6 +79,8 @@ def _phase_changes(before: RolloutView | None, after: RolloutView) -> Iterator[s
         reason = f" ({after.reason})" if after.reason else ""
         message = f": {after.message_text(with_log=new_cause or not after.cause)}" if after.message else ""
         yield after.numbered(after.activity) or f"{after.phase}{reason}{message}"
+        if after.gate == WINDOW_GATE and after.until:
+            yield WINDOW_HINT
     if after.paused and (before is None or not before.paused):
         yield PAUSED_NOTICE
     if before is not None and before.paused and not after.paused:

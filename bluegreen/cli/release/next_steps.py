@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import shlex
+from collections.abc import Iterator
 
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.options import CommonOptions
 from bluegreen.cli.output.screen import Screen
 from bluegreen.core.gates import PROMOTION
 from bluegreen.core.record import Degraded, PauseReason, Reason
-from bluegreen.core.stored_text import FIRST_DEPLOYMENT
+from bluegreen.core.stored_text import APPROVAL_GATE_PREFIX, FIRST_DEPLOYMENT, WINDOW_GATE
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.engine.job.end_condition import Ending
 from bluegreen.errors import driver_words
@@ -29,15 +30,15 @@ async def print_next_steps(common: CommonOptions, handle: RolloutHandle, screen:
         if ending.code in _STOPPED_EARLY:
             _print_stopped(screen, ending, driver, serve)
         return
-    if view.waived not in ("", FIRST_DEPLOYMENT) and screen.attempt not in (None, view.attempt):
-        why = view.waived.partition("; ")[0]  # The rest repeats that the gates are skipped.
-        screen.echo(f"Gates and hooks are skipped for {view.describe(view.current or '')}: {why}")
+    _print_skipped(screen, view)
     screen.echo(summary(view, with_log=False))  # The progress output has already shown the log.
     match ending.code:
-        case Exit.PAUSED | Exit.OK if view.waits_for_operator:
+        case Exit.PAUSED | Exit.OK if view.waits_for_operator or view.gate == WINDOW_GATE:
             print_how_to_continue(common, screen, handle.name, view)
         case code if code in _STOPPED_EARLY:
             _print_stopped(screen, ending, driver, serve)
+            if view.gate == WINDOW_GATE:
+                print_how_to_continue(common, screen, handle.name, view)
         case _:
             advice = f"The supervisor ({driver_words(driver)}) will scale this revision down."
             if not driver:
@@ -48,6 +49,13 @@ async def print_next_steps(common: CommonOptions, handle: RolloutHandle, screen:
                     screen.echo(f"{kind} {view.describe(revision.id)} keeps running{duration}. {advice}")
             if ending.code is Exit.DEGRADED:
                 _print_how_to_retry(common, screen, handle.name, view, ending)
+
+
+def _print_skipped(screen: Screen, view: RolloutView) -> None:
+    if view.waived not in ("", FIRST_DEPLOYMENT) and screen.attempt not in (None, view.attempt):
+        why = view.waived.partition("; ")[0]  # The rest repeats that the gates are skipped.
+        exception = ", except the window," if view.gate == WINDOW_GATE else ""
+        screen.echo(f"Gates and hooks{exception} are skipped for {view.describe(view.current or '')}: {why}")
 
 
 def _print_stopped(screen: Screen, ending: Ending, driver: int | str | None, serve: str) -> None:
@@ -72,21 +80,38 @@ def _print_how_to_retry(common: CommonOptions, screen: Screen, name: str, view: 
     if ending.reason:
         screen.echo(f"The command could not complete: {view.numbered(ending.reason)}")
     elif view.phase == Degraded.__name__ and view.reason != Reason.FROZEN:
-        screen.echo(f"To retry: bluegreen retry {shlex.quote(name)} --revision {view.current}{common.flags}")
+        screen.echo(retry_hint(common, name, str(view.current)))
+
+
+def retry_hint(common: CommonOptions, name: str, revision: str) -> str:
+    """Return the line with the command that retries a failed release."""
+    return f"To retry: bluegreen retry {shlex.quote(name)} --revision {revision}{common.flags}"
 
 
 def print_how_to_continue(common: CommonOptions, screen: Screen, name: str, view: RolloutView) -> None:
     """Print the command that continues a paused rollout. Also print how to measure again or abort, if applicable."""
+    for hint in continuation_hints(common, name, str(view.current), view.reason, view.gate):
+        screen.echo(hint)
+
+
+def continuation_hints(common: CommonOptions, name: str, current: str, reason: str, gate: str) -> Iterator[str]:
+    """Yield the lines of `print_how_to_continue`, for a pause with this `reason` at this `gate`."""
     name = shlex.quote(name)
-    revision = f" --revision {view.current}{common.flags}"
-    if view.reason == PauseReason.SPEC:
-        screen.echo(f"To continue: bluegreen resume {name}{common.flags}")
+    revision = f" --revision {current}{common.flags}"
+    approve = f"bluegreen approve {name} --gate {shlex.quote(gate.removeprefix(APPROVAL_GATE_PREFIX))}"
+    if reason == PauseReason.SPEC:
+        yield f"To continue: bluegreen resume {name}{common.flags}"
         return
-    if view.reason == PauseReason.INCONCLUSIVE:
-        screen.echo(f"To measure again: bluegreen promote {name}{revision}")
-    if view.gate in ("", PROMOTION):
-        screen.echo(f"To continue: bluegreen promote {name}{revision}")
+    if reason == PauseReason.INCONCLUSIVE:
+        yield f"To measure again: bluegreen promote {name}{revision}"
+    if gate in ("", PROMOTION):
+        yield f"To continue: bluegreen promote {name}{revision}"
+    elif gate.startswith(APPROVAL_GATE_PREFIX):
+        yield f"To approve: {approve}{revision}"
+        yield f"To reject: {approve} --reject --why REASON{revision}"
+    elif gate == WINDOW_GATE:
+        yield f"To override the window: {approve} --why REASON{revision}"
     else:
-        screen.echo(f"To continue: bluegreen approve {name} --gate {shlex.quote(view.gate)}{revision}")
-    if view.gate:
-        screen.echo(f"To abort: bluegreen abort {name}{revision}")
+        yield f"To continue: {approve}{revision}"
+    if gate:
+        yield f"To abort: bluegreen abort {name}{revision}"

@@ -68,6 +68,10 @@ async def _conclude(common: CommonOptions, screen: Screen, finished: FinishedRel
     report = finished.report
     ending = finished.ending
     if job is None:
+        if report.result is not ReleaseResult.RELEASED:
+            from bluegreen.cli.release.controlled import print_run_hints  # slow to import
+
+            await print_run_hints(common, screen, f"{finished.handle.namespace}/{finished.handle.plain}")
         return ending.code or Exit.OK
     if job.evidence.stopped is not None and job.options.abort_on_stop:
         ending = Ending(Exit(report.exit_code), report.why if report.result is ReleaseResult.LATE else "")

@@ -85,9 +85,7 @@ class CommandRequest:
             return
         has_rule = any(rule.gate == stored_text.WINDOW_GATE for rule in rollout.policy.approvals)
         if has_rule and self.gate == window_name(rollout):
-            raise IllegalCommand(
-                "only RolloutApproval objects override the window: use bluegreen approve --gate window"
-            )
+            raise IllegalCommand("only a RolloutApproval overrides the window: use bluegreen approve --gate window")
         must_have_gate(rollout, self.gate)
 
 

@@ -9,6 +9,7 @@ from typing import Any, Final
 from attrs import frozen
 
 from bluegreen.backends.kubernetes.client.kinds import Object
+from bluegreen.backends.kubernetes.rollout_client import RECORD_CONDITION
 from bluegreen.backends.kubernetes.workloads.pods import REFUSED
 from bluegreen.controller.status.parser import conditions_in, format_time
 from bluegreen.controller.status.phase import PAUSED, RETRIED, ArgoPhase, PhaseStatus
@@ -19,7 +20,7 @@ from bluegreen.core.spec import Rollout
 
 INVALID_SPEC: Final = "InvalidSpec"
 REPLICA_FAILURE: Final = "ReplicaFailure"
-RECORD: Final = "bluegreen.dev/Record"
+RECORD: Final = RECORD_CONDITION
 """The type of the condition that holds the record in its message."""
 
 WARNINGS: Final = "bluegreen.dev/Warnings"

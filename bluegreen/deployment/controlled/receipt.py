@@ -13,7 +13,7 @@ from bluegreen.controller.status.command_requests import REQUEST_PREFIX, request
 from bluegreen.controller.status.parser import conditions_in
 from bluegreen.controller.status.record_condition import record_text
 from bluegreen.core import stored_text
-from bluegreen.core.record import Degraded, Healthy, Record
+from bluegreen.core.record import RECOVERING, Degraded, Healthy, Record
 from bluegreen.deployment.controlled.rollout_object import RolloutObject
 from bluegreen.errors import Conflict, IllegalCommand
 
@@ -82,7 +82,10 @@ class ApprovalReceipt:
             count = f"{len(approvers)} of {self.needed}" if self.needed else str(len(approvers))
             noun = "approval" if (self.needed or len(approvers)) == 1 else "approvals"
             return f"Gate {self.gate} has {count} {noun}: {', '.join(approvers)}."
-        has_ended = record.attempt != self.attempt or isinstance(record.phase, Healthy | Degraded)
+        if not self.approved and self.gate == stored_text.WINDOW_GATE:
+            return "The window can no longer be overridden in this attempt. The release continues when it opens."
+        has_failed = isinstance(record.phase, Degraded) and record.phase.reason not in RECOVERING
+        has_ended = record.attempt != self.attempt or isinstance(record.phase, Healthy) or has_failed
         return "" if has_ended else None
 
     def _approvers(self, record: Record) -> list[str]:

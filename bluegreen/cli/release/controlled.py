@@ -1,0 +1,129 @@
+"""`promote`, `approve`, `abort`, `retry` and `status` for a Rollout object, which a controller manages."""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import suppress
+
+from attrs import evolve
+
+from bluegreen.cli.exit_codes import Exit
+from bluegreen.cli.lookup import backend_line, store_of
+from bluegreen.cli.options import CommonOptions
+from bluegreen.cli.output.formats import OutputFormat
+from bluegreen.cli.output.screen import Screen
+from bluegreen.cli.release.next_steps import continuation_hints, retry_hint
+from bluegreen.cli.release.release_command import BEGIN_S
+from bluegreen.core.record import RECOVERING, Degraded, Paused, PauseReason, Promoting, Reason
+from bluegreen.core.spec import RevisionId
+from bluegreen.core.stored_text import WINDOW_GATE
+from bluegreen.deployment.commands import OperatorCommand, send_command
+from bluegreen.deployment.controlled.follow import Follower, status_line
+from bluegreen.deployment.controlled.receipt import ApprovalReceipt
+from bluegreen.deployment.controlled.rollout_object import RolloutObject
+from bluegreen.deployment.observe import read_state
+from bluegreen.deployment.stores.base import RolloutHandle
+from bluegreen.engine.job.end_condition import Ending, Goal
+from bluegreen.engine.job.signals import StopSignal
+from bluegreen.errors import BluegreenError, IllegalCommand
+
+
+async def released_revision(handle: RolloutHandle) -> RevisionId:
+    """Return the revision that the controller is releasing. Wait briefly if it has not seen the latest spec yet."""
+    clock = asyncio.get_running_loop().time
+    deadline_s = clock() + BEGIN_S
+    while True:
+        current = await RolloutObject.read(handle)
+        if current.record.current and current.status.seen:
+            return current.record.current
+        if clock() > deadline_s:
+            known = f", or select its current revision with --revision {current.record.current}"
+            raise IllegalCommand(
+                f"the controller has not acted on the latest spec of {handle.name}: check that the controller is "
+                f"running{known if current.record.current else ''}"
+            )
+        await asyncio.sleep(0.1)
+
+
+async def request_and_follow(
+    common: CommonOptions,
+    screen: Screen,
+    handle: RolloutHandle,
+    order: OperatorCommand,
+    goal: Goal,
+    timeout_s: float | None,
+) -> Exit:
+    """Send a command to the controller, wait until it is recorded, and follow the release until `goal`."""
+    screen.echo(backend_line(common))
+    receipt = await send_command(handle, order.name, order.revision, gate=order.gate, reason=order.reason)
+    assert receipt is not None  # the rollout has a controller
+    goal = evolve(goal, revision=order.revision)
+    if isinstance(receipt, ApprovalReceipt):
+        verb = "approves" if receipt.approved else "rejects"
+        screen.echo(f"Created RolloutApproval {receipt.name}: {receipt.approver} {verb} gate {receipt.gate}.")
+        goal = evolve(goal, rollback=not receipt.approved and receipt.gate != WINDOW_GATE)
+    else:
+        screen.echo(f"Sent the request to {order.name} revision {order.revision}.")
+    with StopSignal(timeout_s) as stop:
+        follower = Follower(handle, await RolloutObject.read(handle), screen, stop)
+        if unrecorded := await follower.until_recorded(receipt):
+            screen.echo(unrecorded.reason)
+            await _print_data(screen, handle, follower.last)
+            return unrecorded.code or Exit.OK
+        ending = await follower.until_goal(goal)
+    return await _conclude(common, screen, handle, follower.last, ending)
+
+
+async def report_status(common: CommonOptions, screen: Screen, handle: RolloutHandle, timeout_s: float | None) -> Exit:
+    """Wait for the result of the release, print it, and return its exit code."""
+    with StopSignal(timeout_s) as stop:
+        follower = Follower(handle, await RolloutObject.read(handle), screen, stop)
+        ending = await follower.until_goal(Goal(), quiet=True)
+    screen.echo(status_line(follower.last))
+    return await _conclude(common, screen, handle, follower.last, ending)
+
+
+async def print_run_hints(common: CommonOptions, screen: Screen, name: str) -> None:
+    """Print how to continue a release that `run` has left waiting. Print nothing if Argo's controller runs it."""
+    with suppress(BluegreenError, TimeoutError):
+        async with asyncio.timeout(BEGIN_S):
+            if handle := await store_of(common).controlled(name):
+                _print_hints(common, screen, handle, await RolloutObject.read(handle))
+
+
+async def _conclude(
+    common: CommonOptions, screen: Screen, handle: RolloutHandle, current: RolloutObject, ending: Ending
+) -> Exit:
+    if ending.reason:
+        screen.echo(ending.reason)
+    _print_hints(common, screen, handle, current)
+    phase = current.record.phase
+    can_retry = isinstance(phase, Degraded) and phase.reason not in RECOVERING | {Reason.FROZEN}
+    if ending.code is Exit.DEGRADED and can_retry and not ending.reason:
+        screen.echo(retry_hint(common, handle.name, str(current.record.current)))
+    await _print_data(screen, handle, current)
+    return ending.code or Exit.OK
+
+
+def _print_hints(common: CommonOptions, screen: Screen, handle: RolloutHandle, current: RolloutObject) -> None:
+    phase = current.record.phase
+    if not isinstance(phase, Paused | Promoting) or phase.reason is None or current.record.asked:
+        return
+    if phase.reason is PauseReason.SPEC:  # `bluegreen resume` does not edit Rollout objects
+        screen.echo(f"To continue: set spec.paused of Rollout {handle.name} to false")
+    elif phase.until is None or phase.gate == WINDOW_GATE:
+        for hint in continuation_hints(common, handle.name, phase.revision, phase.reason, phase.gate):
+            screen.echo(hint)
+
+
+async def _print_data(screen: Screen, handle: RolloutHandle, current: RolloutObject) -> None:
+    """With `-o json` or `-o yaml`, print what `get` does. If the spec cannot be read, print what the status has."""
+    if screen.output is OutputFormat.TEXT:
+        return
+    try:
+        screen.result((await read_state(handle)).view())
+    except BluegreenError:
+        status = current.status
+        names = {"name": handle.plain, "namespace": handle.namespace}
+        revisions = {"current": current.record.current, "stable": current.record.stable}
+        screen.data({**names, "phase": status.phase, "message": status.message, **revisions})
