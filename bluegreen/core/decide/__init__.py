@@ -70,8 +70,7 @@ Phase transitions (one decision may make several)
     Paused -> Degraded          a gate failed, the revision cannot start, or an operator aborted
     Promoting -> Healthy        every router switched, and every remaining gate passed
     Promoting -> Degraded       a router switch timed out, a gate failed, the revision died, or an operator aborted
-    Promoting -> Progressing    the template changed (traffic returns to the stable revision first)
-    Promoting -> Paused         a window closed, or an approval was withdrawn, before the first router moved
+    Promoting -> Progressing    the template changed, or an approval or window stopped passing before traffic moved
     Healthy -> Progressing      the template changed
     Healthy -> Degraded         the revision died while the previous one was fully available, or an operator aborted
     Degraded -> Progressing     the template changed, a retry, promote-full, or a stalled revision made progress

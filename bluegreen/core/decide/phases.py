@@ -93,6 +93,7 @@ def _is_held(plan: Plan, current: RevisionId) -> bool:
     A switch that was already requested is cancelled. If it takes effect first, the promotion continues.
     """
     gates = restrictions(plan)
+    results = plan.record.gates
     if not gates or _had_traffic(plan, current) or (waiting := ask(plan, Stage.PRE_PROMOTION, gates)) is None:
         return False
     gate, answer = waiting
@@ -100,6 +101,7 @@ def _is_held(plan: Plan, current: RevisionId) -> bool:
     if isinstance(answer, No) or not plan.pending_layers():
         plan.enter(Progressing(current, plan.now))
         return True
+    plan.remember(gates=results)  # they justify the requested switch until it is cancelled
     for name, state in plan.layers:
         if state is not None:
             end_pending(plan, name, state)

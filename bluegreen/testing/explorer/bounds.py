@@ -58,8 +58,11 @@ def replace_analyses(rollout: Rollout) -> Rollout:
     return evolve(rollout, strategy=bare, gates=tuple(gates))
 
 
-COMMANDS: Final = ("abort", "promote", "promote-full", "retry", "apply", "undo")
-"""The user commands that the model checker can try. `apply` deploys the next template, `undo` the previous one."""
+COMMANDS: Final = ("abort", "promote", "promote-full", "retry", "apply", "undo", "freeze")
+"""The user commands that the model checker can try. `apply` deploys the next template, `undo` the previous one.
+
+`freeze` closes the release window for some time. For a rollout with approvals, it withdraws them instead.
+"""
 
 BEGINS: Final = ("applied", "promoting", "promoted")
 """The points in a release at which the model checker can start. `Scope` describes each one."""

@@ -14,6 +14,7 @@ from bluegreen.core.record import Record, Write
 from bluegreen.core.snapshot import (
     EVERYTHING,
     NOTHING,
+    ApprovalDecision,
     Key,
     LayerSeen,
     Observed,
@@ -27,6 +28,7 @@ from bluegreen.core.snapshot import (
     Unobserved,
     WorkloadsState,
 )
+from bluegreen.core.spec.windows import Calendar, Window, WindowKind
 from bluegreen.engine.events import SnapshotTaken
 from bluegreen.testing.explorer.bounds import Scope
 from bluegreen.testing.explorer.canonical_records import NOW, RecordTable
@@ -52,6 +54,7 @@ from bluegreen.testing.trace import Turn
 SEEN = "seen"
 EARLIER = "earlier"
 """Placeholder concurrency tokens: `SEEN` is the token in the engine's snapshot, and `EARLIER` is any other."""
+_FREEZE = Calendar("freeze", (Window(WindowKind.DENY),))
 
 
 class DecisionInput(NamedTuple):
@@ -63,6 +66,7 @@ class DecisionInput(NamedTuple):
       token like resourceVersion. Its flag is `FRESH` if that token matches the snapshot, and otherwise `STALE`.
     - `cached`: a bit mask that says which of the reads came from a cache.
     - `marked`: the index of the revision that the backend has marked as stable.
+    - `restricted`: whether the release window is closed, or the approvals are missing.
     """
 
     record_id: int
@@ -74,6 +78,7 @@ class DecisionInput(NamedTuple):
     outstanding: tuple[int, ...]
     cached: int = 0
     marked: int = NO_REVISION
+    restricted: bool = False
 
 
 class DecisionResult(NamedTuple):
@@ -144,8 +149,17 @@ class DecisionCache:
             NOW - timedelta(seconds=inputs.age),
             outcomes=ended,
             running=running,
+            calendars=(_FREEZE,) if inputs.restricted and not self._scope.rollout.policy.approvals else (),
+            approvals=() if inputs.restricted else tuple(self._approvals(record)),
         )
         return record, snapshot
+
+    def _approvals(self, record: Record | None) -> Iterator[ApprovalDecision]:
+        """Yield enough approvals for every approval gate of the record's attempt."""
+        if record is not None and record.current is not None:
+            for rule in self._scope.rollout.policy.approvals:
+                for user in range(rule.min_approvals):
+                    yield ApprovalDecision(rule.gate, record.current, record.attempt, f"user{user}", approved=True)
 
     def _decide(self, inputs: DecisionInput) -> DecisionResult:
         record, snapshot = self.look(inputs)

@@ -61,6 +61,15 @@ class EnvironmentTransitions:
             yield from self._hide(world)
         if self._scope.record_losses:
             yield from self._restores(world)
+        if "freeze" in self._scope.commands:
+            yield self._restriction(world)
+
+    def _restriction(self, world: WorldState) -> WorldTransition:
+        """Start or end a freeze. Engines never read it late: that is equivalent to a change just after the decision."""
+        after = self._space.worlds.intern(world._replace(restricted=not world.restricted))
+        if world.restricted:
+            return WorldTransition("# promotions are allowed again", after, -1)
+        return WorldTransition("# a freeze, or missing approvals", after, -1, cost=self._space.cost["freeze"])
 
     def _step(
         self, label: str, before: WorldState, after: WorldState, part: int, *, cost: str = "", rewritten: int = 0

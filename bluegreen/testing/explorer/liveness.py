@@ -94,12 +94,14 @@ class LivenessCheck:
         """Return the ID of a copy of state `number` in which all faults have ended.
 
         Every component is reachable, no write is in flight, a restore is complete, all pods that can be are ready, and
-        all routing changes have propagated.
+        all routing changes have propagated. No window or approval holds a promotion.
         """
         world = fully_restored(self._space.scope, self._space.worlds.values[number])
         workloads = settled(self._space.scope, world)
         layers = tuple(layer._replace(converged=True) for layer in world.layers)
-        return self._space.worlds.intern(world._replace(hidden=0, workloads=workloads, layers=layers, late=()))
+        return self._space.worlds.intern(
+            world._replace(hidden=0, workloads=workloads, layers=layers, late=(), restricted=False)
+        )
 
     def _next(self, number: int, engine_id: int) -> WorldTransition | None:
         engine = self._space.engines.values[engine_id]

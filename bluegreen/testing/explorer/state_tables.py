@@ -83,7 +83,16 @@ class StateSpace:
             seen = world.layers if not world.hidden else self._seen_layers(world)
             workloads = None if world.hidden & 1 else world.workloads
             inputs = DecisionInput(
-                record_id, declared, engine.age, engine.tasks, workloads, seen, outstanding, marked=world.marked
+                record_id,
+                declared,
+                engine.age,
+                engine.tasks,
+                workloads,
+                seen,
+                outstanding,
+                0,
+                world.marked,
+                world.restricted,
             )
             return inputs, (True,) * len(outstanding)
         layers: list[LayerState | None] = []
@@ -107,7 +116,16 @@ class StateSpace:
             )
         workloads = cast("Workloads | None", workloads_part.value)
         inputs = DecisionInput(
-            record_id, declared, engine.age, engine.tasks, workloads, tuple(layers), tuple(bits), cached, world.marked
+            record_id,
+            declared,
+            engine.age,
+            engine.tasks,
+            workloads,
+            tuple(layers),
+            tuple(bits),
+            cached,
+            world.marked,
+            world.restricted,
         )
         return inputs, tuple(fresh)
 

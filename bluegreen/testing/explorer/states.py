@@ -62,6 +62,7 @@ class WorldState(NamedTuple):
     - `marked`: once the record has been lost, the index of the revision that the backend has marked as stable.
     - `ungated`: once the record has been lost, a bit mask of the revisions that have yet to pass their gates.
     - `restoring`: the index of a revision that a restore has not brought back yet.
+    - `restricted`: whether the release window is closed, or the approvals are missing.
     """
 
     workloads: Workloads
@@ -76,6 +77,7 @@ class WorldState(NamedTuple):
     marked: int = NO_REVISION
     ungated: int = 0
     restoring: int = NO_REVISION
+    restricted: bool = False
 
 
 class PendingAction(NamedTuple):

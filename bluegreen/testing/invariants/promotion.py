@@ -48,7 +48,7 @@ def check_all_gates_passed(facts: Facts) -> Iterator[Broken]:
         event = f"{turn.who} promoted {revision} on router {action.layer} in attempt {record.attempt}"
         for problem in _gates_not_passed(turn.look.rollout, record, revision, Stage.PRE_PREVIEW, Stage.PRE_PROMOTION):
             yield Broken(landed.number, f"{event} although {problem}")
-        if not any(router and router.active == revision for router in turn.layers.values()):
+        if not any(router.active == revision for router in turn.layers.values()):
             yield from (Broken(landed.number, f"{event} although {why}") for why in broken_restrictions(turn))
         current = landed.after.record
         if current is not None and current.attempt != record.attempt and current.stable != revision:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from bluegreen.core.gates import Stage
-from bluegreen.core.spec import Rollout
+from bluegreen.core.spec import ApprovalRule, Rollout
 from bluegreen.testing.explorer import Check, Scope, Search
 from bluegreen.testing.explorer.bounds import FAULTS
 from bluegreen.testing.explorer.search import Explored
@@ -40,6 +40,7 @@ def bad_days(engines: int = 2) -> dict[str, Scope]:
 
     gated = one_router(gates=(Check(),))
     previewed = one_router(gates=(Check(),), preview_service="preview")
+    approved = one_router(approvals=(ApprovalRule("business"),))
     scaled: dict[str, Any] = {"begins": "promoted", "pod_failures": 1}
     return {
         "a full quota": scope(one_router(replicas=3), scaled_from=2, capacity=4, **scaled),
@@ -60,6 +61,10 @@ def bad_days(engines: int = 2) -> dict[str, Scope]:
         ),
         "readiness gates": scope(previewed, preview=True, needs_traffic=True),
         "a preview after an abort": scope(previewed, preview=True, commands=("abort", "retry"), pod_failures=1),
+        "a freeze": scope(quick(), commands=("freeze", "promote-full"), crashes=1),
+        "a freeze in an outage": scope(one_router(), commands=("freeze", "promote-full", "undo"), pod_failures=1),
+        "withdrawn approvals": scope(approved, commands=("freeze", "promote-full", "abort"), given_up=1),
+        "a first deployment in a freeze": scope(one_router(), commands=("freeze", "abort"), templates=()),
     }
 
 

@@ -52,6 +52,13 @@ BUGS: dict[str, tuple[str, str, Callable[..., Any], str]] = {
         _only_available,
         "wait for a route for ever",
     ),
+    "a promotion that was saved ignores a freeze": ("a freeze", "phases._is_held", _always(False), "window is closed"),
+    "promote --full skips approvals": (
+        "withdrawn approvals",
+        "restrictions.restrictions",
+        lambda original, plan: () if plan.record.waived() else original(plan),
+        "lacks approvals",
+    ),
 }
 
 
