@@ -33,7 +33,7 @@ routes that no Rollout refers to (`reconcilers.service_cleanup`, `reconcilers.ro
 
 Start reading at `controller` and `reconcilers.rollout.reconciler`. The special cases are in
 `declaration.fallback_rollout`, `argo.takeover` and `argo.canary`. With `--dry-run`, `reconcilers.rollout.dry_run`
-replaces the reconciler. `install` builds the manifests.
+replaces the reconciler. `approvals` reads RolloutApproval objects. `install` builds the manifests.
 """
 
 from typing import TYPE_CHECKING

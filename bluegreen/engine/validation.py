@@ -16,6 +16,7 @@ from bluegreen.core.placeholders import filled, unfilled
 from bluegreen.core.python_gates import FunctionGate
 from bluegreen.core.spec import Analysis, Metric, OnDeadline, Rollout
 from bluegreen.core.spec.check import POST_ANALYSIS, PRE_ANALYSIS
+from bluegreen.core.spec.identity import unverifiable_approvals
 from bluegreen.engine.providers import FUNCTION, ProviderMissing, find_provider
 from bluegreen.errors import Problem, SpecError, did_you_mean
 from bluegreen.plugins import METRICS, NoSuchPlugin, check_of, find, installed
@@ -34,6 +35,8 @@ def validate(rollout: Rollout, backend: Backend, *, running: bool) -> None:
     A process that does not reconcile may lack a metric's provider, because the process that does may have it.
     """
     problems = [*_template_problems(rollout), *_policy_problems(rollout), *_gate_problems(rollout)]
+    if backend._approvals is None:
+        problems += unverifiable_approvals(rollout)
     strategy = rollout.strategy
     analyses = {PRE_ANALYSIS: strategy.pre_promotion_analysis, POST_ANALYSIS: strategy.post_promotion_analysis}
     for key, analysis in analyses.items():

@@ -57,6 +57,8 @@ from bluegreen.backends.kubernetes.services import cluster_urls, reachable_urls,
 from bluegreen.backends.kubernetes.workloads.replicasets import ReplicaSets
 from bluegreen.core.gates import Gate
 from bluegreen.core.spec import Rollout
+from bluegreen.core.spec.identity import unverifiable_approvals
+from bluegreen.errors import SpecError
 from bluegreen.ports import Backend, Hooks, Records, Secrets
 from bluegreen.ports.functions import MetricSource
 
@@ -169,6 +171,8 @@ async def backend_for(
 
     Raises `SpecError`, listing every problem, if the rollout's routers or the owner are invalid.
     """
+    if drive and records is None and (problems := unverifiable_approvals(rollout)):
+        raise SpecError(problems)
     api = opened.api
     caches = opened.caches
     name = rollout.name

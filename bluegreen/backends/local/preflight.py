@@ -16,6 +16,7 @@ from bluegreen.backends.local.runtime.program_check import program_warnings
 from bluegreen.backends.local.runtime.user import read_user
 from bluegreen.backends.local.state.state_dir import place
 from bluegreen.core.spec import JSON, ProbeSpec, Rollout, Service
+from bluegreen.core.spec.identity import unverifiable_approvals
 from bluegreen.errors import Problem
 
 LISTEN: FieldPath = ("spec", "policy", "local", "listen")
@@ -60,6 +61,7 @@ def plan(rollout: Rollout, *, lowest_port: int | None = None) -> tuple[LocalPlan
     `findings` holds the errors and warnings. `settings` is None if there are errors.
     """
     findings = Findings()
+    findings.problems.extend(unverifiable_approvals(rollout))
     if rollout.workload_ref is not None:
         message = f"the local backend cannot read a pod template from a {rollout.workload_ref.kind}"
         findings.refuse(("spec", "workloadRef"), message, "put the pod template in the Rollout's spec.template")

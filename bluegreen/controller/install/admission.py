@@ -5,6 +5,8 @@ a Rollout's status that a record can be built from, for controllers.
 
 The objects are the same for every installation, so several controllers share them. A controller counts no approval
 while the objects in the cluster differ from these. The fields that the API server defaults are therefore written out.
+
+A controller also distrusts a policy that has been updated. So a version that changes a policy must give it a new name.
 """
 
 from __future__ import annotations
@@ -22,8 +24,14 @@ ADMISSION_BINDING: Final = Kind(
 APPROVER_POLICY: Final = "rolloutapprovals.bluegreen.dev"
 RECORD_POLICY: Final = "records.bluegreen.dev"
 
-PROTECTED_CONDITIONS: Final = ("bluegreen.dev/Record", "bluegreen.dev/Defaults", "Progressing", "Healthy")
-"""The record, the attempt's copy of its policies, and the conditions that start a takeover from Argo's status."""
+PROTECTED_CONDITIONS: Final = (
+    "bluegreen.dev/Record",
+    "bluegreen.dev/Defaults",
+    "bluegreen.dev/Approvals",
+    "Progressing",
+    "Healthy",
+)
+"""The record, the attempt's copies of its policies, and the conditions that start a takeover from Argo's status."""
 _PROTECTED_FIELDS: Final = {"stableRS": "''", "currentPodHash": "''", "blueGreen": "{}"}
 """The status fields that a takeover reads the live revision from, each with its empty value in CEL."""
 

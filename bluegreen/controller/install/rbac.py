@@ -81,7 +81,7 @@ CONTROLLER: Final[Mapping[str, Rights]] = {
     **{feature: rights for feature, rights in RIGHTS.items() if feature not in ("", "alone")},
     "Secret": {SECRET: "get: read the Secrets that a manifest refers to by name"},
     APPROVALS: {
-        ROLLOUT_APPROVAL: "list watch patch: count approvals; make the Rollout their owner",
+        ROLLOUT_APPROVAL: "list watch patch delete: count approvals; set their owner, which may need `delete`",
         _subresource(ROLLOUT_APPROVAL, "status"): "patch: report whether an approval counts",
         **ADMISSION_RIGHTS,
     },

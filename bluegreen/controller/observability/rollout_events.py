@@ -19,13 +19,17 @@ from bluegreen.core.runs import AnalysisPhase, AnalysisRun
 from bluegreen.core.snapshot import Observed, RevisionState, Shown, Slot
 from bluegreen.core.spec import RevisionId
 from bluegreen.engine.events import Acted, Event, Failed, Saved, SnapshotTaken
-from bluegreen.errors import BackendError, error_text, is_permanent
+from bluegreen.errors import BackendError, PermanentBackendError, error_text, is_permanent
 from bluegreen.views.attempts import adopts, pause_of
 
 PERSISTENT_S = 2.0
 """A transient failure is reported once its retry delay has reached this many seconds."""
 LIMIT_S = 10.0
 """The time limit that the message of a timeout error states, in seconds."""
+
+
+class ApprovalIgnored(PermanentBackendError):
+    """A RolloutApproval does not count. This is reported as an Event, and is never raised."""
 
 
 @frozen
@@ -189,7 +193,18 @@ def _entry_event(entry: Entry, record: Record, observation: SnapshotTaken | None
         case Reason.BACKEND:
             return RolloutEvent("ReconciliationError", entry.why, warning=True)
         case _:
-            return None
+            return _decision_event(entry, record, observation)
+
+
+def _decision_event(entry: Entry, record: Record, observation: SnapshotTaken | None) -> RolloutEvent | None:
+    """Return the Event for a history entry about a RolloutApproval, or None for any other entry."""
+    verb, _, gate = entry.what.partition(" ")
+    rules = observation.rollout.policy.approvals if observation else ()
+    if verb not in (stored_text.APPROVED, stored_text.REJECTED) or not any(rule.gate == gate for rule in rules):
+        return None
+    message = f"{entry.by} {verb.lower()} gate {gate} for {_format_revision(entry.revision, observation)}"
+    message += f": {entry.why}" if entry.why else ""
+    return RolloutEvent(f"Rollout{verb}", message, verb == stored_text.REJECTED, f"{record.attempt}/{gate}/{entry.by}")
 
 
 def _is_retry(entry: Entry, history: tuple[Entry, ...]) -> bool:
@@ -297,7 +312,7 @@ def _failure_event(event: Failed, observation: SnapshotTaken | None) -> RolloutE
     unreachable = event.action is None and isinstance(event.error, BackendError) and not event.error.permanent
     if unreachable or not is_persistent(event):
         return None
-    reason = "ReconciliationError"
+    reason = "RolloutApprovalIgnored" if isinstance(event.error, ApprovalIgnored) else "ReconciliationError"
     if isinstance(event.action, Prepare | Point):
         reason = "TrafficRoutingError"
     elif isinstance(event.action, Ensure) and observation and event.action.revision not in _revisions(observation):

@@ -24,13 +24,14 @@ from bluegreen.backends.kubernetes.services import creatable_fields, create_serv
 from bluegreen.backends.kubernetes.workloads.workload_ref import KINDS
 from bluegreen.core.snapshot import Key
 from bluegreen.core.spec import RevisionId, Rollout
+from bluegreen.core.spec.identity import unverifiable_approvals
 from bluegreen.deployment.hand_over import HandOver
 from bluegreen.deployment.observe import read_state
 from bluegreen.deployment.stores.base import ManifestObject, PrintedLine, RolloutHandle, RolloutStore
 from bluegreen.deployment.stores.secrets import check_secrets, required_secrets, secrets_in
 from bluegreen.engine.job.job import JobOptions
 from bluegreen.engine.job.state import RolloutState
-from bluegreen.errors import BackendError, CommandError
+from bluegreen.errors import BackendError, CommandError, SpecError
 from bluegreen.manifests import Check, CheckAround
 from bluegreen.ports import Backend, Records, Stored
 
@@ -132,6 +133,8 @@ class ClusterRolloutStore(RolloutStore):
     ) -> HandOver | None:
         client = RolloutClient((await self.connection()).api, rollout)
         if not await client.exists():
+            if problems := unverifiable_approvals(rollout):
+                raise SpecError(problems)
             return None
         managed = f"{rollout.name} is a Rollout object that a controller manages"
         if options.check is not None:

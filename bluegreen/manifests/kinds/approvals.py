@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 
 from bluegreen.core.spec import ApprovalRule, OnDeadline
+from bluegreen.core.spec.restriction_check import approval_problems
 from bluegreen.manifests.schema.fields import Field, Reader, fields, items, snake_case
 from bluegreen.manifests.schema.readers import integer, seconds, text
 
@@ -52,8 +53,10 @@ def with_added(rules: Iterable[ApprovalRule], added: Iterable[ApprovalRule]) -> 
 
 
 def _stricter(first: ApprovalRule, second: ApprovalRule) -> ApprovalRule:
-    """Combine two rules for one gate. A deadline that aborts is stricter than one that holds, and then a shorter one."""
+    """Combine two rules for one gate. Of two deadlines, one that aborts wins, and then the shorter one."""
+    if approval_problems([first], ()):
+        return first
     timed = [rule for rule in (first, second) if rule.deadline_seconds is not None]
     deadline = min(timed, key=lambda rule: (rule.on_deadline != OnDeadline.ABORT, rule.deadline_seconds), default=first)
-    count = max(first.min_approvals, second.min_approvals) if first.min_approvals > 0 else first.min_approvals
+    count = max(first.min_approvals, second.min_approvals)
     return ApprovalRule(first.gate, count, deadline.deadline_seconds, deadline.on_deadline)

@@ -7,10 +7,13 @@ from collections import Counter
 from collections.abc import Awaitable, Callable, Mapping
 from typing import Any, Final
 
+from attrs import evolve
+
 from bluegreen.backends.memory import World, backend_for
 from bluegreen.backends.memory.objects import MemoryRevision
-from bluegreen.core import commands
+from bluegreen.core import commands, stored_text
 from bluegreen.core.record import Healthy
+from bluegreen.core.snapshot import ApprovalDecision
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.engine import Engine
 from bluegreen.errors import BluegreenError, RolloutDegraded, WaitTimedOut
@@ -59,11 +62,16 @@ class Harness:
         self._dead: list[EngineProcess] = []
         self._metrics = metrics
         self._hooks = hooks
+        self._decisions: list[ApprovalDecision] = []
         self.person = Engine(rollout, self.backend(), clock=simulated_clock(begins_at=self.trace.begins_at or START))
 
     def backend(self) -> Backend:
         """Return a backend that accesses the in-memory pods, routers and record directly, without fault injection."""
-        return backend_for(self.world, metrics=self._metrics, hooks=self._hooks)
+        backend = backend_for(self.world, metrics=self._metrics, hooks=self._hooks)
+        return evolve(backend, _approvals=self._read_decisions)
+
+    async def _read_decisions(self, rollout: Rollout) -> tuple[ApprovalDecision, ...]:
+        return tuple(self._decisions)
 
     # Engines.
 
@@ -143,9 +151,24 @@ class Harness:
             await self.declare(f"{name}s it", getattr(commands, name))
             return
         target = revision or (self.world.record.current if self.world.record else None) or RevisionId("none")
+        if name == "approve" and self._add_approvals(options.get("gate", ""), target):
+            return
         method: Callable[..., Awaitable[object]] = getattr(self.person, name)
         gate = f" for gate {options['gate']}" if "gate" in options else ""
         await self.ask(f"requests {name}{gate}", lambda: method(target, by="ann", **options))
+
+    def _add_approvals(self, gate: str, revision: RevisionId) -> bool:
+        """Let enough users approve a gate of the policy's `approvals`. Return False if `gate` is another gate."""
+        gate = gate.removeprefix(stored_text.APPROVAL_GATE_PREFIX)
+        rules = (self.world.stored.rollout or self.rollout).policy.approvals
+        users = [f"user {index + 1}" for rule in rules if rule.gate == gate for index in range(rule.min_approvals)]
+        if not users or self.world.record is None:
+            return False
+        attempt = self.world.record.attempt
+        self._decisions += [ApprovalDecision(gate, revision, attempt, user, approved=True) for user in users]
+        self.trace.note(f"requests approve for gate {gate}", "a person")
+        self.world.touch("records")
+        return True
 
     def outsider(self, what: str, edit: Callable[[], object]) -> None:
         """Simulate a change by another process: call `edit`, and log the description `what` in the trace."""

@@ -18,6 +18,7 @@ from bluegreen.backends.kubernetes.client.kinds import (
     POD,
     REPLICA_SET,
     ROLLOUT,
+    ROLLOUT_APPROVAL,
     ROLLOUT_LABEL,
     ROLLOUT_POLICY,
     ROLLOUTS,
@@ -36,6 +37,7 @@ INDEXED_LABELS: Final = {
     OWN_ROLLOUT: INSTANCE,
     ANALYSIS_RUN: ROLLOUT_LABEL,
     ROLLOUT_POLICY: ROLLOUT_LABEL,
+    ROLLOUT_APPROVAL: ROLLOUT_LABEL,
 }
 """The label by which the cache indexes each kind."""
 LAST_APPLIED: Final = "kubectl.kubernetes.io/last-applied-configuration"
@@ -77,6 +79,8 @@ class CachedObject:
         if kind not in ROLLOUTS:  # in Kubernetes 1.22, a status update without it ends kubectl's field ownership
             (metadata.get("annotations") or {}).pop(LAST_APPLIED, None)
         owner = _rollout_of(obj) if kind == ANALYSIS_RUN else _policy_for(obj) if kind == ROLLOUT_POLICY else None
+        if kind == ROLLOUT_APPROVAL:
+            owner = obj["spec"]["rollout"]
         if owner:  # add the label in the cache only: policies that users write, and Argo's runs, do not have it
             metadata["labels"] = {**(metadata.get("labels") or {}), ROLLOUT_LABEL: owner}
         label = (metadata.get("labels") or {}).get(indexed) if indexed else None

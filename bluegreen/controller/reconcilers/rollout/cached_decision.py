@@ -28,7 +28,7 @@ from bluegreen.controller.status.record_condition import needs_write
 from bluegreen.core.actions import Ensure, Point
 from bluegreen.core.decide import Decision, decide
 from bluegreen.core.record import Healthy, Progressing, Promoting
-from bluegreen.core.snapshot import LayerSeen, Observed, Snapshot
+from bluegreen.core.snapshot import ApprovalDecision, LayerSeen, Observed, Snapshot, Unobserved
 from bluegreen.core.spec import Rollout
 from bluegreen.engine import Engine, Step
 from bluegreen.engine.draft import Draft
@@ -113,6 +113,7 @@ async def decide_from_cache(
     trusted: bool = False,
     owner: Object | None = None,
     memory: RevisionMemory | None = None,
+    approvals: tuple[ApprovalDecision, ...] | Unobserved | None = None,
 ) -> CachedDecision:
     """Build a snapshot of the rollout from the informer cache, and decide what to do next.
 
@@ -137,6 +138,7 @@ async def decide_from_cache(
         Observed(state, now, live=trusted),
         tuple(routers),
         since,
+        approvals=approvals,
         outcomes=tasks.outcomes() if tasks else (),
         running=tasks.running() if tasks else frozenset(),
         troubles=tasks.obstacles() if tasks else (),

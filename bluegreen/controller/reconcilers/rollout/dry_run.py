@@ -9,6 +9,8 @@ from attrs import evolve
 
 from bluegreen.backends.kubernetes.cache.informer import Mark
 from bluegreen.backends.kubernetes.client.kinds import Object
+from bluegreen.controller.approvals.decisions import RolloutApprovals
+from bluegreen.controller.approvals.rules import attempt_rules
 from bluegreen.controller.declaration.policy_defaults import AttemptDefaults
 from bluegreen.controller.reconcilers.context import Dependencies, ObjectKey
 from bluegreen.controller.reconcilers.rollout.cached_decision import decide_from_cache, is_cached
@@ -65,7 +67,10 @@ class DryRun:
         """Do nothing, because a dry run holds no resources."""
 
     async def _read_spec(self, body: Object) -> Rollout:
-        return (await self._defaults.read(self._cache, body, record_in(body))).rollouts[0]
+        record = record_in(body)
+        rollout = (await self._defaults.read(self._cache, body, record)).rollouts[0]
+        rules = await attempt_rules(self._shared.connection.api, self._shared.informers, body, rollout, record)
+        return rules.applied_to(rollout)
 
     async def _decide(self) -> Decision | None:
         """Return the decision that the controller would act on next, using only the informer cache.
@@ -78,10 +83,14 @@ class DryRun:
         assert stored.rollout is not None, "a Rollout object always has a spec"
         if not is_cached(stored.rollout):
             return None
+        body = await self._cache.get(self._key.kind, self._key.namespace, self._key.name)
+        approvals = await RolloutApprovals(self._shared, self._cache, body).read_cached(stored.rollout)
         remaining = DECISIONS_MAX
         while True:
             caches = self._shared.connection.caches
-            from_cache = await decide_from_cache(self._cache, caches, stored, clock.now(), clock.started_at)
+            from_cache = await decide_from_cache(
+                self._cache, caches, stored, clock.now(), clock.started_at, approvals=approvals
+            )
             remaining -= 1
             if from_cache.settled or from_cache.decision.actions or not remaining:
                 return from_cache.decision

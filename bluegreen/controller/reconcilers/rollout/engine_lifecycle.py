@@ -6,7 +6,7 @@ Each reconcile runs in a different task, but the engine's resources (measurement
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncGenerator, Iterable, Mapping
+from collections.abc import AsyncGenerator, Awaitable, Callable, Iterable, Mapping
 from contextlib import AbstractAsyncContextManager, asynccontextmanager
 from typing import Generic, TypeVar
 
@@ -20,6 +20,7 @@ from bluegreen.backends.kubernetes.secrets import KubernetesSecrets
 from bluegreen.backends.kubernetes.workloads.deleted_revisions import RevisionMemory
 from bluegreen.backends.kubernetes.workloads.replicasets import ReplicaSets
 from bluegreen.controller.reconcilers.rollout.job_annotations import JobAnnotations
+from bluegreen.core.snapshot import ApprovalDecision
 from bluegreen.core.spec import JSON, Rollout
 from bluegreen.engine import Engine
 from bluegreen.engine.clock import Clock
@@ -85,6 +86,7 @@ async def open_engine(
     observers: Iterable[Observer],
     find_run: FindRun,
     memory: RevisionMemory | None = None,
+    approvals: Callable[[Rollout], Awaitable[tuple[ApprovalDecision, ...]]] | None = None,
 ) -> AsyncGenerator[Engine]:
     """Yield the engine for one Rollout object. It has no loop of its own: the caller calls `step` on it.
 
@@ -108,7 +110,7 @@ async def open_engine(
         open_routers(rollout, api, caches, secrets) as routers,
     ):
         # Unlike `kubernetes.backend_for`, this backend creates no Services and takes no Lease.
-        backend = Backend(workloads, routers, records, providers, hook_runners, secrets)
+        backend = Backend(workloads, routers, records, providers, hook_runners, secrets, _approvals=approvals)
         engine = Engine(rollout, backend, observers=observers, clock=clock)
         engine._driver.detach_slow_actions()
         async with engine.tasks:

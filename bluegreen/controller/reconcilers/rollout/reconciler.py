@@ -15,6 +15,8 @@ from bluegreen.backends.kubernetes.client.flow_control import urgent
 from bluegreen.backends.kubernetes.client.kinds import INSTANCE, Object, labels_of
 from bluegreen.backends.kubernetes.workloads.deleted_revisions import RevisionMemory
 from bluegreen.controller.analysis_runs.sync import AnalysisRunSync
+from bluegreen.controller.approvals.decisions import RolloutApprovals
+from bluegreen.controller.approvals.rules import attempt_rules
 from bluegreen.controller.argo.annotations import ArgoAnnotations
 from bluegreen.controller.argo.canary import is_canary
 from bluegreen.controller.declaration.policy_defaults import AttemptDefaults
@@ -59,7 +61,8 @@ class Reconciler:
         api = shared.connection.api
         self._cache = CachedClient(shared.informers)
         self._defaults = AttemptDefaults(shared.informers, shared.specs, key.namespace, key.name, api.namespace)
-        self._resolver = SpecResolver(self._cache, shared.specs, self._defaults, self._clock)
+        rules = partial(attempt_rules, api, shared.informers)
+        self._resolver = SpecResolver(self._cache, shared.specs, self._defaults, self._clock, rules)
         self._store = StatusStore(api, key.kind, self._clock.now, shared.missing_fields, shared.statuses)
         self._records = StepRecords(self._store, self._defaults)
         self._restarts = PodRestarts(api, self._store, self._clock)
@@ -107,7 +110,8 @@ class Reconciler:
             restart_s = await self._restarts.reconcile(body, cached.spec.rollout)
             tasks_s = TASKS_S if self._engine.value and self._engine.value.tasks.running() else None
             metadata_s = await self._pod_metadata.reconcile(body, cached.spec.rollout)
-            return _soonest(requeue_s, restart_s, metadata_s, self._defaults.again_s, tasks_s)
+            approvals_s = await self._approvals(body).sync(cached.spec.rollout, cached.stored.record)
+            return _soonest(requeue_s, restart_s, metadata_s, self._defaults.again_s, tasks_s, approvals_s)
         except RecordConflict:
             self._save_conflicted = True
             return 0.0
@@ -192,6 +196,7 @@ class Reconciler:
                 trusted=trusted,
                 owner=self._owner(cached.body),
                 memory=self._revisions,
+                approvals=await self._approvals(cached.body).read_cached(cached.spec.rollout),
             )
         except CacheLags:
             return CacheResult.LAGGING, None
@@ -265,8 +270,9 @@ class Reconciler:
         owner = self._owner(body)
         observers: list[Observer] = [self._records.on_event, partial(shared.on_event, owner), self._on_event]
         find_run = self._runs.find_measuring
+        read = self._approvals(body).read
         context = open_engine(
-            rollout, owner, shared.connection, self._records, self._clock, observers, find_run, self._revisions
+            rollout, owner, shared.connection, self._records, self._clock, observers, find_run, self._revisions, read
         )
         engine = await self._engine.open(context, f"engine of {self._key}")
         self._engine_rollout = rollout
@@ -275,6 +281,9 @@ class Reconciler:
     def _owner(self, body: Object) -> Object:
         """Return the Rollout object's metadata with its API version and kind, which cached objects lack."""
         return {"apiVersion": self._key.kind.version, "kind": self._key.kind.name, "metadata": body["metadata"]}
+
+    def _approvals(self, body: Object) -> RolloutApprovals:
+        return RolloutApprovals(self._shared, self._cache, self._owner(body))
 
     def _on_event(self, event: Event) -> None:
         """Queue the Rollout for a reconcile if this engine event says that a measurement or a hook has finished."""

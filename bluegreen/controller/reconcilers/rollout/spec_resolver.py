@@ -6,12 +6,14 @@ changed to the canary strategy is handed over to another controller.
 
 from __future__ import annotations
 
+from collections.abc import Awaitable, Callable
 from typing import Final
 
 from attrs import evolve, frozen
 
 from bluegreen.backends.kubernetes.client.kinds import Object
 from bluegreen.controller.analysis_runs.definitions import StartedAnalysis
+from bluegreen.controller.approvals.rules import AttemptRules
 from bluegreen.controller.argo.canary import is_canary, rollout_for_handoff
 from bluegreen.controller.declaration.fallback_rollout import fallback_rollout
 from bluegreen.controller.declaration.policy_defaults import AttemptDefaults, Defaults
@@ -38,6 +40,8 @@ class ResolvedSpec:
     """The lint warnings on one line, or None if they are unknown."""
     defaults: Defaults
     """The default policies that the current attempt uses."""
+    approvals: AttemptRules
+    """The approval rules of the current attempt, which `rollout` includes."""
 
 
 class SpecResolver:
@@ -56,11 +60,20 @@ class SpecResolver:
         "_invalid_since_s",
         "_linter",
         "_problems",
+        "_read_rules",
         "_specs",
         "_warnings",
     )
 
-    def __init__(self, cache: CachedClient, specs: SpecReader, defaults: AttemptDefaults, clock: Clock) -> None:
+    def __init__(
+        self,
+        cache: CachedClient,
+        specs: SpecReader,
+        defaults: AttemptDefaults,
+        clock: Clock,
+        read_rules: Callable[[Object, Rollout | None, Record | None], Awaitable[AttemptRules]],
+    ) -> None:
+        self._read_rules = read_rules
         self._cache = cache
         self._specs = specs
         self._defaults = defaults
@@ -82,7 +95,8 @@ class SpecResolver:
         """
         rollout = await self._read_rollout(body, record, surge=surge)
         rollout = await self._analysis.apply(self._cache, rollout, record, is_fallback=bool(self._problems))
-        return ResolvedSpec(rollout, self._problems, self._warnings, self._defaults.current)
+        rules = await self._read_rules(body, None if self._problems or is_canary(body) else rollout, record)
+        return ResolvedSpec(rules.applied_to(rollout), self._problems, self._warnings, self._defaults.current, rules)
 
     def in_grace_period(self) -> bool:
         """Return True if the spec became invalid less than `GRACE_S` seconds ago, too recently to report it.

@@ -9,6 +9,7 @@ from attrs import frozen
 
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.kinds import Kind, Object
+from bluegreen.controller.approvals.rules import remembered_rules
 from bluegreen.controller.argo.canary import abort_for_canary
 from bluegreen.controller.argo.takeover import latest_record
 from bluegreen.controller.declaration.policy_defaults import remembered_defaults
@@ -78,12 +79,12 @@ class StatusRecords:
 def read_only_records(api: Api, kind: Kind, namespace: str, name: str) -> Records:
     """Return a read-only `Records` store that loads the spec and the record from a Rollout object.
 
-    The spec is parsed with the default policies that the current attempt started with.
+    The spec is parsed with the default policies that the current attempt started with, and has its approval rules.
     """
 
     async def read_spec(body: Object) -> Rollout:
         record = record_in(body)
         defaults = remembered_defaults(body, record).policies if record else ()
-        return (await SpecReader().read(api, body, defaults)).rollouts[0]
+        return remembered_rules(body, record).applied_to((await SpecReader().read(api, body, defaults)).rollouts[0])
 
     return StatusRecords(api, kind, namespace, name, read_spec, lambda: datetime.now(UTC))

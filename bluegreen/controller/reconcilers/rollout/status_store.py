@@ -14,6 +14,7 @@ from bluegreen.backends.kubernetes.cache.entry import is_newer
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import NotFound, Refused
 from bluegreen.backends.kubernetes.client.kinds import Kind, Object
+from bluegreen.controller.approvals.rules import APPROVALS
 from bluegreen.controller.argo.canary import was_aborted_for_canary
 from bluegreen.controller.declaration.policy_defaults import DEFAULTS
 from bluegreen.controller.reconcilers.rollout.spec_resolver import ResolvedSpec
@@ -126,6 +127,7 @@ class StatusStore:
         now = self._now()
         status = status_of(body, spec.rollout, record, snapshot, now, wrong=spec.problems, warnings=spec.warnings)
         status["conditions"] = spec.defaults.update_conditions(status["conditions"], record, now)
+        status["conditions"] = spec.approvals.update_conditions(status["conditions"], record, now)
         if (self._kind, DURATION) in self._missing_fields:
             status.pop(DURATION, None)
         return status_for_kind(self._kind, body, status, now)
@@ -160,7 +162,8 @@ class StatusStore:
         """
         record = self.stored_record(body)
         self.track(body)
-        conditions = [condition for condition in conditions_in(body) if condition["type"] not in (WARNINGS, DEFAULTS)]
+        own = (WARNINGS, DEFAULTS, APPROVALS)
+        conditions = [condition for condition in conditions_in(body) if condition["type"] not in own]
         status = {**body["status"], "conditions": conditions}
         if record and was_aborted_for_canary(record):
             status = {name: value for name, value in status.items() if name not in ("abort", "abortedAt")}
