@@ -29,12 +29,13 @@ from bluegreen.errors import BluegreenError, IllegalCommand
 
 
 async def released_revision(handle: RolloutHandle) -> RevisionId:
-    """Return the revision that the controller is releasing. Wait briefly if it has not seen the latest spec yet."""
+    """Return the revision that the controller is releasing. Wait briefly if it has not seen the latest template."""
     clock = asyncio.get_running_loop().time
     deadline_s = clock() + BEGIN_S
     while True:
         current = await RolloutObject.read(handle)
-        if current.record.current and current.status.seen:
+        status = current.status
+        if current.record.current and (status.seen or status.digest == current.record.current):
             return current.record.current
         if clock() > deadline_s:
             known = f", or select its current revision with --revision {current.record.current}"

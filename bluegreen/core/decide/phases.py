@@ -354,7 +354,7 @@ def _whereabouts(plan: Plan, stable: RevisionId) -> str:
         advice = f"Use promote --full to send traffic to revision {plan.record.current}"
         return f"live traffic is routed to revision {stable}, which {stored_text.NOTHING_AVAILABLE}. {advice}"
     if not off:
-        return f"{stored_text.ALL_TRAFFIC_ON} {stable}. {_RETRY_ADVICE}"
+        return f"{stored_text.ALL_TRAFFIC_ON} revision {stable}. {_RETRY_ADVICE}"
     routers = router_names(name for name, _ in off)
     if plan.workloads is None:
         return f"cannot observe the workloads; the rollback to revision {stable} is not confirmed on {routers}"

@@ -124,7 +124,7 @@ def _code_of_phase(until: Until, current: RolloutObject) -> Exit | None:
     phase = record.phase
     if isinstance(phase, Degraded):
         rolls_back = record.stable is not None and phase.reason not in RECOVERING | {Reason.FROZEN}
-        return None if (rolls_back and not _is_rolled_back(record)) or _runs_abort_hooks(record) else Exit.DEGRADED
+        return None if (rolls_back and not _is_rolled_back(phase)) or _runs_abort_hooks(record) else Exit.DEGRADED
     if current.status.phase == Healthy.__name__:
         return Exit.OK
     if record.stable is not None and not _is_available(current):
@@ -149,13 +149,13 @@ def _rollback_ending(goal: Goal, current: RolloutObject) -> Ending:
         return NOT_DONE
     if record.stable is None and is_live:
         return Ending(Exit.DEGRADED, f"There is no stable revision, so revision {goal.revision} keeps the traffic.")
-    is_done = record.stable is None or (_is_rolled_back(record) and _is_available(current))
+    is_done = record.stable is None or (_is_rolled_back(record.phase) and _is_available(current))
     return Ending(Exit.OK) if is_done else NOT_DONE
 
 
-def _is_rolled_back(record: Record) -> bool:
+def _is_rolled_back(phase: Degraded) -> bool:
     """Return True if every router is on the stable revision. The status fields describe only one router."""
-    return f"{stored_text.ALL_TRAFFIC_ON} {record.stable}" in record.phase.message
+    return stored_text.ALL_TRAFFIC_ON in phase.message.removeprefix(phase.why)
 
 
 def _runs_abort_hooks(record: Record) -> bool:

@@ -8,6 +8,8 @@ from typing import TypeAlias
 
 from attrs import frozen
 
+from bluegreen.backends.kubernetes.client.errors import Forbidden, NotFound
+from bluegreen.backends.kubernetes.client.kinds import ROLLOUT_APPROVAL
 from bluegreen.controller.status.client_requests import NO_EFFECT, carry_out_requests, request_mark
 from bluegreen.controller.status.command_requests import REQUEST_PREFIX, request_types
 from bluegreen.controller.status.parser import conditions_in
@@ -76,17 +78,28 @@ class ApprovalReceipt:
     needed: int | None
 
     async def confirmation(self, current: RolloutObject) -> str | None:
-        """Return a sentence that confirms the decision, or None while the controller has not counted it."""
+        """Return a sentence that confirms the decision, or None while the controller has not counted it.
+
+        Raises `IllegalCommand` if the controller reports that the decision does not count.
+        """
         record = current.record
         if self.approved and self.approver in (approvers := self._approvers(record)):
             count = f"{len(approvers)} of {self.needed}" if self.needed else str(len(approvers))
             noun = "approval" if (self.needed or len(approvers)) == 1 else "approvals"
             return f"Gate {self.gate} has {count} {noun}: {', '.join(approvers)}."
+        await self._check_not_ignored(current)
         if not self.approved and self.gate == stored_text.WINDOW_GATE:
             return "The window can no longer be overridden in this attempt. The release continues when it opens."
         has_failed = isinstance(record.phase, Degraded) and record.phase.reason not in RECOVERING
         has_ended = record.attempt != self.attempt or isinstance(record.phase, Healthy) or has_failed
         return "" if has_ended else None
+
+    async def _check_not_ignored(self, current: RolloutObject) -> None:
+        with suppress(Forbidden, NotFound):
+            approval = await current.api.get(ROLLOUT_APPROVAL, current.body["metadata"]["namespace"], self.name)
+            status = approval.get("status") or {}
+            if status.get("phase") == "Ignored":
+                raise IllegalCommand(f"RolloutApproval {self.name} does not count: {status.get('message')}")
 
     def _approvers(self, record: Record) -> list[str]:
         key = (stored_text.APPROVER_PREFIX + self.gate, self.attempt)

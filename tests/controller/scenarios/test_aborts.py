@@ -101,7 +101,7 @@ async def test_a_release_that_never_becomes_ready_is_aborted_where_that_is_wante
     assert (await shop.status())["abort"] is True
 
 
-async def test_the_cli_says_how_to_abort_a_rollout_object(world: World, cluster: Cluster) -> None:
+async def test_the_cli_says_how_to_undo_a_rollout_object(world: World, cluster: Cluster) -> None:
     await world.deploy()
-    error = await asyncio.to_thread(bluegreen, cluster.kubeconfig, world.namespace, "abort", "shop", code=2)
+    error = await asyncio.to_thread(bluegreen, cluster.kubeconfig, world.namespace, "undo", "shop", code=2)
     assert "shop is a Rollout object, which its controller manages: use kubectl argo rollouts" in error
