@@ -158,7 +158,7 @@ class Gate(Protocol):
 
     A gate that has passed stays passed for the whole attempt. If its condition must still be true when traffic moves
     (office hours, for example), set `must_hold = True`: the gate is then evaluated in every decision until the
-    promotion. An operator's approval passes any gate.
+    promotion. An operator's approval passes any custom gate.
     """
 
     @property

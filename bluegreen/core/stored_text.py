@@ -56,6 +56,7 @@ def adopted_revision(revision: str | None) -> str:
 
 
 WINDOW_GATE: Final = "window"
+"""The name of the gate for release windows, and the `gate` of the approval rule that may override it."""
 APPROVAL_GATE_PREFIX: Final = "approval/"
 """The start of the name of an approval gate. The rest is the `gate` of its rule."""
 APPROVER_PREFIX: Final = "approver/"

@@ -11,12 +11,15 @@ from attrs import evolve, frozen
 from bluegreen.core import stored_text
 from bluegreen.core.analysis import AnalysisGate
 from bluegreen.core.analysis.run import definition_of
+from bluegreen.core.approvals import ApprovalGate
 from bluegreen.core.check_gate import check_gate_named
+from bluegreen.core.commands import fast_track_reason
 from bluegreen.core.decide.gates import gates_of
 from bluegreen.core.gates import Gate, Stage
 from bluegreen.core.record import RECOVERING, Degraded, Healthy, Record, elapsed
 from bluegreen.core.runs import AnalysisPhase, AnalysisRun, Measurement, MetricResult
 from bluegreen.core.spec import Metric
+from bluegreen.core.windows import WindowGate
 from bluegreen.reports.content import ReportContent
 from bluegreen.views.analysis import GateView, gates_in, measurement_counts
 from bluegreen.views.hooks import hook_name, hooks_in
@@ -112,7 +115,8 @@ def _why_skipped(record: Record | None, gate: Gate | None) -> str:
         return "the release has not started"
     if gate and gate.stage == Stage.ON_ABORT:
         return "runs only after an abort"
-    if waiver := record.waived():
+    is_restriction = isinstance(gate, ApprovalGate | WindowGate)
+    if (waiver := record.waived()) and (not is_restriction or fast_track_reason(record)):
         return f"waived{f' by {waiver.by}' if waiver.by else ''}: {waiver.why}"
     if isinstance(record.phase, Healthy):
         return "not evaluated in this attempt"
