@@ -82,6 +82,7 @@ nav:
           - how-to/migrate-from-argo.md
           - how-to/migrate-from-deployment.md
           - how-to/gitops.md
+          - how-to/require-approvals.md
           - how-to/monitor-controller.md
       - Operate:
           - how-to/runbook.md

@@ -60,7 +60,6 @@ ADMISSION_RIGHTS: Final[Rights] = dict.fromkeys(
     (ADMISSION_POLICY, ADMISSION_BINDING), f"{READ}: check that the admission policies for approvals are in force"
 )
 FEATURES: Final[Mapping[str, str]] = {
-    APPROVALS: "`approvals` in a policy, on Kubernetes 1.30 or newer",
     "istio": "routers of kind `istio`",
     "job": "hooks and metrics of kind `job`",
     "Deployment": "`workloadRef` to a Deployment",
@@ -68,6 +67,7 @@ FEATURES: Final[Mapping[str, str]] = {
     "Secret": "values from a Secret in analyses, hooks and routers",
     "gatewayApi": "routers of kind `gatewayApi`",
     "ingressWeights": "routers of kind `ingressWeights`",
+    APPROVALS: "`approvals` in a policy, on Kubernetes 1.30 or newer",
 }
 """A description of each feature whose RBAC permissions are optional."""
 USUAL: Final = ("istio", "job", "Deployment", "PodTemplate", "Secret")

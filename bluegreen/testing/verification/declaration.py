@@ -113,7 +113,8 @@ def promotes_after_s(assumptions: Assumptions) -> float:
 
 def needs_operator(rollout: Rollout) -> bool:
     """Return True if a release of the rollout needs a manual promotion or the manual approval of a gate."""
-    return not rollout.strategy.auto_promotion_enabled or any(isinstance(gate, ManualGate) for gate in rollout.gates)
+    has_manual_gate = any(isinstance(gate, ManualGate) for gate in rollout.gates)
+    return not rollout.strategy.auto_promotion_enabled or has_manual_gate or bool(rollout.policy.approvals)
 
 
 def too_slow(rollout: Rollout, assumptions: Assumptions) -> bool:
@@ -159,6 +160,7 @@ def horizon_s(rollout: Rollout, assumptions: Assumptions, *, deadlines: bool = F
     deadline_s = max(min(rollout.progress_deadline_seconds, patience_s), rollout.min_ready_seconds + 1)
     capped = evolve(rollout, progress_deadline_seconds=deadline_s, policy=evolve(rollout.policy, hooks=hooks))
     waiting_s = 2 * assumptions.ready_s + (promotes_after_s(assumptions) if needs_operator(rollout) else 0.0)
+    waiting_s += len(rollout.policy.approvals) * promotes_after_s(assumptions)
     if deadlines or too_slow(rollout, assumptions):
         return long_enough_s(capped) + waiting_s
     layers_s = rollout.policy.layer_deadline_seconds * (1 + len(rollout.policy.routers))

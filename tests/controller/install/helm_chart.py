@@ -17,8 +17,16 @@ import yaml
 
 from bluegreen.backends.kubernetes.client.kinds import Object
 from bluegreen.backends.kubernetes.rbac_manifest import to_yaml
-from bluegreen.controller.install import ARGO_SERVICE, LOOPBACK, bluegreen_crds, controller, service_monitor, user_roles
-from bluegreen.controller.install.rbac import FEATURES, NAME, USUAL, feature_rules
+from bluegreen.controller.install import (
+    ARGO_SERVICE,
+    LOOPBACK,
+    approval_objects,
+    bluegreen_crds,
+    controller,
+    service_monitor,
+    user_roles,
+)
+from bluegreen.controller.install.rbac import APPROVALS, FEATURES, NAME, USUAL, feature_rules
 
 _VALUES: Final = """\
 # The image that is built from deploy/Containerfile.
@@ -37,7 +45,8 @@ metricsAddress: ""
 roles: true
 # Create a ServiceMonitor. This requires the Prometheus Operator.
 serviceMonitor: false
-# Optional features. Each one grants the controller additional RBAC permissions.
+# Optional features. Each one grants the controller additional RBAC permissions. `approvals` also installs a CRD, two
+# admission policies and the ClusterRole rollout-approver, unless they exist already.
 features:
 {features}
 """
@@ -50,11 +59,11 @@ _IS_ON: Final = 'dig "{}" {} (.Values.features | default dict)'
 _ARGUMENTS: Final = r"( +)args: (\[[^]]*\])\n"
 _PROBES: Final = r"(?s) +livenessProbe:.*?\n(?= +resources:)"
 _IS_REACHABLE: Final = f'not (regexMatch "{LOOPBACK}" (.Values.metricsAddress | default ""))'
-_UNLESS_ARGOS: Final = """\
-{{- $found := lookup "v1" "Service" .Release.Namespace "argo-rollouts-metrics" }}
+_UNLESS_FOREIGN: Final = """\
+{{- $found := lookup OBJECT }}
 {{- if or (not $found) (eq .Release.Name (dig "metadata" "annotations" "meta.helm.sh/release-name" "" $found)) }}
 """
-"""Skips the Service if it belongs to Argo Rollouts, because Helm would fail."""
+"""Skips an object that belongs to Argo Rollouts or to another installation, because Helm would fail."""
 
 
 def chart() -> Mapping[str, str]:
@@ -88,6 +97,7 @@ def chart() -> Mapping[str, str]:
         "values.yaml": _VALUES.format(release=release, features="\n".join(_features())),
         **{f"crds/{body['metadata']['name']}.yaml": to_yaml([body]) for body in bluegreen_crds()},
         "templates/controller.yaml": "---\n".join(map(_template, [*program, service_monitor(namespace)])),
+        "templates/approvals.yaml": _if(_IS_ON.format(APPROVALS, "false"), "".join(map(_shared, approval_objects()))),
         "templates/roles.yaml": _if(".Values.roles", to_yaml(roles)),
     }
 
@@ -109,10 +119,23 @@ def _template(body: Object) -> str:
         text = re.sub(_ARGUMENTS, _arguments, text)
         return re.sub(_PROBES, lambda lines: _if(_IS_REACHABLE, lines[0]), text)
     if body["metadata"]["name"] == ARGO_SERVICE:
-        return f"{_UNLESS_ARGOS}{text}{{{{- end }}}}\n"
+        return _unless_foreign(body, ".Release.Namespace", text)
     if body["kind"] == "FlowSchema":
         return _if(_SINCE_1_29, text)
     return _if(".Values.serviceMonitor", text) if body["kind"] == "ServiceMonitor" else text
+
+
+def _shared(body: Object) -> str:
+    """Return the template of a cluster-scoped object that several installations use. Only the first one owns it."""
+    kept = {**body, "metadata": {**body["metadata"], "annotations": _KEPT}}
+    same_namespace = '(eq .Release.Namespace (dig "metadata" "annotations" "meta.helm.sh/release-namespace" "" $found))'
+    template = _unless_foreign(body, '""', f"---\n{to_yaml([kept])}")
+    return re.sub(r"\(eq \.Release\.Name .*\)", lambda same_name: f"(and {same_name[0]} {same_namespace})", template)
+
+
+def _unless_foreign(body: Object, namespace: str, text: str) -> str:
+    arguments = f'"{body["apiVersion"]}" "{body["kind"]}" {namespace} "{body["metadata"]["name"]}"'
+    return f"{_UNLESS_FOREIGN.replace('OBJECT', arguments)}{text}{{{{- end }}}}\n"
 
 
 def _arguments(found: re.Match[str]) -> str:

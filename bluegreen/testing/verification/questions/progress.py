@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from bluegreen.core.gates import ManualGate, OnDeadline, Stage
 from bluegreen.core.record import PauseReason
 from bluegreen.core.spec import Hook, HookPoint, OnFailure
+from bluegreen.core.stored_text import WINDOW_GATE
 from bluegreen.metrics.load.plan import LoadPlan
 from bluegreen.testing.invariants import INVARIANTS
 from bluegreen.testing.verification.assumptions import LONGEST_S
@@ -40,6 +41,7 @@ def check_stuck(evidence: Evidence) -> Iterator[Answer]:
         *_stuck_by_declaration(evidence),
         *_good_build(evidence),
         *_waits_for_operator(evidence),
+        *_waits_for_approvers(evidence),
         *_held_by_hooks(evidence),
         *_without_progress(evidence),
         *_without_verdict(evidence),
@@ -145,6 +147,14 @@ def _waits_for_operator(evidence: Evidence) -> Iterator[Answer]:
             f"{span(assumptions.promote_s)}). The old and new revisions both keep running in the meantime."
         )
         yield STUCK.warning("waits-for-a-person", message, remedy, unattended)
+
+
+def _waits_for_approvers(evidence: Evidence) -> Iterator[Answer]:
+    for rule in evidence.rollout.policy.approvals:
+        if rule.gate != WINDOW_GATE and (rule.deadline_seconds is None or rule.on_deadline is OnDeadline.HOLD):
+            message = f"A release waits indefinitely until gate {rule.gate} is approved."
+            remedy = "to end the wait, set deadlineSeconds and onDeadline: abort"
+            yield STUCK.warning("waits-for-a-person", message, remedy, evidence.get("nobody-comes"))
 
 
 def _held_by_hooks(evidence: Evidence) -> Iterator[Answer]:
