@@ -186,7 +186,7 @@ async def _act(
     if handle.is_controlled:
         from bluegreen.cli.release.controlled import released_revision, request_and_follow  # slow to import
 
-        target = await _revision_id(handle, revision) if revision else await released_revision(handle)
+        target = await _revision_id(handle, revision) if revision else await released_revision(handle, goal)
         return await request_and_follow(common, screen, handle, order_for(target), goal, timeout_s)
 
     async def save(engine: Engine) -> RevisionId:

@@ -14,7 +14,7 @@ from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.next_steps import continuation_hints, retry_hint
 from bluegreen.cli.release.release_command import BEGIN_S
-from bluegreen.core.record import RECOVERING, Degraded, Paused, PauseReason, Promoting, Reason
+from bluegreen.core.record import RECOVERING, Degraded, Healthy, Paused, PauseReason, Promoting, Reason
 from bluegreen.core.spec import RevisionId
 from bluegreen.core.stored_text import WINDOW_GATE
 from bluegreen.deployment.commands import OperatorCommand, send_command
@@ -28,20 +28,25 @@ from bluegreen.engine.job.signals import StopSignal
 from bluegreen.errors import BluegreenError, IllegalCommand
 
 
-async def released_revision(handle: RolloutHandle) -> RevisionId:
-    """Return the revision that the controller is releasing. Wait briefly if it has not seen the latest template."""
+async def released_revision(handle: RolloutHandle, goal: Goal) -> RevisionId:
+    """Return the revision that the controller is releasing. Wait briefly if it has not seen the latest template.
+
+    Raises `IllegalCommand` if it still has not, except for the abort of an unfinished release, which is always safe.
+    """
     clock = asyncio.get_running_loop().time
     deadline_s = clock() + BEGIN_S
     while True:
         current = await RolloutObject.read(handle)
-        status = current.status
-        if current.record.current and (status.seen or status.digest == current.record.current):
-            return current.record.current
-        if clock() > deadline_s:
-            known = f", or select its current revision with --revision {current.record.current}"
+        revision = current.record.current
+        is_late = clock() > deadline_s
+        is_safe = is_late and goal.rollback and not isinstance(current.record.phase, Healthy)
+        if revision and (current.status.seen or current.status.digest.startswith(revision) or is_safe):
+            return revision
+        if is_late:
+            known = f", or select its current revision with --revision {revision}"
             raise IllegalCommand(
                 f"the controller has not acted on the latest spec of {handle.name}: check that the controller is "
-                f"running{known if current.record.current else ''}"
+                f"running{known if revision else ''}"
             )
         await asyncio.sleep(0.1)
 

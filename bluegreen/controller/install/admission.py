@@ -86,7 +86,7 @@ def _record_validations() -> Mapping[str, str]:
     return {
         f"(oldObject == null ? {empty} : {unchanged}) || {_IS_CONTROLLER}": (
             "'only the controller may write the record and the revisions in the status of a Rollout;"
-            " to promote or abort, use a current version of bluegreen or kubectl argo rollouts'"
+            " to promote or abort, use bluegreen or kubectl argo rollouts'"
         )
     }
 

@@ -7,6 +7,7 @@ from typing import Final
 from bluegreen.backends.kubernetes.client.errors import Forbidden, NotInstalled, Refused
 from bluegreen.backends.kubernetes.client.kinds import ROLLOUT_APPROVAL, Kind
 from bluegreen.core import commands
+from bluegreen.core.history import WHY_MAX
 from bluegreen.core.record import RECOVERING, Degraded, Healthy, Promoting, Record
 from bluegreen.core.spec import ApprovalRule, Rollout
 from bluegreen.core.stored_text import APPROVAL_GATE_PREFIX, WINDOW_GATE
@@ -51,7 +52,7 @@ async def create_approval(
         "gate": rule.gate,
         "decision": order.name,
         "approver": approver,
-        **({"reason": order.reason} if order.reason else {}),
+        **({"reason": order.reason[:WHY_MAX]} if order.reason else {}),
     }
     body = {"metadata": {"generateName": f"{metadata['name']}-"}, "spec": spec}
     try:

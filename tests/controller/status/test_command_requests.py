@@ -59,7 +59,7 @@ def test_a_request_in_both_forms_is_recorded_once_with_its_reason_and_an_unverif
 def test_a_promotion_can_be_requested_before_the_pause():
     play = healthy(auto_promotion_enabled=False)
     play.apply("v2")
-    play.go(0)
+    play.step()
     assert not isinstance(play.memory.phase, Paused)
     reconcile(play, with_requests(play, "promote"))
     play.go(60)

@@ -1,0 +1,59 @@
+"""What commands print and return while a window holds a release, and the guard on the attempt. In virtual time."""
+
+from datetime import timedelta
+
+import pytest
+from attrs import evolve
+
+from bluegreen.cli.exit_codes import Exit
+from bluegreen.core.spec import Window, WindowKind
+from bluegreen.deployment.commands import send_command
+from bluegreen.engine import Engine
+from bluegreen.errors import StaleCommand
+from tests.cli.in_memory import BEGAN, Machine, play
+
+
+async def released_with_a_closed_window(machine, end):
+    await machine("run", "-f", machine.write())
+    (handle,) = await machine.all()
+    rollout = await handle.declared()
+    policy = evolve(rollout.policy, windows=(Window(WindowKind.DENY, start=BEGAN, end=end),))
+    async with handle.connect(rollout) as backend:
+        await Engine(rollout, backend).apply(evolve(rollout, policy=policy))
+    return handle
+
+
+@pytest.mark.parametrize(("end", "code"), [(None, Exit.PAUSED), (BEGAN + timedelta(days=2), Exit.TIMED_OUT)])
+def test_commands_print_how_to_override_a_window_and_the_history_has_the_reason(tmp_path, end, code):
+    machine = Machine(tmp_path)
+
+    async def main():
+        handle = await released_with_a_closed_window(machine, end)
+        for words in (("set", "image", "shop:v2", "--timeout", "10"), ("status", "--timeout", "0"), ("get",)):
+            result = await machine(*words)
+            assert result.code is (Exit.OK if words == ("get",) else code)
+            assert "To override the window: bluegreen approve shop --gate window --why REASON" in result.text
+            assert "bluegreen promote" not in result.text
+            assert words[0] == "status" or ("the window opens" in result.text) == bool(end)
+        assert (await machine("approve", "--gate", "window", "--reject")).code is Exit.BAD_INPUT
+        assert (await machine("approve", "--gate", "window", "--why", "hotfix")).code is Exit.OK
+        history = (await handle.stored()).record.history
+        assert ("Approved window", "hotfix") in [(entry.what, entry.why) for entry in history]
+
+    play(main(), machine)
+
+
+def test_a_command_for_an_earlier_attempt_changes_nothing(tmp_path):
+    machine = Machine(tmp_path)
+
+    async def main():
+        handle = await released_with_a_closed_window(machine, None)
+        await machine("set", "image", "shop:v2")
+        before = (await handle.stored()).record
+        with pytest.raises(StaleCommand, match="the current attempt is"):
+            await send_command(handle, "abort", before.current, attempt=before.attempt - 1)
+        assert (await handle.stored()).record == before
+        await send_command(handle, "abort", before.current, attempt=before.attempt)
+        assert (await handle.stored()).record.history[-1].what == "Aborted"
+
+    play(main(), machine)

@@ -1,0 +1,80 @@
+"""How a command reads a controller's answer, in states that a real controller shows too briefly or not at all."""
+
+import pytest
+from attrs import evolve
+
+from bluegreen.backends.kubernetes.client.kinds import ROLLOUT
+from bluegreen.codec import dump_record
+from bluegreen.controller.status.client_requests import apply_client_requests
+from bluegreen.controller.status.command_requests import request_types
+from bluegreen.controller.status.record_condition import condition_of
+from bluegreen.core import commands
+from bluegreen.core.record import Paused, PauseReason
+from bluegreen.deployment.controlled.follow import ending_of
+from bluegreen.deployment.controlled.receipt import RequestReceipt
+from bluegreen.deployment.controlled.rollout_object import RolloutObject
+from bluegreen.engine.job.end_condition import Goal, Until
+from bluegreen.engine.job.exit_code import Exit
+from bluegreen.errors import IllegalCommand
+from tests.controller.objects import declared, status_now
+from tests.controller.status.test_client_requests import waiting
+from tests.controller.status.test_command_requests import with_requests
+from tests.deployment.test_hand_over import Scripted
+from tests.support.worlds import V2, healthy
+
+
+def seen(play, body=None, api=None):
+    """Return the Rollout object as a command reads it. By default, the controller has just written its status."""
+    body = body or declared(play.rollout, status_now(play))
+    conditions = [*body["status"]["conditions"], condition_of(dump_record(play.memory), play.now)]
+    metadata = {**body["metadata"], "resourceVersion": "1", "uid": "a"}
+    body = {**body, "metadata": metadata, "status": {**body["status"], "conditions": conditions}}
+    return RolloutObject(api, ROLLOUT, body, play.memory)
+
+
+async def test_a_request_that_an_older_controller_passed_over_is_withdrawn():
+    play = waiting()
+    api = Scripted()
+    current = seen(play, with_requests(play, "promote"), api)
+    unanswered = RequestReceipt(2, "0", dump_record(play.memory), has_argo_form=True)
+    assert await unanswered.confirmation(current) is None
+    passed_over = evolve(unanswered, record_json="an earlier record")
+    assert "older than this command" in await passed_over.confirmation(current)
+    assert api.status["conditions"]
+    assert not request_types(api.rollout)
+    with pytest.raises(IllegalCommand, match="too old"):
+        await evolve(passed_over, has_argo_form=False).confirmation(current)
+
+
+async def test_a_request_that_the_controller_ignored_is_an_error():
+    play = healthy()
+    play.record = apply_client_requests(with_requests(play, "abort"), play.memory, play.now)
+    with pytest.raises(IllegalCommand, match=r"ignored the request to abort: .*use undo to roll back$"):
+        await RequestReceipt(1, "0").confirmation(seen(play))
+
+
+def test_an_abort_ends_only_when_every_router_is_back_on_the_stable_revision():
+    play = healthy(layers=("edge", "inner"), scale_down_delay_seconds=600)
+    play.apply("v2")
+    play.go(60)
+    assert ending_of(Goal(revision=V2), seen(play)).code is Exit.OK
+    assert ending_of(Goal(Until.RETIRED, V2), seen(play)).code is None
+    play.command(commands.abort, why="all traffic is on fire")
+    goal = Goal(revision=V2, rollback=True)
+    while V2 in play.live().values():
+        play.step(act=False)
+        assert ending_of(goal, seen(play)).code is None
+        play.step()
+    play.go(10)
+    assert ending_of(goal, seen(play)).code is Exit.OK
+    assert ending_of(Goal(revision=V2), seen(play)).code is Exit.DEGRADED
+
+
+@pytest.mark.parametrize(("opens", "code"), [(False, Exit.PAUSED), (True, Exit.TIMED_OUT)])
+def test_run_waits_for_a_window_only_if_it_will_open(opens, code):
+    play = waiting()
+    now = play.now
+    phase = Paused(V2, now, PauseReason.GATE, "window: closed", "window", now if opens else None)
+    api = Scripted()
+    api.status["conditions"] = [condition_of(dump_record(evolve(play.memory, phase=phase)), now)]
+    assert api.release(timeout_s=5).exit_code == code
