@@ -40,7 +40,7 @@ async def released_revision(handle: RolloutHandle, goal: Goal) -> RevisionId:
         revision = current.record.current
         is_late = clock() > deadline_s
         is_safe = is_late and goal.rollback and not isinstance(current.record.phase, Healthy)
-        if revision and (current.status.seen or current.status.digest.startswith(revision) or is_safe):
+        if revision and (current.is_template_recorded or is_safe):
             return revision
         if is_late:
             known = f", or select its current revision with --revision {revision}"
@@ -69,7 +69,7 @@ async def request_and_follow(
         screen.echo(f"Created RolloutApproval {receipt.name}: {receipt.approver} {verb} gate {receipt.gate}.")
         goal = evolve(goal, rollback=not receipt.approved and receipt.gate != WINDOW_GATE)
     else:
-        screen.echo(f"Sent the request to {order.name} revision {order.revision}.")
+        screen.echo(f"Sent the {order.name} request for revision {order.revision}.")
     with StopSignal(timeout_s) as stop:
         follower = Follower(handle, await RolloutObject.read(handle), screen, stop)
         if unrecorded := await follower.until_recorded(receipt):
@@ -126,10 +126,12 @@ async def _print_data(screen: Screen, handle: RolloutHandle, current: RolloutObj
     """With `-o json` or `-o yaml`, print what `get` does. If the spec cannot be read, print what the status has."""
     if screen.output is OutputFormat.TEXT:
         return
+    status = current.status
     try:
-        screen.result((await read_state(handle)).view())
+        view = (await read_state(handle)).view()
+        is_unknown = view.phase == "Unknown"  # the user may be unable to read a router that the controller can
+        screen.result(evolve(view, phase=status.phase, message=status.message) if is_unknown else view)
     except BluegreenError:
-        status = current.status
         names = {"name": handle.plain, "namespace": handle.namespace}
         revisions = {"current": current.record.current, "stable": current.record.stable}
         screen.data({**names, "phase": status.phase, "message": status.message, **revisions})

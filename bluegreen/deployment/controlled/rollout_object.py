@@ -10,6 +10,7 @@ from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import NotFound, NotInstalled
 from bluegreen.backends.kubernetes.client.kinds import Kind, Object
 from bluegreen.backends.kubernetes.rollout_client import RolloutStatus
+from bluegreen.backends.kubernetes.workloads.pod_template import revision_name, template_hash, template_text
 from bluegreen.controller.argo.takeover import is_written_by_argo
 from bluegreen.controller.status.record_condition import record_in
 from bluegreen.core.record import Record
@@ -56,6 +57,14 @@ class RolloutObject:
     def status(self) -> RolloutStatus:
         """The status fields that Argo defines."""
         return RolloutStatus.of(self.body)
+
+    @property
+    def is_template_recorded(self) -> bool:
+        """True if the record's current revision is known to be that of the pod template in the spec."""
+        if self.status.seen:
+            return True
+        template = self.body["spec"].get("template")
+        return bool(template) and revision_name(template_hash(template_text(template)), ()) == self.record.current
 
     async def patch_status(self, fields: dict[str, Any]) -> None:
         """Change status fields. Raises `Conflict` if the object has changed since it was read."""

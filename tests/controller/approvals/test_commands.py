@@ -9,6 +9,7 @@ import yaml
 from attrs import frozen
 from click.testing import CliRunner
 
+from bluegreen.backends.kubernetes.client.errors import Refused
 from bluegreen.backends.kubernetes.client.kinds import ROLLOUT, ROLLOUT_POLICY
 from bluegreen.cli.program import program
 from bluegreen.controller.approvals import enforcement
@@ -16,7 +17,7 @@ from bluegreen.controller.manager import ManagerOptions, run_manager
 from bluegreen.controller.status.command_requests import request_types
 from bluegreen.controller.status.record_condition import record_in, record_text
 from tests.controller.approvals.people import cluster_with_users, install, logged_in
-from tests.controller.installed import Kubectl, until
+from tests.controller.installed import Kubectl
 from tests.controller.shop import template
 from tests.controller.world import World, beside
 
@@ -45,10 +46,14 @@ class Users:
             self.kubectl("-n", "shop", "create", "rolebinding", name, "--role", name, "--user", "min")
         self.kubectl("-n", "shop", "create", "rolebinding", "min", "--clusterrole", "approve-business", "--user", "min")
 
-    def is_record_protected(self):
-        patch = ("--subresource=status", "--type=merge", "--dry-run=server", "-p", '{"status": {"conditions": []}}')
-        result = self.kubectl.tried("-n", "shop", "patch", "rollouts.argoproj.io", "shop", *patch, as_="pat")
-        return "only the controller may write the record" in result.stderr
+    async def wait_until_the_record_is_protected(self):
+        """Try to write a protected field as the promoter, until that is refused. The controller removes it again."""
+        patch = {"status": {"blueGreen": {"scaleUpPreviewCheckPoint": True}}}
+        async with logged_in(self.kubectl, "pat") as api, asyncio.timeout(100):
+            with pytest.raises(Refused, match="only the controller may write the record"):  # noqa: PT012
+                while True:
+                    await api.patch(ROLLOUT, "shop", "shop", patch, part="status")
+                    await asyncio.sleep(0.2)
 
 
 async def history(shop):
@@ -67,13 +72,16 @@ async def test_users_promote_abort_retry_and_approve_under_the_admission_policie
             with beside(run_manager(options)):
                 strategy = {"autoPromotionEnabled": False, "scaleDownDelaySeconds": 600}
                 shop = await World(api, "shop", "test").deploy(strategy=strategy)
-                until(users.is_record_protected, "the record's policy is in force")
+                await users.wait_until_the_record_is_protected()
                 await shop.release("v2")
                 await shop.becomes("Paused")
                 await a_promoter_promotes(users, shop)
             await an_abort_waits_for_the_controller(users, shop)
             with beside(run_manager(options)):
                 await the_abort_is_recorded_and_the_release_is_retried(users, shop)
+            rules = [{"gate": "business", "minApprovals": 2}]  # set between controllers, so that no cache lags
+            await api.patch(ROLLOUT_POLICY, "shop", "shop", {"spec": {"approvals": rules}})
+            with beside(run_manager(options)):
                 await approvers_reject_and_approve(users, shop, tmp_path)
                 await an_abort_works_while_the_spec_is_invalid(users, shop)
 
@@ -85,7 +93,7 @@ async def a_promoter_promotes(users, shop):
     assert "cannot be rejected" in await users.run("pat", "approve", "shop", "--gate", "promotion", "--reject", code=2)
     assert "rollout-promoter" in await users.run("sam", "abort", "shop", code=6)
     assert record_text(await shop.get()) == before
-    assert "To continue: bluegreen promote shop" in await users.run("pat", "status", "shop", code=4)
+    assert "To continue: bluegreen promote shop/shop" in await users.run("pat", "status", "shop", code=4)
     await users.run("pat", "promote", "shop")
     assert await shop.live() == "v2"
 
@@ -104,7 +112,7 @@ async def the_abort_is_recorded_and_the_release_is_retried(users, shop):
     assert (request_types(await shop.get()), await shop.live()) == ([], "v1")
     await users.run("pat", "retry", "shop", code=4)
     result = await users.run("pat", "approve", "shop", "--gate", "promotion", "--why", "tested", "-o", "json")
-    assert json.loads(result)["stable"] == (await shop.status())["currentPodHash"]
+    assert json.loads(result)["phase"] == "Healthy"
     assert await history(shop) == [
         ("Promoted", "pat (unverified)", ""),
         ("Aborted", "pat (unverified)", "errors"),
@@ -122,14 +130,12 @@ async def run_manifest(users, shop, version, folder, *options, code):
 
 
 async def approvers_reject_and_approve(users, shop, folder):
-    rules = [{"gate": "business", "minApprovals": 2}]
-    await shop.api.patch(ROLLOUT_POLICY, "shop", "shop", {"spec": {"approvals": rules}})
     await shop.strategy(autoPromotionEnabled=True)
     await shop.becomes("Healthy")
     output = await run_manifest(users, shop, "v3", folder, code=4)
-    assert "To approve: bluegreen approve shop --gate business" in output
+    assert "To approve: bluegreen approve shop/shop --gate business" in output
     assert "bluegreen promote" not in output
-    assert "To approve: bluegreen approve shop --gate business" in await users.run("ann", "get", "shop")
+    assert "To approve: bluegreen approve shop/shop --gate business" in await users.run("ann", "get", "shop")
     assert "sam may not approve gate business" in await users.run(
         "sam", "approve", "shop", "--gate", "business", code=6
     )
