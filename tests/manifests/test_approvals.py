@@ -14,7 +14,9 @@ from bluegreen.core.record import Healthy
 from bluegreen.core.spec import ApprovalRule, OnDeadline, Rollout
 from bluegreen.errors import SpecError
 from bluegreen.manifests import load_path, read_objects
-from bluegreen.testing import simulate, verify
+from bluegreen.testing.simulator.simulation import simulate
+from bluegreen.testing.verification.report import Verdict
+from bluegreen.testing.verification.verify import verify
 
 SHOP = Path(__file__).parents[1] / "controller" / "approvals" / "shop.yaml"
 
@@ -75,7 +77,7 @@ async def test_an_engine_refuses_approvals_if_its_backend_cannot_verify_users() 
 
 
 def test_simulated_users_approve_each_gate() -> None:
-    record = simulate(load_path(SHOP)).world.record
+    record = simulate(load_path(SHOP)).moments[-1].truth.record
     assert record is not None
     assert isinstance(record.phase, Healthy)
     assert record.attempt == 2
@@ -85,8 +87,8 @@ def test_simulated_users_approve_each_gate() -> None:
 @pytest.mark.search
 def test_verify_finds_no_fault_and_knows_that_approvals_are_not_skipped() -> None:
     report = verify(load_path(SHOP))
-    text = " ".join(answer.message for answer in report.answers)
-    assert not report.faults
+    text = " ".join(answer.says for answer in report.answers)
+    assert not report.of(Verdict.FAULT)
     assert "waits indefinitely until gate security is approved" in text
     assert "until gate business" not in text
     assert "can skip all gates" not in text

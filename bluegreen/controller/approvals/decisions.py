@@ -146,7 +146,7 @@ class RolloutApprovals:
         await api.patch(*place, {"status": {"message": None, **status}}, part="status")
         if why := status.get("message"):
             error = ApprovalIgnored(why, remedy="create a new approval if it is still needed")
-            what = f"count RolloutApproval {metadata['name']} of {body['spec']['approver']}"
+            what = f"ignored RolloutApproval {metadata['name']} of {body['spec']['approver']}"
             self.shared.on_event(self.owner, Failed(what, error, 0.0))
 
 

@@ -19,6 +19,7 @@ from bluegreen.backends.kubernetes.client.kinds import REPLICA_SET, ROLLOUT_APPR
 from bluegreen.controller.approvals import decisions, enforcement
 from bluegreen.controller.install.admission import ADMISSION_BINDING, APPROVER_POLICY, RECORD_POLICY
 from bluegreen.controller.manager import ManagerOptions, run_manager
+from bluegreen.controller.status.parser import conditions_in
 from bluegreen.controller.status.record_condition import record_in
 from bluegreen.errors import SpecError
 from bluegreen.manifests import load_path
@@ -71,8 +72,16 @@ class Team:
         await self.shop.until(self.shop.kind, is_recorded, f"the history has {what}")
 
     async def waits(self, message: str) -> None:
-        status = (await self.shop.becomes("Paused|Progressing|Degraded", message))["status"]
-        sys.stdout.write(f"{status['phase']}: {status['message']}\n")
+        """Wait until the Progressing condition of the latest spec has this text, and print it."""
+
+        def text_of(found: Any) -> str:
+            status = found["shop"].get("status", {})
+            is_latest = str(status.get("observedGeneration")) == str(found["shop"]["metadata"]["generation"])
+            texts = (entry["message"] for entry in conditions_in(found["shop"]) if entry["type"] == "Progressing")
+            return f"{status['phase']}: {''.join(texts)}" if is_latest else ""
+
+        found = await self.shop.until(self.shop.kind, lambda found: message in text_of(found), message)
+        sys.stdout.write(f"{text_of(found)}\n")
 
     async def set_policy(self, name: str, **spec: Any) -> None:
         await self.shop.api.patch(ROLLOUT_POLICY, "shop", name, {"spec": spec})
