@@ -15,7 +15,7 @@ from typing import Any, Final
 from attrs import evolve, frozen
 
 from bluegreen.backends.kubernetes.cache.entry import default_label
-from bluegreen.backends.kubernetes.cache.informer import Informers
+from bluegreen.backends.kubernetes.cache.informer import Informers, Mark
 from bluegreen.backends.kubernetes.cache.label_selector import parse_selector
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import NotInstalled
@@ -69,11 +69,15 @@ class AttemptRules:
 
 
 async def attempt_rules(
-    api: Api, informers: Informers, body: Object, parsed: Rollout | None, record: Record | None
+    api: Api, informers: Informers, marks: set[Mark], body: Object, parsed: Rollout | None, record: Record | None
 ) -> AttemptRules:
-    """Return the rules for the Rollout object `body`. `parsed` is its spec, or None if a substitute is in use."""
+    """Return the rules for the Rollout object `body`. `parsed` is its spec, or None if a substitute is in use.
+
+    During a release, the default policies are added to `marks`, so that a change to them triggers a reconcile.
+    """
+    is_idle = record is not None and isinstance(record.phase, Healthy)
     declared = parsed.policy.approvals if parsed else ()
-    for spec in _policy_specs(informers, body, api.namespace, with_own=parsed is None):
+    for spec in _policy_specs(informers, set() if is_idle else marks, body, api.namespace, with_own=parsed is None):
         if isinstance(spec, dict) and spec.get("approvals"):
             declared = with_added(declared, _from_json(spec["approvals"]))
     if informers.of(ROLLOUT_POLICY).refusal and await _may_hide_rules(api, informers, body):
@@ -93,16 +97,20 @@ def remembered_rules(body: Object, record: Record | None) -> AttemptRules:
     return AttemptRules()
 
 
-def _policy_specs(informers: Informers, body: Object, home: str, *, with_own: bool) -> Iterator[object]:
+def _policy_specs(
+    informers: Informers, marks: set[Mark], body: Object, home: str, *, with_own: bool
+) -> Iterator[object]:
     """Yield the unvalidated spec of each default policy, and with `with_own` those of the rollout's own policies."""
     namespace = body["metadata"]["namespace"]
     places = [(namespace, default_label(DefaultFor.NAMESPACE)), (home, default_label(DefaultFor.CLUSTER))]
     if with_own:
         places.append((namespace, body["metadata"]["name"]))
         yield body["spec"].get("policy")
+    informer = informers.of(ROLLOUT_POLICY)
     for place, label in places:
-        for policy in informers.of(ROLLOUT_POLICY).select(place, parse_selector(f"{ROLLOUT_LABEL}={label}")):
-            yield policy.get("spec")
+        selector = parse_selector(f"{ROLLOUT_LABEL}={label}")
+        marks.update(informer.marks(place, selector))
+        yield from (policy.get("spec") for policy in informer.select(place, selector))
 
 
 async def _may_hide_rules(api: Api, informers: Informers, body: Object) -> bool:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import sys
 from collections.abc import Awaitable, Callable, Iterator, Sequence
+from pathlib import Path
 from typing import Any, Final, TypeAlias
 
 import pytest
@@ -14,9 +15,11 @@ from bluegreen.backends.kubernetes.client.kinds import ROLLOUT_APPROVAL, ROLLOUT
 from bluegreen.controller.approvals.enforcement import enforced_since
 from bluegreen.controller.approvals.rules import APPROVALS
 from bluegreen.controller.declaration.policy_defaults import DEFAULTS
+from bluegreen.controller.install.admission import RECORD_POLICY
 from bluegreen.controller.status import RECORD
 from bluegreen.errors import BackendError
 from tests.controller.approvals.people import cluster_with_users, create_approval, install, logged_in
+from tests.controller.install.helm_chart import chart
 from tests.controller.installed import Kubectl
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.recent, pytest.mark.timeout(400)]
@@ -153,6 +156,18 @@ async def test_only_controllers_can_write_the_record(kubectl: Kubectl, kind: Kin
     await check(kubectl, f"Policy records.bluegreen.dev, for rollouts.{kind.group}", rows)
 
 
-async def test_installing_again_with_any_tool_does_not_count_as_an_edit(kubectl: Kubectl) -> None:
+async def test_installing_again_with_kubectl_or_helm_does_not_count_as_an_edit(
+    kubectl: Kubectl, tmp_path: Path
+) -> None:
+    for name, text in chart().items():
+        (tmp_path / name).parent.mkdir(exist_ok=True)
+        (tmp_path / name).write_text(text)
+    options = f"bluegreen {tmp_path} --create-namespace --skip-crds --set roles=false,features.approvals=true"
+    kubectl.shell("bluegreen install -n one --with approvals | kubectl apply -f -")
+    kubectl.shell(f"helm install {options} -n three", "helm")
     async with logged_in(kubectl, NAMESPACED) as api:
+        assert await enforced_since(api)
+        kubectl("delete", "validatingadmissionpolicy,validatingadmissionpolicybinding", RECORD_POLICY)
+        for command in (f"upgrade {options} -n three", f"install {options} -n four", "uninstall bluegreen -n three"):
+            kubectl.shell(f"helm {command}", "helm")
         assert await enforced_since(api)

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import sys
+import time
 from collections.abc import AsyncIterator
-from datetime import timedelta
 from pathlib import Path
 from typing import Any, Final
 
@@ -17,6 +17,7 @@ import bluegreen
 from bluegreen.backends import kubernetes
 from bluegreen.backends.kubernetes.client.kinds import REPLICA_SET, ROLLOUT_APPROVAL, ROLLOUT_POLICY, SERVICE, Object
 from bluegreen.controller.approvals import decisions, enforcement
+from bluegreen.controller.approvals.rules import APPROVALS
 from bluegreen.controller.install.admission import ADMISSION_BINDING, APPROVER_POLICY, RECORD_POLICY
 from bluegreen.controller.manager import ManagerOptions, run_manager
 from bluegreen.controller.status.parser import conditions_in
@@ -90,8 +91,18 @@ class Team:
         """Install the admission policies, and wait until new approvals count."""
         install(self.kubectl, "--with", "approvals")
         since = await enforcement.enforced_since(self.shop.api)
-        await asyncio.sleep(enforcement.PROPAGATION_S)
-        assert enforcement.created_at(await self.decide("ann", rollout="another")) >= since - timedelta(seconds=1)
+        while (remaining_s := since.timestamp() - time.time()) > 0:
+            await asyncio.sleep(remaining_s)
+
+    async def has_rule(self, text: str) -> None:
+        """Wait until the attempt's approval rules contain this text, which shows that the controller has a policy."""
+
+        def has(found: Any) -> bool:
+            return any(
+                entry["type"] == APPROVALS and text in entry["message"] for entry in conditions_in(found["shop"])
+            )
+
+        await self.shop.until(self.shop.kind, has, f"the rules have {text}")
 
 
 @pytest.fixture
@@ -139,6 +150,7 @@ async def nothing_counts_until_the_policies_are_in_force(team: Team) -> None:
 
 async def a_first_deployment_needs_two_different_users(team: Team) -> None:
     await team.waits("gate business (0 of 2)")
+    await team.decide("ben", rollout="another")
     for _ in range(2):
         assert await team.status_of(await team.decide("ann", reason="looks good")) == {"phase": "Accepted"}
     assert "is attempt 1" in (await team.status_of(await team.decide("ben", attempt=7)))["message"]
@@ -169,11 +181,13 @@ async def promote_full_does_not_skip_and_a_rejection_aborts(team: Team) -> None:
 
 async def a_default_adds_and_no_policy_change_opens_the_gate(team: Team) -> None:
     shop = team.shop
-    await team.set_policy("shop", approvals=[{"gate": "business"}])
+    await team.set_policy("shop", approvals=[{"gate": "business", "deadlineSeconds": 90000}])
+    await team.has_rule("90000")
     await shop.release("v3")
     await team.waits("gate business (0 of 1)")
     default = {"defaultFor": "namespace", "approvals": [*BUSINESS, {"gate": "security"}]}
     await shop.api.create(ROLLOUT_POLICY, "shop", {"metadata": {"name": "default"}, "spec": default})
+    await team.waits("gate business (0 of 2)")
     await team.decide("ann")
     await team.waits("gate business (1 of 2, by ann)")
 
@@ -186,6 +200,9 @@ async def a_default_adds_and_no_policy_change_opens_the_gate(team: Team) -> None
     await team.waits("gate business (1 of 2, by ann)")
     await team.decide("ben")
     await team.waits("gate security (0 of 1)")
+    default = {"defaultFor": "cluster", "approvals": [{**BUSINESS[0], "deadlineSeconds": 80000}]}
+    await shop.api.create(ROLLOUT_POLICY, "bluegreen", {"metadata": {"name": "default"}, "spec": default})
+    await team.has_rule("80000")
     assert await shop.live() == "v1"
     await team.decide("sam", gate="security")
     await shop.becomes("Healthy")
@@ -193,9 +210,6 @@ async def a_default_adds_and_no_policy_change_opens_the_gate(team: Team) -> None
 
 async def an_edited_admission_policy_shuts_the_gate_but_not_the_way_back(team: Team) -> None:
     shop = team.shop
-    default = {"defaultFor": "cluster", "approvals": BUSINESS}
-    await shop.api.create(ROLLOUT_POLICY, "bluegreen", {"metadata": {"name": "default"}, "spec": default})
-    await team.status_of(await team.decide("ann"))  # it gets a status only once the controller has the default
     await shop.release("v4")
     await team.waits("gate business (0 of 2)")
     for action in ("Audit", "Deny"):

@@ -57,7 +57,7 @@ class Objects:
 
 async def declared(objects: Any) -> tuple[ApprovalRule, ...]:
     """Return the rules for a Rollout whose spec is invalid."""
-    return (await attempt_rules(objects, objects, BODY, None, RECORD)).declared
+    return (await attempt_rules(objects, objects, set(), BODY, None, RECORD)).declared
 
 
 @pytest.mark.parametrize("scope", [{"rolloutRef": {"name": "shop"}}, {"defaultFor": "namespace"}])

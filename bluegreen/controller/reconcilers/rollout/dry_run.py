@@ -69,7 +69,9 @@ class DryRun:
     async def _read_spec(self, body: Object) -> Rollout:
         record = record_in(body)
         rollout = (await self._defaults.read(self._cache, body, record)).rollouts[0]
-        rules = await attempt_rules(self._shared.connection.api, self._shared.informers, body, rollout, record)
+        rules = await attempt_rules(
+            self._shared.connection.api, self._shared.informers, self.marks, body, rollout, record
+        )
         return rules.applied_to(rollout)
 
     async def _decide(self) -> Decision | None:

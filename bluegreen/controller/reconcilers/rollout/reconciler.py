@@ -61,7 +61,7 @@ class Reconciler:
         api = shared.connection.api
         self._cache = CachedClient(shared.informers)
         self._defaults = AttemptDefaults(shared.informers, shared.specs, key.namespace, key.name, api.namespace)
-        rules = partial(attempt_rules, api, shared.informers)
+        rules = partial(attempt_rules, api, shared.informers, self._cache.marks)
         self._resolver = SpecResolver(self._cache, shared.specs, self._defaults, self._clock, rules)
         self._store = StatusStore(api, key.kind, self._clock.now, shared.missing_fields, shared.statuses)
         self._records = StepRecords(self._store, self._defaults)
