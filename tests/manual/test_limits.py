@@ -38,6 +38,8 @@ CONSTANTS = {
     "Length of a Service or namespace name": "manifests.schema.readers._HOST_PART_MAX",
     "Routers in one policy": "manifests.kinds.policy.ROUTERS_MAX",
     "Hooks at one hook point": "manifests.kinds.hooks.HOOKS_MAX",
+    "Approval gates of a rollout": "core.spec.restriction_check.APPROVAL_RULES_MAX",
+    "`minApprovals` of a gate": "core.spec.restriction_check.APPROVERS_MAX",
     "Size of a default policy's `spec`, as JSON": "manifests.effective_policy.BYTES_MAX",
     "Metrics in one analysis": "manifests.analysis.resolution.METRICS_MAX",
     "Templates in one analysis": "manifests.analysis.templates.TEMPLATES_MAX",
