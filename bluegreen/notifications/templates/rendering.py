@@ -38,7 +38,7 @@ class _Absence(Enum):
         return False
 
 
-# The value of a missing key. Its fields are missing too, whereas a field of null (None) is an error. Functions get None.
+# The value of a missing key. Its fields are missing too, but a field of null (None) is an error. Functions get None.
 _NO_VALUE: Final = _Absence.NO_VALUE
 
 
