@@ -120,6 +120,7 @@ nav:
           - reference/manifests.md
           - reference/analysis.md
           - reference/conditions.md
+          - reference/notification-templates.md
           - reference/hooks.md
           - reference/jobs.md
           - reference/lint.md

@@ -161,12 +161,14 @@ async def run_manager(options: ManagerOptions) -> None:
             # The first condition takes half a second, to build the evaluator's tables. Do that before any release.
             asyncio.get_running_loop().run_in_executor(None, compiled("result == 0").evaluate, {"result": 0})
             if options.leader_elect and not options.dry_run:
-                await _lead_when_elected(options, writes, controller)
+                await _lead_when_elected(options, writes, controller, metrics)
             writes.leads = lambda: not options.dry_run
             await controller.lead()
 
 
-async def _lead_when_elected(options: ManagerOptions, writes: LeaderOnlyWrites, controller: Controller) -> None:
+async def _lead_when_elected(
+    options: ManagerOptions, writes: LeaderOnlyWrites, controller: Controller, metrics: ControllerMetrics
+) -> None:
     """Run the controller whenever this process is the leader.
 
     Leader election uses its own connection, so that no rate limit delays it.
@@ -186,6 +188,7 @@ async def _lead_when_elected(options: ManagerOptions, writes: LeaderOnlyWrites, 
         controller.argo.renews_lease = elector.argo_renews
         while True:
             await elector.elected()
+            metrics.on_elected()
             leading = asyncio.create_task(controller.lead(), name="leading")
             lost = asyncio.create_task(elector.lost(), name="waiting for loss of leadership")
             try:

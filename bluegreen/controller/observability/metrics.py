@@ -29,6 +29,7 @@ from bluegreen.controller.observability.object_metrics import (
     run_row,
     template_row,
 )
+from bluegreen.controller.observability.release_counter import ReleaseCounter
 from bluegreen.controller.observability.release_durations import Duration
 from bluegreen.controller.observability.rollout_events import RolloutEvent, RolloutTracker
 from bluegreen.controller.runtime.workqueue import WorkQueue, WorkTiming
@@ -114,6 +115,8 @@ class ControllerMetrics:
         counters = self._rollouts.counters(name)
         for rollout_event in rollout_events:
             counters.add_event(rollout_event)
+        counters.releases = counters.releases or ReleaseCounter()
+        counters.releases.on_event(event)
         match event:
             case Decided():
                 self._decisions.inc()
@@ -144,6 +147,10 @@ class ControllerMetrics:
         """Drop the counters of an object that the controller no longer reconciles."""
         if kind in (*ROLLOUTS, ANALYSIS_RUN):
             (self._runs if kind is ANALYSIS_RUN else self._rollouts).forget(name)
+
+    def on_elected(self) -> None:
+        """Drop the counters from an earlier term as leader. Another leader has counted the releases since then."""
+        self._rollouts.forget_all()
 
     def on_request(self, verb: str, kind: str, status: int) -> None:
         """Count an API request. `verb` is an RBAC verb such as `get`, and `kind` is a plural such as `rollouts`."""

@@ -14,6 +14,7 @@ from bluegreen.backends.kubernetes.cache.entry import CachedObject
 from bluegreen.backends.kubernetes.client.kinds import Object
 from bluegreen.controller.analysis_runs.manifest import TYPES
 from bluegreen.controller.observability.exposition import MetricsPage, ReconcileHistogram, format_labels, join_samples
+from bluegreen.controller.observability.release_counter import ReleaseCounter
 from bluegreen.controller.observability.rollout_events import RolloutEvent
 from bluegreen.core.json_values import decoded
 from bluegreen.core.runs import AnalysisPhase
@@ -70,6 +71,8 @@ class ObjectCounters:
     """The number of Events, by type and reason."""
     values: dict[tuple[str, str], float] = field(factory=dict[tuple[str, str], float])
     """The last measured values, by analysis and metric."""
+    releases: ReleaseCounter | None = None
+    """The number of releases by outcome, if the object is a Rollout."""
 
     def add_reconcile(self, seconds: float, *, failed: bool) -> None:
         """Count a reconcile of this duration."""
@@ -110,6 +113,7 @@ class ObjectMetrics:
             f"{prefix}_reconcile_error": ("counter", "Number of failed reconciles."),
             f"{prefix}_events_total": ("counter", "Number of Events, by type and reason."),
             "bluegreen_analysis_value": ("gauge", "The last value that an analysis measured."),
+            "bluegreen_releases_total": ("counter", "Number of releases, by outcome."),
         }
         self._counters: dict[Name, ObjectCounters] = {}
 
@@ -120,6 +124,10 @@ class ObjectMetrics:
     def forget(self, name: Name) -> None:
         """Drop the counters of an object, without waiting for the next scrape."""
         self._counters.pop(name, None)
+
+    def forget_all(self) -> None:
+        """Drop the counters of all objects."""
+        self._counters.clear()
 
     async def write(self, page: MetricsPage, objects: Iterable[CachedObject]) -> None:
         """Add the metrics of `objects` to `page`, the response to a Prometheus scrape.
@@ -147,7 +155,7 @@ class ObjectMetrics:
 
     def _counter_row(self, namespace: str, name: str, counters: ObjectCounters) -> Row:
         object_labels = format_labels(namespace=namespace, name=name)
-        (reconciles, _, events, values) = self._counter_metrics
+        (reconciles, _, events, values, releases) = self._counter_metrics
         counts = (
             f'{{{object_labels},type="{kind}",reason="{reason}"}} {count}'
             for (kind, reason), count in counters.events.items()
@@ -161,6 +169,7 @@ class ObjectMetrics:
             f"{{{object_labels}}} {counters.errors}" if counters.errors else "",
             join_samples(events, counts),
             join_samples(values, measured),
+            join_samples(releases, counters.releases.samples(object_labels)) if counters.releases else "",
         )
 
 

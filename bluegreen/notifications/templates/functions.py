@@ -7,7 +7,7 @@ import hashlib
 import math
 import re
 from collections.abc import Callable, Mapping
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from functools import reduce
 from typing import Final
 from urllib.parse import quote_plus
@@ -30,6 +30,7 @@ _TYPES: Final = {
     "time": "a time",
 }
 _SPACE: Final = "\t\n\v\f\r \x85\xa0\u1680\u2028\u2029\u202f\u205f\u3000" + "".join(map(chr, range(0x2000, 0x200B)))
+_EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
 _ZONE_COST: Final = 4096
 _IF_MISSING: Final = "check the field's name, or guard it with `with` or `default`"
 
@@ -58,7 +59,10 @@ class TemplateFunction:
             _check_type(number, name, argument)
         if not self.shallow:
             budget.read(arguments)
-        result = self.function(*(supplied[name] for name in names if name in supplied), *arguments)
+        try:
+            result = self.function(*(supplied[name] for name in names if name in supplied), *arguments)
+        except OverflowError:
+            raise ExpressionFailed("a number or a time is out of range", "check the value and its layout") from None
         if not self.shallow:
             budget.read(result)
         return result
@@ -227,13 +231,8 @@ def _decode_base64(text: str) -> str:
 def _date(budget: RenderBudget, now: datetime, layout: str, value: JSON, zone: str = "") -> str:
     """Format a time, or a number of seconds since 1970. As in Sprig, any other value means the current time."""
     budget.spend(len(layout) * ITEM_COST + (_ZONE_COST if zone else 0))
-    try:
-        time = datetime.fromtimestamp(value, UTC) if is_integer(value) else value
-        return format_time(layout, (time if isinstance(time, datetime) else now).astimezone(time_zone(zone)))
-    except (ValueError, OverflowError, OSError):
-        raise ExpressionFailed(
-            "the time is not between the years 1 and 9999", "check the value and its layout"
-        ) from None
+    time = _EPOCH + timedelta(seconds=value) if is_integer(value) else value
+    return format_time(layout, (time if isinstance(time, datetime) else now).astimezone(time_zone(zone)))
 
 
 def _to_date(budget: RenderBudget, layout: str, text: str) -> datetime:
@@ -246,22 +245,13 @@ def _format_method(budget: RenderBudget, layout: str, time: datetime) -> str:
     return format_time(layout, time)
 
 
-def _in_utc(time: datetime) -> datetime:
-    try:
-        return time.astimezone(UTC)
-    except OverflowError:
-        raise ExpressionFailed(
-            "the time is not between the years 1 and 9999", "check the value and its layout"
-        ) from None
-
-
 def _unix(time: datetime) -> int:
     return math.floor(time.timestamp())
 
 
 TIME_METHODS: Final[Mapping[str, TemplateFunction]] = {
     "Format": TemplateFunction("budget string time", _format_method),
-    "UTC": TemplateFunction("time", _in_utc),
+    "UTC": TemplateFunction("time", lambda time: time.astimezone(UTC)),
     "Unix": TemplateFunction("time", _unix),
 }
 """The methods of a time, as in `now.Unix`. Each takes the time as its last argument."""

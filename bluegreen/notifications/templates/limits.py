@@ -17,6 +17,8 @@ WORK_MAX: Final = 1024 * 1024
 """Maximum number of characters that functions read and write in one rendering."""
 DEPTH_MAX: Final = 50
 """Maximum nesting of blocks, parentheses and template calls, and of lists and maps that are printed."""
+PATTERN_MAX: Final = 1000
+"""Maximum length of a regular expression, in characters."""
 ITEM_COST: Final = 16
 """The number of characters that one item of a list or a map counts as."""
 

@@ -6,23 +6,35 @@ import re
 from collections.abc import Iterator
 from typing import Any, Final
 
-from bluegreen.core.conditions.functions import compile_pattern
 from bluegreen.notifications.templates.errors import ExpressionFailed
-from bluegreen.notifications.templates.limits import ITEM_COST, RenderBudget
+from bluegreen.notifications.templates.limits import ITEM_COST, PATTERN_MAX, RenderBudget
 from bluegreen.notifications.templates.values import utf8
 
 _REFERENCE: Final = re.compile(r"\$(?:\$|(\w+)|\{(\w+)\})")
+_IGNORES_CASE: Final = re.compile(r"\(\?[msU]*i")
 _COMPILE_COST: Final = 4096
 _SEARCH_COST: Final = 128
+_MEMORY_MAX: Final = 256 * 1024
+"""Bytes for one compiled pattern. A template can build many patterns, and the module `re2` caches the last 128."""
 
 
 def _compile(budget: RenderBudget, pattern: str) -> Any:
+    import re2  # type: ignore[import-untyped]  # imported lazily: few templates have patterns
+
+    if len(pattern) > PATTERN_MAX:
+        raise ExpressionFailed(f"the regular expression is longer than {PATTERN_MAX} characters", "shorten it")
+    # A Unicode class is slow to parse, and so is a range after the flag (?i), however small the resulting program is.
+    classes = pattern.lower().count("\\p") + (pattern.count("-") if _IGNORES_CASE.search(pattern) else 0)
+    budget.spend(_COMPILE_COST * (1 + classes) + len(pattern) * ITEM_COST)
+    options = re2.Options()
+    options.log_errors = False
+    options.max_mem = _MEMORY_MAX
     try:
-        compiled = compile_pattern(utf8(pattern).decode())
-    except ValueError:
+        compiled = re2.compile(utf8(pattern).decode(), options)
+    except re2.error:
         # RE2's message quotes the pattern, which may be a value.
         raise ExpressionFailed("the regular expression is invalid or too large", "use RE2's syntax") from None
-    budget.spend(_COMPILE_COST + compiled.programsize * ITEM_COST)
+    budget.spend(compiled.programsize * ITEM_COST)
     return compiled
 
 

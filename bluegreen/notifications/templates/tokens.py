@@ -27,6 +27,7 @@ _TOKEN: Final = re.compile(
     |(?P<symbol>:=|[=|(),])""",
     re.VERBOSE,
 )
+_OPERAND_START: Final = re.compile(r"""[$"'`+-]""")
 _ESCAPE: Final = re.compile(rb"\\(x[0-9a-fA-F]{2}|u[0-9a-fA-F]{4}|U[0-9a-fA-F]{8}|[0-3][0-7]{2}|.)")
 _ESCAPED: Final = dict(zip(b"abfnrtv\\", b"\a\b\f\n\r\t\v\\", strict=True))
 _REMEDIES: Final = {
@@ -90,6 +91,8 @@ def _action(text: str, start: int, offset: int) -> Iterator[TemplateToken]:
         if kind == "end":
             return
         offset = found.end()
+        if kind == "word" and _OPERAND_START.match(text, offset):
+            raise TemplateError(text, offset, f"unexpected character {text[offset]!r}", "put a space before it")
     if offset == len(text):
         raise TemplateError(text, start, "the action is not closed", "end it with }}")
     remedy = _REMEDIES.get(text[offset], "Go templates have no operators; use functions such as eq, and, add")
