@@ -63,7 +63,9 @@ CONSTANTS = {
     "Length of a rendered template": "notifications.templates.limits.OUTPUT_MAX",
     "Statements, operands and loop iterations in one rendering": "notifications.templates.limits.STEPS_MAX",
     "Characters that functions read and write in one rendering": "notifications.templates.limits.WORK_MAX",
-    "Nesting depth of blocks, parentheses, template calls and printed values": "notifications.templates.limits.DEPTH_MAX",
+    "Nesting depth of blocks, parentheses, template calls and printed values": (
+        "notifications.templates.limits.DEPTH_MAX"
+    ),
     "Length of a regular expression in a template": "notifications.templates.limits.PATTERN_MAX",
     "Samples in one metric's history": "testing.history.series.POINTS_MAX",
     "Runs of one analysis in a backtest": "testing.backtest.replay.RUNS_MAX",

@@ -13,7 +13,7 @@ from datetime import datetime
 from attrs import frozen
 
 from bluegreen.core.spec import JSON
-from bluegreen.notifications.templates.errors import TemplateError
+from bluegreen.notifications.templates.errors import TemplateError as TemplateError
 from bluegreen.notifications.templates.parser import TemplateParser
 from bluegreen.notifications.templates.rendering import Rendering
 from bluegreen.notifications.templates.syntax import SyntaxTree
@@ -37,6 +37,3 @@ class Template:
 def parse(text: str) -> Template:
     """Parse a template. Raises `TemplateError` if it is invalid, too large, or uses an unknown function."""
     return Template(TemplateParser(text).parse())
-
-
-__all__ = ["Template", "TemplateError", "parse"]

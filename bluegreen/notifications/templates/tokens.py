@@ -124,7 +124,7 @@ def _number(source: str) -> float:
         number = int(source, 0)
     else:
         number = float(source)
-    if not (math.isfinite(number) if isinstance(number, float) else -INT_MAX - 1 <= number <= INT_MAX):
+    if not (-INT_MAX - 1 <= number <= INT_MAX if isinstance(number, int) else math.isfinite(number)):
         raise ValueError(source)
     return number
 

@@ -2,12 +2,14 @@
 
 import asyncio
 import logging
+import re
 from collections.abc import AsyncGenerator
 from contextlib import asynccontextmanager, closing
 from pathlib import Path
 from typing import Any
 
 import pytest
+from aiohttp import ClientSession
 
 from bluegreen.backends.kubernetes.client.api import Api, connect
 from bluegreen.backends.kubernetes.client.kinds import CONFIG_MAP, Kind, Object
@@ -165,20 +167,32 @@ async def test_no_event_of_three_thousand_releases_at_once_is_dropped() -> None:
 async def test_an_ordinary_release_makes_six_events_whoever_leads(
     cluster: Cluster, api: Api, namespace: str, tmp_path: Path
 ) -> None:
-    async with controller(cluster, namespace, tmp_path):
+    async with controller(cluster, namespace, tmp_path) as session:
         await release(api, namespace, "shop:v1")
         await eventually(lambda: _completed(api, namespace, 1))
         first = await _names(api, namespace)
         await release(api, namespace, "shop:v2")
         await eventually(lambda: _completed(api, namespace, 2))
+        assert await _counted_releases(session) == "2"
     second = await _names(api, namespace) - first
     begun = {"RolloutUpdated", "NewReplicaSetCreated", "RolloutNotCompleted", "ScalingReplicaSet"}
     assert {reason for _, reason in second} == begun | {"SwitchService", "RolloutCompleted"}
     assert len(second) == 6
-    async with controller(cluster, namespace, tmp_path):
+    async with controller(cluster, namespace, tmp_path) as session:
         await release(api, namespace, "shop:v2", replicas=3)
+        assert await _counted_releases(session) == "0"
     scaled = await _names(api, namespace) - first - second
     assert {reason for _, reason in scaled} <= {"ScalingReplicaSet"}
+
+
+async def _counted_releases(session: ClientSession) -> str:
+    """Return the counter of completed releases from the second scrape that has it. The first always shows 0."""
+    found = []
+    async with asyncio.timeout(60):
+        while len(found) < 2:
+            async with session.get("/metrics") as reply:
+                found += re.findall(r'^bluegreen_releases_total{.*"completed"} (.+)', await reply.text(), re.MULTILINE)
+    return found[-1]
 
 
 async def _completed(api: Api, namespace: str, releases: int) -> bool:

@@ -210,7 +210,7 @@ async def test_the_queries_on_the_page_give_the_frequency_and_the_failure_rate(t
     series = await asyncio.to_thread(lambda: virtual_time.run(scraped_month(end_s)))
     results = []
     async with backfilled_prometheus(tmp_path, series) as url, ClientSession(url) as session:
-        for query in re.findall("```promql\n(.+?)```", PAGE, re.DOTALL):
+        for query in re.findall("```text\n(sum by .+?)```", PAGE, re.DOTALL):
             async with session.get("/api/v1/query", params={"query": query, "time": str(end_s)}) as reply:
                 (result,) = (await reply.json())["data"]["result"]
             assert result["metric"] == {"namespace": "default", "name": "shop"}
