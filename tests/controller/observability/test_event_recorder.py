@@ -13,7 +13,7 @@ from aiohttp import ClientSession
 
 from bluegreen.backends.kubernetes.client.api import Api, connect
 from bluegreen.backends.kubernetes.client.kinds import CONFIG_MAP, Kind, Object
-from bluegreen.controller.observability import event_recorder
+from bluegreen.controller.observability import event_recorder, http_server
 from bluegreen.controller.observability.event_recorder import EVENT, EventRecorder
 from bluegreen.controller.observability.rollout_events import RolloutEvent
 from tests.backends.kubernetes.shop import eventually
@@ -165,8 +165,9 @@ async def test_no_event_of_three_thousand_releases_at_once_is_dropped() -> None:
 @pytest.mark.xdist_group("argo")
 @pytest.mark.timeout(300)
 async def test_an_ordinary_release_makes_six_events_whoever_leads(
-    cluster: Cluster, api: Api, namespace: str, tmp_path: Path
+    cluster: Cluster, api: Api, namespace: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    monkeypatch.setattr(http_server, "CACHED_S", 0)
     async with controller(cluster, namespace, tmp_path) as session:
         await release(api, namespace, "shop:v1")
         await eventually(lambda: _completed(api, namespace, 1))
