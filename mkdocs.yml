@@ -121,6 +121,7 @@ nav:
           - reference/manifests.md
           - reference/analysis.md
           - reference/conditions.md
+          - reference/notification-templates.md
           - reference/hooks.md
           - reference/jobs.md
           - reference/lint.md

@@ -61,6 +61,14 @@ CONSTANTS = {
     "Request rate of `load`": "metrics.load.plan.RATE_MAX",
     "Requests in one measurement of `load`": "metrics.load.plan.REQUESTS_MAX",
     "Series in one metric's history": "testing.history.series.SERIES_MAX",
+    "Length of a notification template": "notifications.templates.limits.TEMPLATE_MAX",
+    "Length of a rendered template": "notifications.templates.limits.OUTPUT_MAX",
+    "Statements, operands and loop iterations in one rendering": "notifications.templates.limits.STEPS_MAX",
+    "Characters that functions read and write in one rendering": "notifications.templates.limits.WORK_MAX",
+    "Nesting depth of blocks, parentheses, template calls and printed values": (
+        "notifications.templates.limits.DEPTH_MAX"
+    ),
+    "Length of a regular expression in a template": "notifications.templates.limits.PATTERN_MAX",
     "Samples in one metric's history": "testing.history.series.POINTS_MAX",
     "Runs of one analysis in a backtest": "testing.backtest.replay.RUNS_MAX",
     "Size of a CSV file": "testing.history.csv_rows.FILE_MAX",
