@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import json
 from datetime import UTC, datetime
+from hashlib import sha256
 from types import SimpleNamespace
 from typing import Any
 
@@ -84,6 +86,13 @@ def test_a_removed_rule_applies_until_the_attempt_ends() -> None:
     assert stored(removed, RECORD).remembered == (QA,)
     assert stored(removed, evolve(RECORD, attempt=3)).remembered == ()
     assert stored(removed, evolve(RECORD, phase=Healthy(RevisionId("new"), NOW))).remembered == ()
+
+
+def test_a_changed_admission_policy_has_a_new_name() -> None:
+    """An upgrade that updates a policy in place, even only its message, shuts every approval gate."""
+    policies = (body for body in admission_objects() if body["kind"] == "ValidatingAdmissionPolicy")
+    digests = {body["metadata"]["name"]: sha256(json.dumps(body).encode()).hexdigest()[:12] for body in policies}
+    assert digests == {"rolloutapprovals.bluegreen.dev": "0ca8f728aa67", "records.bluegreen.dev": "7216ae2b4419"}
 
 
 async def test_an_admission_policy_that_was_created_with_an_exception_is_not_trusted() -> None:

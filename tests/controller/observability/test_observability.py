@@ -108,7 +108,8 @@ def test_the_page_names_every_metric_with_its_type_and_labels() -> None:
 
 def test_the_page_names_every_event() -> None:
     happened = {one.reason for scene in SCENES for one in story(scene).said}
-    assert rows("Events").keys() == happened | set(FIRST)
+    approvals = {"RolloutApproved", "RolloutRejected", "RolloutApprovalIgnored"}  # see tests/controller/approvals
+    assert rows("Events").keys() == happened | set(FIRST) | approvals
 
 
 @pytest.mark.parametrize("how", ["value", "error"])
