@@ -1,0 +1,112 @@
+"""Finds who has subscribed to the notifications of a Rollout."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+
+from attrs import field, frozen
+
+from bluegreen.errors import did_you_mean
+from bluegreen.notifications.argo.config import ConfigProblem, DefaultSubscription, NotificationConfig
+from bluegreen.notifications.argo.names import SUBSCRIBE, SUBSCRIPTIONS
+from bluegreen.notifications.argo.values import InvalidEntry, load_yaml, mappings, names_at
+from bluegreen.notifications.services.fields import field_of, text_of
+
+
+@frozen
+class Subscription:
+    """A recipient's subscription to a trigger. An empty `trigger` stands for the default triggers.
+
+    `key` is the annotation or the key of the ConfigMap that declares it.
+    """
+
+    trigger: str
+    service: str
+    recipient: str
+    key: str = field(default="", eq=False)
+
+
+def annotated_subscriptions(annotations: Mapping[str, str]) -> tuple[list[Subscription], list[ConfigProblem]]:
+    """Return the subscriptions in a Rollout's annotations, and the annotations that cannot be read."""
+    subscriptions = list[Subscription]()
+    problems = list[ConfigProblem]()
+    for key, value in annotations.items():
+        if key.startswith(SUBSCRIBE):
+            parts = key.removeprefix(SUBSCRIBE).split(".")
+            trigger, service = parts[:2] if len(parts) > 1 else ("", parts[0])
+            recipients = filter(None, map(str.strip, value.split(";"))) if value else [""]
+            subscriptions += [Subscription(trigger, service, recipient, key) for recipient in recipients]
+        elif key.startswith(SUBSCRIPTIONS):
+            try:
+                subscriptions += list(_listed(key, value))
+            except InvalidEntry as error:
+                problems.append(ConfigProblem(key, str(error), error.remedy, invalid=True))
+    return subscriptions, problems
+
+
+def _listed(key: str, text: str) -> Iterator[Subscription]:
+    example = "- {trigger: [TRIGGER], destinations: [{service: slack, recipients: [CHANNEL]}]}"
+    for item in mappings(load_yaml(text), example):
+        for destination in mappings(field_of(item, "destinations"), example):
+            for trigger in names_at(item, "trigger") or ("",):
+                for recipient in names_at(destination, "recipients"):
+                    yield Subscription(trigger, text_of(destination, "service"), recipient, key)
+
+
+def subscriptions_of(
+    config: NotificationConfig, labels: Mapping[str, str], annotated: Iterable[Subscription]
+) -> list[Subscription]:
+    """Return each subscription of a Rollout once: those of the ConfigMap, then the annotated ones."""
+    matching = (item for item in config.subscriptions if all(term.holds(labels) for term in item.selector))
+    subscriptions = [subscription for item in matching for subscription in expanded(config, item)]
+    for given in annotated:
+        triggers = (given.trigger,) if given.trigger else _default_triggers(config, given.service)
+        subscriptions += [Subscription(trigger, given.service, given.recipient, given.key) for trigger in triggers]
+    return list(dict.fromkeys(subscriptions))
+
+
+def expanded(config: NotificationConfig, item: DefaultSubscription) -> Iterator[Subscription]:
+    """Yield a subscription for each trigger and recipient in an item of the key `subscriptions`."""
+    for trigger in item.triggers or _default_triggers(config, ""):
+        for recipient in item.recipients:
+            service, name, *_ = *recipient.split(":"), ""
+            yield Subscription(trigger, service, name, "subscriptions")
+
+
+def _default_triggers(config: NotificationConfig, service: str) -> tuple[str, ...]:
+    return config.default_triggers.get(service, config.default_triggers.get("", ()))
+
+
+def unknown_names(subscriptions: Iterable[Subscription], configs: Sequence[NotificationConfig]) -> list[ConfigProblem]:
+    """Return a problem for each trigger and service that a subscription names, but none of `configs` declares."""
+    triggers = {name: None for config in configs for name in config.triggers}
+    services = {name: None for config in configs for name in config.services}
+    problems = list[ConfigProblem]()
+    for subscription in subscriptions:
+        trigger = subscription.trigger
+        service = subscription.service
+        if trigger and trigger not in triggers:
+            remedy = did_you_mean(trigger, triggers, f"add the key trigger.{trigger} to the ConfigMap")
+            problems.append(ConfigProblem(subscription.key, f"unknown trigger {trigger}", remedy))
+        if not trigger and not any(_default_triggers(config, service) for config in configs):
+            remedy = "name a trigger, or add the key defaultTriggers to the ConfigMap"
+            problems.append(ConfigProblem(subscription.key, "the subscription has no trigger", remedy))
+        if service not in services:
+            remedy = did_you_mean(service, services, f"add the key service.TYPE.{service} to the ConfigMap")
+            problems.append(ConfigProblem(subscription.key, f"unknown service {service}", remedy))
+    return list(dict.fromkeys(problems))
+
+
+def default_subscription_problems(config: NotificationConfig) -> list[ConfigProblem]:
+    """Return the unknown triggers and services in the keys `subscriptions` and `defaultTriggers`."""
+    subscriptions = [subscription for item in config.subscriptions for subscription in expanded(config, item)]
+    problems = unknown_names(subscriptions, [config])
+    if any(not item.triggers for item in config.subscriptions) and not _default_triggers(config, ""):
+        remedy = "add triggers to it, or add the key defaultTriggers"
+        problems.append(ConfigProblem("subscriptions", "a subscription has no trigger", remedy))
+    for service, triggers in config.default_triggers.items():
+        for trigger in (trigger for trigger in triggers if trigger not in config.triggers):
+            remedy = did_you_mean(trigger, config.triggers, f"add the key trigger.{trigger}")
+            key = f"defaultTriggers.{service}" if service else "defaultTriggers"
+            problems.append(ConfigProblem(key, f"unknown trigger {trigger}", remedy))
+    return problems

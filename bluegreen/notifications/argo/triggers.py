@@ -1,0 +1,153 @@
+"""Decides which messages are due for one version of a Rollout.
+
+Argo has two independent senders: one reacts to Events, and one to changes of the object. A trigger that both handle is
+sent twice. Here both kinds of trigger are decided together, from the status that goes with the Event:
+
+1. An Event sends the trigger of its name, if its `when` holds or is absent.
+2. A `when` that has become true sends without an Event. The exception is a `when` that only filters Events: its trigger
+   is named after an Event, and it does not read the status.
+3. A message with `oncePer` is sent once for each value.
+
+Sent messages are listed in Argo's annotation, under Argo's keys, so either controller can continue the other's work.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from datetime import datetime
+from typing import Final, Protocol
+
+from attrs import frozen
+
+from bluegreen.core.spec import JSON
+from bluegreen.notifications.argo.config import NotificationConfig, TriggerCondition
+from bluegreen.notifications.argo.subscriptions import Subscription
+from bluegreen.notifications.templates import parse
+
+NOTIFIED_MAX: Final = 100
+"""Maximum number of entries in the annotation that lists the sent messages. It is the same in Argo."""
+EVENT_REASONS: Final = (
+    *("RolloutAddedToInformer", "RolloutUpdated", "RolloutNotCompleted", "RolloutCompleted", "RolloutPaused"),
+    *("RolloutResumed", "RolloutAborted", "RolloutRetry", "RolloutFrozen", "ProgressDeadlineExceeded"),
+    *("NewReplicaSetCreated", "ScalingReplicaSet", "SwitchService"),
+    *(f"AnalysisRun{phase}" for phase in ("Running", "Successful", "Inconclusive", "Failed", "Error")),
+    *("ReplicaSetCreateError", "TrafficRoutingError", "ReconciliationError"),
+)
+"""The reasons of the Events that the controller records on a Rollout."""
+
+
+def trigger_name(reason: str) -> str:
+    """Return the trigger of an Event's reason: `on-rollout-paused` for `RolloutPaused`."""
+    return "on-" + re.sub(r"(?<=.)(?=[A-Z][a-z])|(?<=[a-z0-9])(?=[A-Z])", "-", reason).lower()
+
+
+EVENT_TRIGGERS: Final = dict.fromkeys(map(trigger_name, EVENT_REASONS))
+
+
+class TriggeringEvent(Protocol):
+    """A Kubernetes Event on a Rollout."""
+
+    @property
+    def reason(self) -> str:
+        """The Event's reason, such as `RolloutPaused`."""
+
+    @property
+    def message(self) -> str:
+        """A sentence that describes the Event."""
+
+    @property
+    def warning(self) -> bool:
+        """Whether the Event's type is Warning."""
+
+
+@frozen
+class DueMessage:
+    """A message to send. `event` is None if a `when` has become true without an Event.
+
+    `by_state` is True if another controller would also send the message, unless the annotation lists it.
+    """
+
+    config: NotificationConfig
+    subscription: Subscription
+    templates: tuple[str, ...]
+    event: TriggeringEvent | None
+    by_state: bool
+
+
+def due_messages(
+    config: NotificationConfig,
+    subscriptions: Sequence[Subscription],
+    values: Mapping[str, JSON],
+    events: Sequence[TriggeringEvent],
+    notified: dict[str, int],
+    now: datetime,
+) -> list[DueMessage]:
+    """Return the messages that are due, in the order of their Events, and update `notified` in place.
+
+    `values` has `rollout` and `analysisRuns`. `events` are those since the previous call for this Rollout.
+    """
+    due = list[DueMessage]()
+    for trigger in dict.fromkeys(subscription.trigger for subscription in subscriptions):
+        own_events = [event for event in events if trigger_name(event.reason) == trigger]
+        recipients = [item for item in subscriptions if item.trigger == trigger and config.services.get(item.service)]
+        for condition in config.triggers.get(trigger) or ():
+            due += _due(config, condition, recipients, values, own_events, notified, int(now.timestamp()))
+    return sorted(due, key=lambda message: events.index(message.event) if message.event else len(events))
+
+
+def _due(
+    config: NotificationConfig,
+    condition: TriggerCondition,
+    subscriptions: Iterable[Subscription],
+    values: Mapping[str, JSON],
+    events: Sequence[TriggeringEvent],
+    notified: dict[str, int],
+    now_s: int,
+) -> Iterator[DueMessage]:
+    when = condition.when
+    if when is None and not events:
+        return
+    holds = when is None or when.holds(values)
+    once_per = _once_per(condition, values) if holds else ""
+    for subscription in subscriptions:
+        prefix = filter(None, (once_per, config.self_service_namespace))
+        key = ":".join((*prefix, subscription.trigger, condition.key, subscription.service, subscription.recipient))
+        if not holds:
+            notified.pop(key, None)
+            continue
+        by_state = when is not None and (when.reads_status or subscription.trigger not in EVENT_TRIGGERS)
+        causes: Sequence[TriggeringEvent | None] = events or ([None] if by_state and key not in notified else [])
+        if once_per:
+            causes = [] if key in notified else causes[:1]
+        # A `when` that only filters Events is listed as soon as it holds. Otherwise Argo would send it at a handover.
+        if causes if once_per else when is not None:
+            notified.setdefault(key, now_s)
+        yield from (DueMessage(config, subscription, condition.send, cause, by_state) for cause in causes)
+
+
+def _once_per(condition: TriggerCondition, values: Mapping[str, JSON]) -> str:
+    """Return the value of `oncePer` as Go prints it, or "" if there is none."""
+    try:
+        value = condition.once_per.value(values) if condition.once_per else ""
+    except ValueError:
+        return ""
+    if isinstance(value, str):
+        return value
+    return "<nil>" if value is None else parse("{{.value}}").render({"value": value}, datetime.min)
+
+
+def parse_notified(annotation: str) -> dict[str, int]:
+    """Parse the annotation that lists the sent messages. As in Argo, an invalid one counts as empty."""
+    try:
+        entries = json.loads(annotation)
+    except (ValueError, RecursionError):
+        return {}
+    return entries if isinstance(entries, dict) and all(type(at) is int for at in entries.values()) else {}
+
+
+def format_notified(notified: Mapping[str, int]) -> str:
+    """Return the annotation for the newest `NOTIFIED_MAX` entries, or "" if there are none."""
+    newest = dict(sorted(notified.items(), key=lambda entry: entry[1])[-NOTIFIED_MAX:])
+    return json.dumps(newest, sort_keys=True, separators=(",", ":"), ensure_ascii=False) if newest else ""
