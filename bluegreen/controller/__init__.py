@@ -9,7 +9,7 @@ Invariants
     3. Each object is reconciled by one task at a time. A failure is retried with backoff and delays no other object.
     4. Only the leader writes, except for Events. Every write checks the Lease, so a stalled process writes nothing.
     5. An invalid spec only stops gates from passing. Scaling, aborts and scale-downs continue.
-    6. Events, metrics and AnalysisRun objects never block a release.
+    6. Events, metrics, notifications and AnalysisRun objects never block a release.
 
 How a change to a Rollout object is processed
     1. A watch event updates the informer cache (`backends.kubernetes.cache.informer`).
@@ -23,7 +23,7 @@ How a change to a Rollout object is processed
        - `analysis_runs.sync` writes the AnalysisRun objects, and `pod_restarts` evicts pods for `spec.restartAt`.
     5. The object is requeued after a delay, or on the next change. An expected change is handled slightly later
        (`expectations`).
-    6. `observability` turns the engine's events into Kubernetes Events, metrics and log lines.
+    6. `observability` turns the engine's events into Kubernetes Events, metrics, log lines and notifications.
 
 `manager` starts everything. Every process fills its cache, but only the leader (`runtime.leader_election`) runs
 `Controller.lead`. A standby takes over within one second, or within 30 seconds after a crash.

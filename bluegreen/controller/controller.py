@@ -8,6 +8,8 @@ from collections.abc import AsyncGenerator, Callable, Iterable, Iterator, Mappin
 from contextlib import asynccontextmanager
 from typing import Final, TypeAlias
 
+from attrs import evolve
+
 from bluegreen import deprecated_names
 from bluegreen.backends.kubernetes import Connection
 from bluegreen.backends.kubernetes.cache.entry import CachedObject
@@ -141,6 +143,8 @@ class Controller:
         self._on_reconciled = on_reconciled
         self.on_forgotten: Callable[[ObjectKey, str], None] = _ignore
         """Called with the key and the last known UID of an object that was deleted, or is no longer reconciled here."""
+        self.on_status: Callable[[ObjectKey, Object], None] = _ignore
+        """Called with each version of a Rollout whose status a reconcile has written or confirmed."""
         self._dry_run = dry_run
         self.queue = WorkQueue[ObjectKey]()
         self.leads = False
@@ -167,6 +171,11 @@ class Controller:
             for kind in WATCHED:
                 self._informers.of(kind)
             yield
+
+    @property
+    def informers(self) -> Informers:
+        """The informer cache."""
+        return self._informers
 
     def ready(self) -> bool:
         """Return True if the cache has synced, so that this process is ready to become the leader."""
@@ -196,6 +205,7 @@ class Controller:
         busy = self.queue.is_behind
         connection = Connection(self._connection.api, self._informers)
         shared = Dependencies(connection, self._informers, specs, self._clock, self._on_event, enqueue, busy=busy)
+        shared = evolve(shared, on_status=self.on_status)
         self.leads = not self._dry_run
         try:
             async with asyncio.TaskGroup() as group:

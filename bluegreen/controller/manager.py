@@ -11,7 +11,7 @@ from typing import Final
 from attrs import frozen
 
 from bluegreen.backends import kubernetes
-from bluegreen.backends.kubernetes.client.api import QPS, RequestInterceptor, connect
+from bluegreen.backends.kubernetes.client.api import QPS, Api, RequestInterceptor, connect
 from bluegreen.backends.kubernetes.client.kinds import Object
 from bluegreen.backends.kubernetes.client.request_info import ApiRequest
 from bluegreen.controller.controller import WORKERS, Controller
@@ -19,6 +19,8 @@ from bluegreen.controller.observability.event_recorder import EventRecorder
 from bluegreen.controller.observability.http_server import PORT, serve
 from bluegreen.controller.observability.log import RolloutLogger
 from bluegreen.controller.observability.metrics import ControllerMetrics
+from bluegreen.controller.observability.notification_configs import ConfigLocation
+from bluegreen.controller.observability.notifications import ArgoNotifications
 from bluegreen.controller.observability.release_durations import DurationTracker
 from bluegreen.controller.observability.rollout_events import RolloutTracker
 from bluegreen.controller.reconcilers.context import ObjectKey
@@ -53,6 +55,8 @@ class ManagerOptions:
     metrics_address: str = ""
     lease_name: str = "bluegreen-controller"
     lease_duration_s: float = LASTS_S
+    notification_namespace: str = ""
+    self_service_notifications: bool = False
 
 
 class NotLeading(BackendError):
@@ -93,6 +97,7 @@ class ControllerObserver:
         self._recorder = recorder
         self._trackers: dict[str, tuple[RolloutTracker, DurationTracker]] = {}
         """The trackers of each Rollout, by UID."""
+        self.argo_notifications: ArgoNotifications | None = None
 
     def on_event(self, declared: Object, event: Event) -> None:
         """Pass an event from the engine of the Rollout object `declared` to the metrics, log and Kubernetes Events.
@@ -108,6 +113,8 @@ class ControllerObserver:
         for duration in durations.on_event(event, tracker):
             self._metrics.on_duration(duration)
         self._logger.on_event(name, event, tracker)
+        if self.argo_notifications:
+            self.argo_notifications.on_events(declared, rollout_events)
         if self._recorder:
             for rollout_event in rollout_events:
                 self._recorder.record(declared, rollout_event)
@@ -115,11 +122,15 @@ class ControllerObserver:
     def on_reconciled(self, key: ObjectKey, timing: WorkTiming, error: Exception | None) -> None:
         """Record a finished reconcile in the metrics."""
         self._metrics.on_reconciled(key.kind, (key.namespace, key.name), timing, failed=error is not None)
+        if self.argo_notifications:
+            self.argo_notifications.on_reconciled(key)
 
     def on_forgotten(self, key: ObjectKey, uid: str) -> None:
         """Drop what is stored about an object that the controller no longer reconciles."""
         self._trackers.pop(uid, None)
         self._metrics.on_forgotten(key.kind, (key.namespace, key.name))
+        if self.argo_notifications:
+            self.argo_notifications.on_forgotten(key, uid)
 
 
 async def run_manager(options: ManagerOptions) -> None:
@@ -149,6 +160,8 @@ async def run_manager(options: ManagerOptions) -> None:
             on_reconciled=observer.on_reconciled,
         )
         controller.on_forgotten = observer.on_forgotten
+        argo = _argo_notifications(options, controller, opened.api, api, writes, metrics)
+        observer.argo_notifications = None if options.dry_run else argo
         server = serve(
             options.metrics_port,
             address=options.metrics_address,
@@ -156,7 +169,7 @@ async def run_manager(options: ManagerOptions) -> None:
             alive=controller.alive,
             metrics=lambda: metrics.page(controller),
         )
-        async with controller.watching(), server as port:
+        async with controller.watching(), server as port, argo.running():
             log.info("serving metrics and health checks on port %d", port)
             # The first condition takes half a second, to build the evaluator's tables. Do that before any release.
             asyncio.get_running_loop().run_in_executor(None, compiled("result == 0").evaluate, {"result": 0})
@@ -164,6 +177,33 @@ async def run_manager(options: ManagerOptions) -> None:
                 await _lead_when_elected(options, writes, controller)
             writes.leads = lambda: not options.dry_run
             await controller.lead()
+
+
+def _argo_notifications(
+    options: ManagerOptions,
+    controller: Controller,
+    api: Api,
+    events_api: Api,
+    writes: LeaderOnlyWrites,
+    metrics: ControllerMetrics,
+) -> ArgoNotifications:
+    """Return the sender of Argo's notifications, and have `controller` report each status to it."""
+    location = ConfigLocation.of(
+        options.notification_namespace,
+        api.namespace,
+        options.namespace,
+        self_service=options.self_service_notifications,
+    )
+    notifications = ArgoNotifications(
+        api,
+        events_api,
+        controller.informers,
+        location,
+        leads=lambda: writes.leads(),  # noqa: PLW0108 - leader election replaces `writes.leads` later
+        on_sent=metrics.on_notification,
+    )
+    controller.on_status = notifications.on_status
+    return notifications
 
 
 async def _lead_when_elected(options: ManagerOptions, writes: LeaderOnlyWrites, controller: Controller) -> None:

@@ -283,6 +283,30 @@ RULES: Final = (
         "set onFailure: abort if the webhook checks the release, otherwise onFailure: continue",
     ),
     Rule(
+        "notification-service",
+        "the `service.*` keys of Argo's notification ConfigMap, and its Secret",
+        "bluegreen lacks this type of service, or the Secret lacks a key that the service refers to",
+        "use slack, webhook or a plugin; add the key to the Secret",
+    ),
+    Rule(
+        "notification-template",
+        "the `template.*` keys, rendered for an example of a blue-green Rollout",
+        "the template fails, prints `<no value>`, or has a webhook part for an unknown service",
+        "correct the template",
+    ),
+    Rule(
+        "notification-trigger",
+        "the `trigger.*` keys",
+        "the trigger never fires, reads a field or a phase that does not exist, or sends an unknown template",
+        "correct the trigger",
+    ),
+    Rule(
+        "notification-subscription",
+        "the keys `subscriptions` and `defaultTriggers`, and the Rollouts' subscription annotations",
+        "the subscription names an unknown trigger or service, or no trigger",
+        "correct the name, or add the key to the ConfigMap",
+    ),
+    Rule(
         "not-in-files",
         "references to Services, templates and arguments",
         "the referenced object is not in these files, so it could not be checked",

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
 from unicodedata import normalize
 
 from attrs import field, frozen
@@ -73,6 +73,7 @@ def assemble(
     check_around: CheckAround | None = None,
     elsewhere: Container[str] = (),
     selected: str | None = None,
+    check_others: Callable[[Sequence[Field]], Iterable[str]] = lambda _: (),
 ) -> Loaded:
     """Build the rollouts that the manifest files in `sources` declare. Raises `ManifestError` with all errors.
 
@@ -84,9 +85,11 @@ def assemble(
     a missing object of such a kind is only a warning.
 
     Canary Rollouts are skipped, unless there is no other Rollout or `selected` names one of them.
+
+    `check_others` validates objects that are not part of a rollout. It returns the kind of each one that it has read.
     """
     parsed = without_canaries(_parse(sources, problems), selected, problems)
-    declared = _read(name, parsed, problems, _KINDS, uses_inputs="Service" not in elsewhere)
+    declared = _read(name, parsed, problems, _KINDS, uses_inputs="Service" not in elsewhere, check_others=check_others)
     if not declared.rollouts and not problems.failed and not (declared.objects and "Rollout" in elsewhere):
         problems.whole_file(name, "no Rollout found", f"a Rollout begins with apiVersion: {_ARGO} and kind: Rollout")
     if not several:
@@ -156,6 +159,7 @@ def _read(
     kinds: Mapping[str, tuple[str, ...]],
     *,
     uses_inputs: bool = False,
+    check_others: Callable[[Sequence[Field]], Iterable[str]] = lambda _: (),
 ) -> DeclaredObjects:
     """Convert the parsed objects. Objects of the given kinds are validated; the others are only kept.
 
@@ -181,9 +185,10 @@ def _read(
             message = f"skipped: this {obj.kind} exceeds a limit or has too many errors, so no lint rule inspects it"
             problems.note_at(obj.source, (), first_key(obj.root), message)
         others[obj.kind] += not obj.known and obj.kind not in LINTED
+    others.subtract(check_others(declared.objects))
     if uses_inputs:
         others.subtract(_referenced_kinds([at.value for at in declared.objects]))
-    if skipped := ", ".join(f"{kind} ({count})" if count > 1 else kind for kind, count in others.items() if count):
+    if skipped := ", ".join(f"{kind} ({count})" if count > 1 else kind for kind, count in others.items() if count > 0):
         problems.note(name, f"skipped, not part of a rollout: {skipped}")
     return declared
 

@@ -160,6 +160,8 @@ def _is_own_kind(obj: JSON) -> bool:
     """Return True for a kind that bluegreen reads, also if the object's `kind` or `apiVersion` is wrong."""
     kind = _text(obj, "kind")
     version = _text(obj, "apiVersion")
+    if (kind, _text(obj, "metadata", "name")) == ("ConfigMap", "argo-rollouts-notification-configmap"):
+        return True
     if version.startswith("bluegreen.dev/") or _text(obj, "spec", "strategy", "blueGreen", "activeService"):
         return True
     if version.startswith("argoproj.io/"):

@@ -42,6 +42,12 @@ def _check_lease_name(_: click.Context, __: click.Parameter, value: str) -> str:
     return value
 
 
+def _check_namespace(_: click.Context, __: click.Parameter, value: str) -> str:
+    if value and not re.fullmatch(r"[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?", value):
+        raise click.BadParameter(f"{value!r} is not a namespace: use up to 63 lowercase letters, digits and '-'")
+    return value
+
+
 def _check_address(_: click.Context, __: click.Parameter, value: str) -> str:
     try:
         return value and str(ipaddress.ip_address(value))
@@ -80,6 +86,19 @@ _metrics_address_option = click.option(
     callback=_check_address,
     help="Address for /metrics, /healthz and /readyz. Default: all addresses.",
 )
+_notification_namespace_option = click.option(
+    "--notification-namespace",
+    default="",
+    metavar="NAME",
+    callback=_check_namespace,
+    help="Namespace of Argo's notification ConfigMap and Secret. Default: the controller's own, or else argo-rollouts.",
+)
+_self_service_option = click.option(
+    "--self-service-notification-enabled",
+    "self_service_notifications",
+    is_flag=True,
+    help="Also use the notification ConfigMap and Secret in each Rollout's namespace.",
+)
 
 
 @click.command("controller")
@@ -106,6 +125,8 @@ _metrics_address_option = click.option(
 )
 @_lease_name_option
 @_lease_duration_option
+@_notification_namespace_option
+@_self_service_option
 @click.option(
     "--log-format", type=click.Choice(["text", "json"]), default="text", show_default=True, help="Log format."
 )
@@ -150,6 +171,8 @@ def controller(log_format: str, debug: bool, **options: Any) -> None:
 @_lease_name_option
 @_lease_duration_option
 @_metrics_address_option
+@_notification_namespace_option
+@_self_service_option
 @click.option("--with", "added", multiple=True, metavar="FEATURE", help="Add RBAC for a feature, such as gatewayApi.")
 @click.option("--without", "omitted", multiple=True, metavar="FEATURE", help="Omit RBAC for a feature, such as istio.")
 @click.option("--no-flow-schema", is_flag=True, help="Omit the FlowSchema object. Use this on Kubernetes before 1.29.")
@@ -162,6 +185,8 @@ def install(
     lease_name: str,
     lease_duration_s: int | None,
     metrics_address: str,
+    notification_namespace: str,
+    self_service_notifications: bool,
     added: tuple[str, ...],
     omitted: tuple[str, ...],
     no_flow_schema: bool,
@@ -191,6 +216,8 @@ def install(
         lease_name="" if lease_name == _LEASE_NAME else lease_name,
         lease_duration=str(lease_duration_s or ""),
         metrics_address=metrics_address,
+        notification_namespace=notification_namespace,
+        self_service_notifications=self_service_notifications,
     )
     click.echo(to_yaml(argo_crds() if argo_kinds else objects), nl=False)
 

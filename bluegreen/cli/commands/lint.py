@@ -21,6 +21,7 @@ from bluegreen.manifests.changed_files import manifest_groups
 from bluegreen.manifests.syntax.problems import WARNINGS_MAX
 from bluegreen.manifests.syntax.source import DEFAULT_NAMESPACE
 from bluegreen.manifests.warning_groups import grouped_warnings
+from bluegreen.notifications.argo.names import CONFIG_MAP_NAME
 from bluegreen.views.policy import policy_data, policy_lines
 from bluegreen.views.text import plural
 
@@ -68,6 +69,8 @@ async def lint(
     a command and no image. Use --backend to override that.
 
     If the files include a default RolloutPolicy, the output shows where each policy value comes from.
+
+    Argo's notification ConfigMap is checked too: each template is rendered for an example of a Rollout.
 
     Each warning has a name that you can use to allow it, with a reason. See docs/reference/lint.md.
 
@@ -134,7 +137,7 @@ def _all_data(results: Sequence[_Checked]) -> dict[str, JSON]:
 def _result(loaded: Loaded) -> str:
     """Return the summary line: the rollouts or other objects that were checked, and the result."""
     objects = [(document["kind"], name_of(Part(document))) for document in loaded.objects]
-    parts = [f"{kind} {name}" for kind, name in objects if kind in PARTS and name]
+    parts = [f"{kind} {name}" for kind, name in objects if (kind in PARTS and name) or name == CONFIG_MAP_NAME]
     names = [rollout.name for rollout in loaded.rollouts] or parts
     count = len(loaded.warnings)
     if not names:

@@ -5,7 +5,7 @@ Each rollout is validated for the backend that it is written for: local processe
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 
 from attrs import evolve
 
@@ -17,9 +17,14 @@ from bluegreen.core.spec import LocalSpec, Rollout
 from bluegreen.deployment.stores.base import RolloutStore
 from bluegreen.errors import Problem
 from bluegreen.manifests import Check, CheckAround, Loaded, ManifestProblem, read
+from bluegreen.manifests.assemble import assemble
 from bluegreen.manifests.canaries import CANARY
+from bluegreen.manifests.schema.fields import Field
+from bluegreen.manifests.syntax.files import from_paths
+from bluegreen.manifests.syntax.problems import ProblemList
 from bluegreen.manifests.syntax.source import DEFAULT_NAMESPACE
 from bluegreen.manifests.warning_groups import grouped_warnings
+from bluegreen.notifications.argo.names import CONFIG_MAP_NAME
 
 _LISTEN = ("spec", "policy", "local", "listen")
 _LISTED_MAX = 20
@@ -107,15 +112,27 @@ def read_for_lint(common: CommonOptions, files: Sequence[str]) -> Loaded:
         complete = required <= {service.name for service in rollout.services}
         return [error for error in errors if complete or error.path != _LISTEN], warnings
 
-    loaded = read(
-        *files,
+    problems = ProblemList()
+    loaded = assemble(
+        ", ".join(files),
+        from_paths(files, problems, common.namespace or DEFAULT_NAMESPACE),
+        problems,
         check=check_partial,
         check_around=check_around_of(common),
-        namespace=common.namespace or DEFAULT_NAMESPACE,
         elsewhere=ANY_KIND,
+        check_others=_check_notifications,
     )
     notes = (*_local_backend_notes(common, loaded.rollouts, files), *_experimental_notes(loaded.rollouts, files))
     return evolve(loaded, notes=(*loaded.notes, *notes))
+
+
+def _check_notifications(objects: Sequence[Field]) -> Iterable[str]:
+    """Check Argo's notification ConfigMap. Its code is imported only if the manifests have that ConfigMap."""
+    if not any(at.descend(("metadata", "name")).value == CONFIG_MAP_NAME for at in objects):
+        return ()
+    from bluegreen.notifications.argo.lint import lint_notifications
+
+    return lint_notifications(objects)
 
 
 def _experimental_notes(rollouts: Sequence[Rollout], files: Sequence[str]) -> list[ManifestProblem]:

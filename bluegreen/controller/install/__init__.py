@@ -32,6 +32,7 @@ ARGO_SERVICE: Final = "argo-rollouts-metrics"
 """The name of Argo's metrics Service. Prometheus uses it as the `job` label of every metric."""
 LOOPBACK: Final = "^(127[.]|::1$)"
 """Matches a metrics address that the kubelet cannot reach. Probes would fail there, so the pods get none."""
+SELF_SERVICE: Final = "--self-service-notification-enabled"
 _GROUP: Final = "rbac.authorization.k8s.io"
 
 
@@ -46,6 +47,8 @@ def installation(
     lease_name: str = "",
     lease_duration: str = "",
     metrics_address: str = "",
+    notification_namespace: str = "",
+    self_service_notifications: bool = False,
 ) -> list[Object]:
     """Return all objects of an installation, in the order in which they can be created.
 
@@ -54,8 +57,8 @@ def installation(
     can be installed by a user who can only write to that namespace. The namespace and bluegreen's CRDs must then exist
     already. Set `flow_schema` to False for Kubernetes versions before 1.29.
 
-    `lease_name`, `lease_duration` and `metrics_address` are passed to the controller's options of the same names,
-    unless they are empty.
+    `lease_name`, `lease_duration`, `metrics_address` and `notification_namespace` are passed to the controller's
+    options of the same names, unless they are empty. `self_service_notifications` adds the flag `SELF_SERVICE`.
     """
     prerequisites = (
         []
@@ -72,6 +75,8 @@ def installation(
         lease_name=lease_name,
         lease_duration=lease_duration,
         metrics_address=metrics_address,
+        notification_namespace=notification_namespace,
+        self_service_notifications=self_service_notifications,
     )
     return [
         *prerequisites,
@@ -90,6 +95,8 @@ def controller(
     lease_name: str = "",
     lease_duration: str = "",
     metrics_address: str = "",
+    notification_namespace: str = "",
+    self_service_notifications: bool = False,
 ) -> list[Object]:
     """Return the controller's Deployment and its related objects, including its ServiceAccount and roles."""
     rules = controller_rules(namespaced=namespaced, features=features)
@@ -98,6 +105,7 @@ def controller(
         "--lease-name": lease_name,
         "--lease-duration": lease_duration,
         "--metrics-address": metrics_address,
+        "--notification-namespace": notification_namespace,
         "--instance-id": instance,
         "--namespace": namespace if namespaced else "",
     }
@@ -109,7 +117,7 @@ def controller(
         {"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": NAME}},
         *roles,
         *([] if namespaced else [_lease_flow_schema(namespace)]),
-        *_workload_objects(image, options),
+        *_workload_objects(image, options, [SELF_SERVICE] if self_service_notifications else []),
     ]
     return [_with_metadata(body, namespace) for body in objects]
 
@@ -147,14 +155,15 @@ def _with_metadata(body: Object, namespace: str) -> Object:
     return {**body, "metadata": metadata if cluster_scoped else {**metadata, "namespace": namespace}}
 
 
-def _workload_objects(image: str, options: Mapping[str, str]) -> list[Object]:
+def _workload_objects(image: str, options: Mapping[str, str], flags: Sequence[str]) -> list[Object]:
     """Return the controller's Deployment, with one leader and one standby pod, and its related objects.
 
-    `options` are the controller's command-line options. Those with an empty value are left out.
+    `options` are the controller's command-line options. Those with an empty value are left out. `flags` are the
+    options that take no value.
     """
     selector = {"matchLabels": _POD_LABELS}
     ports = {"ports": [{"name": "metrics", "port": PORT, "targetPort": "metrics"}]}
-    arguments = ["controller", "--debug", *(f"{name}={value}" for name, value in options.items() if value)]
+    arguments = ["controller", "--debug", *(f"{name}={value}" for name, value in options.items() if value), *flags]
     return [
         _deployment(image, arguments, probed=not re.match(LOOPBACK, options["--metrics-address"])),
         _object("policy/v1", "PodDisruptionBudget", {"maxUnavailable": 1, "selector": selector}),

@@ -24,10 +24,12 @@ from bluegreen.backends.kubernetes.client.kinds import (
 )
 from bluegreen.backends.kubernetes.rbac_manifest import POD_TEMPLATE, RIGHTS, Rights, rules_of
 from bluegreen.controller.install.crds import CLUSTER_WIDE
+from bluegreen.notifications.argo.names import CONFIG_MAP_NAME, SECRET_NAME
 
 NAME: Final = "bluegreen-controller"
 READ: Final = "get list watch"
 _ROLLOUTS: Final = (ROLLOUT, OWN_ROLLOUT)
+_NOTIFICATION_OBJECTS: Final = {CONFIG_MAP: CONFIG_MAP_NAME, SECRET: SECRET_NAME}
 
 
 def _subresource(kind: Kind, name: str) -> Kind:
@@ -57,11 +59,12 @@ FEATURES: Final[Mapping[str, str]] = {
     "Deployment": "`workloadRef` to a Deployment",
     "PodTemplate": "`workloadRef` to a PodTemplate",
     "Secret": "values from a Secret in analyses, hooks and routers",
+    "notifications": "Argo's notifications",
     "gatewayApi": "routers of kind `gatewayApi`",
     "ingressWeights": "routers of kind `ingressWeights`",
 }
 """A description of each feature whose RBAC permissions are optional."""
-USUAL: Final = ("istio", "job", "Deployment", "PodTemplate", "Secret")
+USUAL: Final = ("istio", "job", "Deployment", "PodTemplate", "Secret", "notifications")
 """The features whose RBAC permissions are granted by default."""
 CONTROLLER: Final[Mapping[str, Rights]] = {
     "": {
@@ -71,6 +74,9 @@ CONTROLLER: Final[Mapping[str, Rights]] = {
     },
     **{feature: rights for feature, rights in RIGHTS.items() if feature not in ("", "alone")},
     "Secret": {SECRET: "get: read the Secrets that a manifest refers to by name"},
+    "notifications": {
+        kind: f"list watch: read only the {kind.name} `{name}`" for kind, name in _NOTIFICATION_OBJECTS.items()
+    },
 }
 """The RBAC permissions of the controller's ServiceAccount, by feature. Those under `""` are always granted."""
 
@@ -122,7 +128,11 @@ def controller_rules(*, namespaced: bool, features: Collection[str] = USUAL) -> 
 
 def feature_rules(feature: str, namespaced: bool) -> list[dict[str, Any]]:
     """Return the RBAC rules that the controller needs for one feature, such as `istio`."""
-    return rules_of(_for_scope(CONTROLLER[feature], namespaced))
+    rules = rules_of(_for_scope(CONTROLLER[feature], namespaced))
+    if feature == "notifications":
+        names = _NOTIFICATION_OBJECTS.values()
+        return [{**rule, "resourceNames": [name]} for rule, name in zip(rules, names, strict=True)]
+    return rules
 
 
 def user_roles(namespace: str = "") -> list[Object]:

@@ -35,6 +35,7 @@ from bluegreen.controller.runtime.workqueue import WorkQueue, WorkTiming
 from bluegreen.core import stored_text
 from bluegreen.core.actions import Ensure, Forget, Point, Prepare, Retire
 from bluegreen.engine.events import Acted, Decided, Event, Finished, Saved
+from bluegreen.notifications.delivery import DeliveryResult
 
 RELEASE_S: Final = (30, 60, 120, 300, 600, 1200, 1800, 3600, 7200, 14400, 28800)
 PROGRESSION_S: Final = (30, 60, 120, 300, 600, 900, 1800, 3600)
@@ -127,6 +128,10 @@ class ControllerMetrics:
                 counters.set_value(outcome)
             case _:
                 pass
+
+    def on_notification(self, name: Name, event: RolloutEvent | None, result: DeliveryResult) -> None:
+        """Count one of Argo's notifications for the rollout `name`. `event` is the Event that caused it, if any."""
+        self._rollouts.counters(name).add_notification(event, result.duration_s, failed=bool(result.error))
 
     def on_duration(self, duration: Duration) -> None:
         """Add a measured duration, such as that of a release or a traffic switch, to its Prometheus histogram."""

@@ -70,6 +70,9 @@ class ObjectCounters:
     """The number of Events, by type and reason."""
     values: dict[tuple[str, str], float] = field(factory=dict[tuple[str, str], float])
     """The last measured values, by analysis and metric."""
+    notifications: dict[tuple[bool, str, str], int] = field(factory=dict[tuple[bool, str, str], int])
+    """The number of Argo's notifications, by whether they failed, and by the type and reason of their Event."""
+    sends: ReconcileHistogram | None = None
 
     def add_reconcile(self, seconds: float, *, failed: bool) -> None:
         """Count a reconcile of this duration."""
@@ -80,6 +83,13 @@ class ObjectCounters:
         """Count an Event, whether or not it is written to the API server."""
         key = "Warning" if event.warning else "Normal", event.reason
         self.events[key] = self.events.get(key, 0) + 1
+
+    def add_notification(self, event: RolloutEvent | None, seconds: float, *, failed: bool) -> None:
+        """Count a notification whose last try took this long. The reason is empty if no Event caused it."""
+        key = failed, "Warning" if event and event.warning else "Normal", event.reason if event else ""
+        self.notifications[key] = self.notifications.get(key, 0) + 1
+        self.sends = self.sends or ReconcileHistogram()
+        self.sends.observe(seconds)
 
     def set_value(self, outcome: Outcome) -> None:
         """Store the latest value of an analysis metric, for export as a gauge.
@@ -110,6 +120,9 @@ class ObjectMetrics:
             f"{prefix}_reconcile_error": ("counter", "Number of failed reconciles."),
             f"{prefix}_events_total": ("counter", "Number of Events, by type and reason."),
             "bluegreen_analysis_value": ("gauge", "The last value that an analysis measured."),
+            "notification_send_success": ("counter", "Number of notifications that were delivered."),
+            "notification_send_error": ("counter", "Number of notifications that could not be delivered."),
+            "notification_send": ("histogram", "Duration of the last try to send a notification, in seconds."),
         }
         self._counters: dict[Name, ObjectCounters] = {}
 
@@ -147,7 +160,7 @@ class ObjectMetrics:
 
     def _counter_row(self, namespace: str, name: str, counters: ObjectCounters) -> Row:
         object_labels = format_labels(namespace=namespace, name=name)
-        (reconciles, _, events, values) = self._counter_metrics
+        (reconciles, _, events, values, delivered, undelivered, sends) = self._counter_metrics
         counts = (
             f'{{{object_labels},type="{kind}",reason="{reason}"}} {count}'
             for (kind, reason), count in counters.events.items()
@@ -156,11 +169,17 @@ class ObjectMetrics:
             f"{{{object_labels},{format_labels(analysis=analysis, metric=metric)}}} {value!r}"
             for (analysis, metric), value in counters.values.items()
         )
+        notified = {False: list[str](), True: list[str]()}
+        for (failed, kind, reason), count in counters.notifications.items():
+            notified[failed].append(f'{{{object_labels},type="{kind}",reason="{reason}"}} {count}')
         return (
             counters.reconciles.samples(reconciles, object_labels),
             f"{{{object_labels}}} {counters.errors}" if counters.errors else "",
             join_samples(events, counts),
             join_samples(values, measured),
+            join_samples(delivered, notified[False]),
+            join_samples(undelivered, notified[True]),
+            counters.sends.samples(sends, object_labels) if counters.sends else "",
         )
 
 

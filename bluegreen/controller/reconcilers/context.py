@@ -48,3 +48,5 @@ class Dependencies:
     """Returns True if objects are waiting for a free worker."""
     statuses: StatusWriter = field(factory=StatusWriter)
     listing: SharedListing = field(factory=SharedListing)
+    on_status: Callable[[ObjectKey, Object], None] = lambda _key, _body: None
+    """Called with each version of a Rollout whose status a reconcile has written or confirmed."""

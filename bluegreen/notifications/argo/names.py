@@ -3,7 +3,7 @@
 from typing import Final
 
 CONFIG_MAP_NAME: Final = "argo-rollouts-notification-configmap"
-SECRET_NAME: Final = "argo-rollouts-notification-secret"  # noqa: S105
+SECRET_NAME: Final = "argo-rollouts-notification-secret"
 SUBSCRIBE: Final = "notifications.argoproj.io/subscribe."
 SUBSCRIPTIONS: Final = "notifications.argoproj.io/subscriptions"
 NOTIFIED: Final = "notified.notifications.argoproj.io"

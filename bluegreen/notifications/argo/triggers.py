@@ -16,7 +16,7 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from datetime import datetime
+from datetime import UTC, datetime
 from typing import Final, Protocol
 
 from attrs import frozen
@@ -135,7 +135,7 @@ def _once_per(condition: TriggerCondition, values: Mapping[str, JSON]) -> str:
         return ""
     if isinstance(value, str):
         return value
-    return "<nil>" if value is None else parse("{{.value}}").render({"value": value}, datetime.min)
+    return "<nil>" if value is None else parse("{{.value}}").render({"value": value}, datetime.fromtimestamp(0, UTC))
 
 
 def parse_notified(annotation: str) -> dict[str, int]:

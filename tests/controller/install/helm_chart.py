@@ -17,7 +17,15 @@ import yaml
 
 from bluegreen.backends.kubernetes.client.kinds import Object
 from bluegreen.backends.kubernetes.rbac_manifest import to_yaml
-from bluegreen.controller.install import ARGO_SERVICE, LOOPBACK, bluegreen_crds, controller, service_monitor, user_roles
+from bluegreen.controller.install import (
+    ARGO_SERVICE,
+    LOOPBACK,
+    SELF_SERVICE,
+    bluegreen_crds,
+    controller,
+    service_monitor,
+    user_roles,
+)
 from bluegreen.controller.install.rbac import FEATURES, NAME, USUAL, feature_rules
 
 _VALUES: Final = """\
@@ -33,6 +41,10 @@ leaseName: ""
 leaseDuration: ""
 # The IP address for metrics and health checks. Empty means all addresses. A loopback address disables the pods' probes.
 metricsAddress: ""
+# The namespace of Argo's notification ConfigMap and Secret. Empty means the release's, or else argo-rollouts.
+notificationNamespace: ""
+# Also use the notification ConfigMap and Secret in each Rollout's namespace.
+selfServiceNotifications: false
 # Create the ClusterRoles rollout-viewer, rollout-promoter and rollout-editor. Disable if another release owns them.
 roles: true
 # Create a ServiceMonitor. This requires the Prometheus Operator.
@@ -81,6 +93,8 @@ def chart() -> Mapping[str, str]:
         lease_name="{{ .Values.leaseName }}",
         lease_duration="{{ .Values.leaseDuration }}",
         metrics_address="{{ .Values.metricsAddress }}",
+        notification_namespace="{{ .Values.notificationNamespace }}",
+        self_service_notifications=True,
     )
     roles = [{**body, "metadata": {**body["metadata"], "annotations": _KEPT}} for body in user_roles()]
     return {
@@ -116,13 +130,14 @@ def _template(body: Object) -> str:
 
 
 def _arguments(found: re.Match[str]) -> str:
-    """Return the controller's arguments, one on each line. Empty Lease and metrics options are left out."""
+    """Return the controller's arguments, one on each line. Options that are not set are left out."""
     indent = found[1]
     lines = [f"{indent}args:\n"]
     for argument in yaml.safe_load(found[2]):
         line = f"{indent}- '{argument}'\n"
-        value = re.search(r"\.Values\.(lease|metrics)\w+", argument)
-        lines.append(_if(value[0], line) if value else line)
+        value = re.search(r"\.Values\.(lease|metrics|notification)\w+", argument)
+        condition = ".Values.selfServiceNotifications" if argument == SELF_SERVICE else value and value[0]
+        lines.append(_if(condition, line) if condition else line)
     return "".join(lines)
 
 

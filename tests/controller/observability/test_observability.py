@@ -21,6 +21,8 @@ from bluegreen.controller.runtime.workqueue import WorkTiming
 from bluegreen.core.spec import Analysis, Arg, Metric
 from bluegreen.engine.events import Event
 from bluegreen.errors import RolloutDegraded
+from bluegreen.notifications.argo.triggers import EVENT_REASONS
+from bluegreen.notifications.delivery import DeliveryResult
 from bluegreen.testing import virtual_time
 from tests.controller.observability.test_metrics import run_of
 from tests.controller.observability.test_rollout_events import FIRST
@@ -74,6 +76,8 @@ def everything() -> str:
             for event in events:
                 told.heard(event, scene)
             told.turned(scene, failed=True)
+        told.metrics.on_notification(("default", next(iter(SCENES))), None, DeliveryResult("", 0.1))
+        told.metrics.on_notification(("default", next(iter(SCENES))), None, DeliveryResult("refused", 0.1))
         told.metrics.on_request("get", "rollouts", 200)
         run = ObjectKey(ANALYSIS_RUN, "default", "run")
         told.observer.on_reconciled(run, WorkTiming(0.0, 0.1, None), ValueError("no"))
@@ -94,7 +98,7 @@ def test_the_page_names_every_metric_with_its_type_and_labels() -> None:
     found: dict[str, tuple[str, set[str]]] = {}
     for family in text_string_to_metric_families(everything()):
         labels = {label for sample in family.samples for label in sample.labels} - {"le"}
-        bare = family.name.endswith("_reconcile_error") or family.type != "counter"
+        bare = family.name.endswith(("_error", "_success")) or family.type != "counter"
         found[family.name if bare else f"{family.name}_total"] = family.type, labels
     ours = {name: of for name, of in found.items() if not re.match("process_|.*_created$", name)}
     documented = rows("Metrics")
@@ -109,6 +113,7 @@ def test_the_page_names_every_metric_with_its_type_and_labels() -> None:
 def test_the_page_names_every_event() -> None:
     happened = {one.reason for scene in SCENES for one in story(scene).said}
     assert rows("Events").keys() == happened | set(FIRST)
+    assert rows("Events").keys() == set(EVENT_REASONS), "each Event is a trigger of Argo's notifications"
 
 
 @pytest.mark.parametrize("how", ["value", "error"])

@@ -57,22 +57,27 @@ class ReflectorStore(Protocol[T]):
         ...
 
 
-async def reflect(api: Api, kind: Kind, namespace: str, store: ReflectorStore[T], *, labels: str = "") -> None:
-    """List and watch until cancelled.
+async def reflect(
+    api: Api, kind: Kind, namespace: str, store: ReflectorStore[T], *, labels: str = "", fields: str = ""
+) -> None:
+    """List and watch until cancelled. `labels` and `fields` are selectors.
 
     A watch that ends or fails is resumed from the last resourceVersion. Everything is listed again if the server no
     longer has that version, if an event could not be applied, after a long outage, and every half hour.
     """
-    await _Reflector(api, kind, namespace, store, labels).run()
+    await _Reflector(api, kind, namespace, store, labels, fields).run()
 
 
 class _Reflector(Generic[T]):
-    def __init__(self, api: Api, kind: Kind, namespace: str, store: ReflectorStore[T], labels: str) -> None:
+    def __init__(
+        self, api: Api, kind: Kind, namespace: str, store: ReflectorStore[T], labels: str, fields: str
+    ) -> None:
         self._api = api
         self._kind = kind
         self._namespace = namespace
         self._store = store
         self._labels = labels
+        self._fields = fields
         self._now_s = asyncio.get_running_loop().time
         self._version = ""
         """The resourceVersion from which to watch, or empty if a list must come first."""
@@ -105,7 +110,7 @@ class _Reflector(Generic[T]):
     async def _list(self) -> None:
         try:
             items, self._version = await self._api.list(
-                self._kind, self._namespace, labels=self._labels, keep=self._store.kept
+                self._kind, self._namespace, labels=self._labels, fields=self._fields, keep=self._store.kept
             )
         except BackendError as error:
             if not isinstance(error, NotInstalled):
@@ -121,7 +126,7 @@ class _Reflector(Generic[T]):
         began_s = self._now_s()
         try:
             async with aclosing(
-                self._api.watch(self._kind, self._namespace, self._version, labels=self._labels)
+                self._api.watch(self._kind, self._namespace, self._version, labels=self._labels, fields=self._fields)
             ) as events:
                 async for event_type, obj in events:
                     self._watch_failures.succeeded()

@@ -39,7 +39,7 @@ from bluegreen.core.actions import Ensure, Point, Retire
 from bluegreen.core.record import Degraded, Healthy
 from bluegreen.core.spec import Rollout
 from bluegreen.engine import Engine, Step
-from bluegreen.engine.events import Event, Finished, Observer
+from bluegreen.engine.events import Event, Finished, Observer, Saved
 from bluegreen.errors import BackendError, RecordConflict, SpecError
 from bluegreen.ports import Stored
 
@@ -237,7 +237,9 @@ class Reconciler:
             # The snapshot is from before the actions, so their effects still trigger a reconcile at once.
             self.expectations = Expectations.of(self._store.version, step.look.snapshot)
         wait_s = step.wait_s(self._clock.now(), watched=step.settled or is_cached(rollout))
-        return _soonest(wait_s, runs_s, await self._update_stale_status(body, version.spec, step))
+        status_s = await self._update_stale_status(body, version.spec, step)
+        self._shared.on_status(self._key, self._store.tracked)
+        return _soonest(wait_s, runs_s, status_s)
 
     async def _update_stale_status(self, body: Object, spec: ResolvedSpec, step: Step) -> float | None:
         """Update the Rollout's status if it lags behind the record that the controller holds in memory.
@@ -277,9 +279,14 @@ class Reconciler:
         return {"apiVersion": self._key.kind.version, "kind": self._key.kind.name, "metadata": body["metadata"]}
 
     def _on_event(self, event: Event) -> None:
-        """Queue the Rollout for a reconcile if this engine event says that a measurement or a hook has finished."""
+        """Queue the Rollout for a reconcile if this engine event says that a measurement or a hook has finished.
+
+        After a save, report the new status.
+        """
         if isinstance(event, Finished):
             self._shared.enqueue(self._key)
+        elif isinstance(event, Saved):
+            self._shared.on_status(self._key, self._store.tracked)
 
     async def _settle(self, cached: RolloutVersion, from_cache: CachedDecision) -> float | None:
         """Finish a reconcile in which the engine has nothing to do. Return the seconds until the next one, or None.
@@ -300,6 +307,7 @@ class Reconciler:
         self.expectations = Expectations.of(self._store.version, snapshot)
         if not written:
             return _soonest(self._pace.again_s, due_s)
+        self._shared.on_status(self._key, self._store.latest(body))
         annotated = await self._annotations.sync(body, rollout, record, self._pace.yields)
         if isinstance(record.phase, Healthy) and (due_s is None or due_s > IDLE_S):
             await self.close()
@@ -314,7 +322,8 @@ class Reconciler:
         """
         if self._resolver.in_grace_period():
             return GRACE_S
-        await self._write_status(body, self._store.build_invalid_status(body, format_problems(error.problems)))
+        if await self._write_status(body, self._store.build_invalid_status(body, format_problems(error.problems))):
+            self._shared.on_status(self._key, self._store.latest(body))
         return None
 
     async def _write_status(self, body: Object, status: dict[str, Any]) -> bool:

@@ -81,6 +81,15 @@ class StatusStore:
         """Remember `body` as the current Rollout object. The next `save` updates this copy."""
         self._object = body
 
+    def latest(self, body: Object) -> Object:
+        """Return the tracked Rollout object if it is newer than `body`, and otherwise `body`."""
+        return self._object if self._object and self.is_ahead_of(body) else body
+
+    @property
+    def tracked(self) -> Object:
+        """The Rollout object that the current step started from, or the result of its last write."""
+        return self._object
+
     def is_ahead_of(self, body: Object) -> bool:
         """Return True if this store has already seen a newer resourceVersion of the Rollout object than `body` has."""
         return bool(self.version) and is_newer(self.version, body["metadata"]["resourceVersion"])
