@@ -83,6 +83,7 @@ nav:
           - how-to/migrate-from-deployment.md
           - how-to/gitops.md
           - how-to/monitor-controller.md
+          - how-to/argo-notifications.md
       - Operate:
           - how-to/runbook.md
           - how-to/backup-and-restore.md

@@ -71,6 +71,13 @@ CONSTANTS = {
     "Concurrent requests to the API server, apart from aborts and slow writes": (
         "backends.kubernetes.client.flow_control.MAX_IN_FLIGHT"
     ),
+    "Values in one key of the notification ConfigMap, after YAML aliases are expanded": (
+        "notifications.argo.values.VALUES_MAX"
+    ),
+    "Sent messages that a Rollout's annotation lists": "notifications.argo.triggers.NOTIFIED_MAX",
+    "Events or statuses of one Rollout that wait to be checked against the triggers": (
+        "controller.observability.notifications.PENDING_MAX"
+    ),
     "Time for one observation of a router or the workloads": "engine.observation.LOOK_TIMEOUT_S",
     "Time for one action, such as a traffic switch": "engine.act.ACT_TIMEOUT_S",
     "Time for a router to prepare for a new revision": "engine.act.PREPARE_TIMEOUT_S",

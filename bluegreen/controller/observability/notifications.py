@@ -220,9 +220,9 @@ class ArgoNotifications:
         """Return the annotation that lists the sent messages. `body` may be older than this process's last write."""
         written = self._written.get(key)
         metadata = body["metadata"]
-        if written and written.uid == metadata["uid"]:
-            if written.version is None or is_newer(written.version, metadata["resourceVersion"]):
-                return written.annotation
+        is_ahead = written and (written.version is None or is_newer(written.version, metadata["resourceVersion"]))
+        if written and is_ahead and written.uid == metadata["uid"]:
+            return written.annotation
         self._written.pop(key, None)
         return annotations_of(body).get(NOTIFIED, "")
 
