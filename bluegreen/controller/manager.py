@@ -174,7 +174,7 @@ async def run_manager(options: ManagerOptions) -> None:
             # The first condition takes half a second, to build the evaluator's tables. Do that before any release.
             asyncio.get_running_loop().run_in_executor(None, compiled("result == 0").evaluate, {"result": 0})
             if options.leader_elect and not options.dry_run:
-                await _lead_when_elected(options, writes, controller)
+                await _lead_when_elected(options, writes, controller, argo.on_stopped_leading)
             writes.leads = lambda: not options.dry_run
             await controller.lead()
 
@@ -206,8 +206,10 @@ def _argo_notifications(
     return notifications
 
 
-async def _lead_when_elected(options: ManagerOptions, writes: LeaderOnlyWrites, controller: Controller) -> None:
-    """Run the controller whenever this process is the leader.
+async def _lead_when_elected(
+    options: ManagerOptions, writes: LeaderOnlyWrites, controller: Controller, on_stopped: Callable[[], None]
+) -> None:
+    """Run the controller whenever this process is the leader, and call `on_stopped` after each term.
 
     Leader election uses its own connection, so that no rate limit delays it.
     """
@@ -235,3 +237,4 @@ async def _lead_when_elected(options: ManagerOptions, writes: LeaderOnlyWrites, 
                 leading.cancel()
                 with suppress(asyncio.CancelledError):
                     await leading
+                on_stopped()

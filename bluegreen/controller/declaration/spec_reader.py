@@ -27,6 +27,7 @@ from bluegreen.core.caches import LruDict
 from bluegreen.core.spec import JSON, Rollout
 from bluegreen.errors import Problem, SpecError
 from bluegreen.manifests import Loaded, ManifestError, read_objects
+from bluegreen.notifications.argo.names import NOTIFIED
 
 TEMPLATES_MAX: Final = 100
 """Fetching stops after this many templates. A rollout that needs more is rejected when it is parsed."""
@@ -159,9 +160,9 @@ def _load(objects: list[Object]) -> Loaded | SpecError:
 def _as_authored(body: Object) -> dict[str, Any]:
     """Return the object as its author wrote it, without its status and the fields that the API server adds."""
     metadata = {key: value for key, value in body["metadata"].items() if key not in _IGNORED}
-    if annotations := metadata.get("annotations"):  # the controller changes the revision annotation with each release
+    if annotations := metadata.get("annotations"):  # the controller changes some annotations with each release
         metadata["annotations"] = {
-            key: value for key, value in annotations.items() if key not in (ARGO_REVISION, LAST_APPLIED)
+            key: value for key, value in annotations.items() if key not in (ARGO_REVISION, LAST_APPLIED, NOTIFIED)
         }
     return {key: value for key, value in {**body, "metadata": metadata}.items() if key != "status"}
 

@@ -120,8 +120,7 @@ class ArgoNotifications:
         try:
             yield
         finally:
-            for key in list(self._uids):
-                self.on_reconciled(key)
+            self.on_stopped_leading()
             deadline_s = asyncio.get_running_loop().time() + STOP_S
             tasks = [backlog.task for backlog in self._backlogs.values() if backlog.task]
             try:
@@ -158,6 +157,15 @@ class ArgoNotifications:
             backlog.ready.extend(backlog.versions)
             backlog.versions.clear()
             backlog.task = backlog.task or asyncio.create_task(self._work(key, uid), name=f"notifications of {key}")
+
+    def on_stopped_leading(self) -> None:
+        """Check the versions of interrupted reconciles now. They would be out of date after the next election."""
+        for key in list(self._uids):
+            self.on_reconciled(key)
+        self._written = {key: written for key, written in self._written.items() if written.version is not None}
+        for backlog in self._backlogs.values():
+            backlog.events.clear()
+        self._backlogs = {uid: backlog for uid, backlog in self._backlogs.items() if backlog.task}
 
     def on_forgotten(self, key: ObjectKey, uid: str) -> None:
         """Drop what is stored about a Rollout that the controller no longer reconciles."""

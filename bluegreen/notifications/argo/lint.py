@@ -77,8 +77,8 @@ def _trigger_problems(config: NotificationConfig) -> Iterator[ConfigProblem]:
                 yield ConfigProblem(key, "the trigger never fires: it has no when, and no Event has its name", remedy)
             for expression in filter(None, (condition.when, condition.once_per)):
                 for path in expression.paths:
-                    if (remedy := unknown_path(path)) is not None:
-                        remedy = "write a key that contains dots as ['example.com/key']" if "dots" in remedy else remedy
+                    if (hint := unknown_path(path)) is not None:
+                        remedy = "write a key that contains dots as ['example.com/key']" if "dots" in hint else hint
                         yield ConfigProblem(key, f"a blue-green Rollout has no {dotted(path)}", remedy)
                 for phase in expression.compared_with(("rollout", "status", "phase")):
                     if phase and phase not in PHASES:
@@ -105,8 +105,8 @@ def _template_problems(key: str, template: MessageTemplate, config: Notification
             except InvalidEntry as error:
                 yield ConfigProblem(key, f"rendering fails for a blue-green Rollout: {error}", error.remedy)
             for source in missing:
-                if (remedy := _missing_remedy(source)) is not None:
-                    yield ConfigProblem(key, f"{source} prints <no value> in {dotted(path)}", remedy)
+                if (hint := _missing_remedy(source)) is not None:
+                    yield ConfigProblem(key, f"{source} prints <no value> in {dotted(path)}", hint)
 
 
 def _missing_remedy(source: str) -> str | None:

@@ -37,7 +37,11 @@ class Watched:
 
 def test_a_trigger_without_when_is_sent_for_each_of_its_events_and_writes_no_annotation():
     shop = Watched("on-scaling-replica-set")
-    assert [shop.sends(), shop.sends("RolloutPaused"), shop.sends("ScalingReplicaSet", "ScalingReplicaSet")] == [0, 0, 2]
+    assert [shop.sends(), shop.sends("RolloutPaused"), shop.sends("ScalingReplicaSet", "ScalingReplicaSet")] == [
+        0,
+        0,
+        2,
+    ]
     assert not shop.notified
 
 
@@ -84,7 +88,9 @@ def test_a_missing_field_is_nil_and_a_field_of_nil_is_not_true(when, count):
 
 
 def test_the_annotation_keeps_the_newest_hundred_entries_and_an_invalid_one_is_empty():
-    assert parse_notified(format_notified({f"k{at}": at for at in range(105)})) == {f"k{at}": at for at in range(5, 105)}
+    assert parse_notified(format_notified({f"k{at}": at for at in range(105)})) == {
+        f"k{at}": at for at in range(5, 105)
+    }
     assert [parse_notified(text) for text in ("", "[1]", '{"a": "b"}')] == [{}, {}, {}]
 
 
