@@ -62,7 +62,7 @@ class _Version:
 
 
 @define
-class _Backlog:
+class _Unchecked:
     """What has not been checked yet for one Rollout."""
 
     events: deque[RolloutEvent] = field(factory=lambda: deque(maxlen=PENDING_MAX))
@@ -106,7 +106,7 @@ class ArgoNotifications:
         self._executor = ThreadPoolExecutor(1, "notifications")
         self._configs = NotificationConfigs(config_api, location, self._executor)
         self._queue = DeliveryQueue()
-        self._backlogs = dict[str, _Backlog]()
+        self._backlogs = dict[str, _Unchecked]()
         """The backlog of each Rollout that has one, by UID."""
         self._uids = dict[ObjectKey, str]()
         """The Rollouts whose reconcile in progress has reported a status."""
@@ -136,14 +136,14 @@ class ArgoNotifications:
     def on_events(self, declared: Object, events: Sequence[RolloutEvent]) -> None:
         """Keep the Events of the Rollout `declared` until its next status is reported."""
         if events and self._is_configured(declared["metadata"]["namespace"]):
-            self._backlogs.setdefault(declared["metadata"]["uid"], _Backlog()).events.extend(events)
+            self._backlogs.setdefault(declared["metadata"]["uid"], _Unchecked()).events.extend(events)
 
     def on_status(self, key: ObjectKey, body: Object) -> None:
         """Keep a version of a Rollout whose status the controller has written or confirmed."""
         uid = body["metadata"]["uid"]
         if uid in self._backlogs or self._is_configured(key.namespace):
             self._uids[key] = uid
-            backlog = self._backlogs.setdefault(uid, _Backlog())
+            backlog = self._backlogs.setdefault(uid, _Unchecked())
             if backlog.events or not backlog.versions or backlog.versions[-1].body is not body:
                 backlog.versions.append(_Version(body, tuple(backlog.events)))
                 backlog.events.clear()
