@@ -174,7 +174,7 @@ async def run_manager(options: ManagerOptions) -> None:
             # The first condition takes half a second, to build the evaluator's tables. Do that before any release.
             asyncio.get_running_loop().run_in_executor(None, compiled("result == 0").evaluate, {"result": 0})
             if options.leader_elect and not options.dry_run:
-                await _lead_when_elected(options, writes, controller, argo.on_stopped_leading)
+                await _lead_when_elected(options, writes, controller, metrics, argo.on_stopped_leading)
             writes.leads = lambda: not options.dry_run
             await controller.lead()
 
@@ -207,7 +207,11 @@ def _argo_notifications(
 
 
 async def _lead_when_elected(
-    options: ManagerOptions, writes: LeaderOnlyWrites, controller: Controller, on_stopped: Callable[[], None]
+    options: ManagerOptions,
+    writes: LeaderOnlyWrites,
+    controller: Controller,
+    metrics: ControllerMetrics,
+    on_stopped: Callable[[], None],
 ) -> None:
     """Run the controller whenever this process is the leader, and call `on_stopped` after each term.
 
@@ -228,6 +232,7 @@ async def _lead_when_elected(
         controller.argo.renews_lease = elector.argo_renews
         while True:
             await elector.elected()
+            metrics.on_elected()
             leading = asyncio.create_task(controller.lead(), name="leading")
             lost = asyncio.create_task(elector.lost(), name="waiting for loss of leadership")
             try:
