@@ -84,6 +84,7 @@ nav:
           - how-to/gitops.md
           - how-to/require-approvals.md
           - how-to/monitor-controller.md
+          - how-to/argo-notifications.md
       - Operate:
           - how-to/runbook.md
           - how-to/backup-and-restore.md
