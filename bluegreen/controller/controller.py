@@ -51,6 +51,7 @@ from bluegreen.core.caches import LruDict
 from bluegreen.engine.clock import Clock, with_uptime
 from bluegreen.engine.events import Failed
 from bluegreen.errors import BackendError
+from bluegreen.notifications.policy.notifier import shared_notify_queue
 
 CLEANUPS: Final[Mapping[Kind, type[AnyCleanup]]] = {
     SERVICE: ServiceCleanup,
@@ -186,6 +187,7 @@ class Controller:
                 if informer.kind not in ROLLOUTS or (cached.label or "") == self._instance:
                     yield cached
 
+    @shared_notify_queue(flush_s=2.0)
     async def lead(self) -> None:
         """Reconcile all rollouts until cancelled."""
         for kind in WATCHED:

@@ -26,6 +26,7 @@ from bluegreen.engine.job.signals import StopSignal
 from bluegreen.engine.job.state import RolloutState
 from bluegreen.errors import DriverBusy, RecordConflict, RecordError, driver_words
 from bluegreen.io.file_watch import FileWatch
+from bluegreen.notifications.policy.notifier import shared_notify_queue
 from bluegreen.views.rollout import view_of
 
 FOLLOW_S = 0.5
@@ -142,6 +143,7 @@ def _settings(rollout: Rollout) -> object:
     return (rollout.policy, rollout.services, strategy.active_service, strategy.preview_service)
 
 
+@shared_notify_queue()
 async def run_or_follow(
     handle: RolloutHandle,
     rollout: Rollout,

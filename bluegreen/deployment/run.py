@@ -23,6 +23,7 @@ from bluegreen.engine.job.job import RETRY_DELAY_S, JobOptions, ReleaseJob, Roll
 from bluegreen.engine.job.report import ReleaseReport
 from bluegreen.engine.job.signals import StopSignal
 from bluegreen.errors import BackendError
+from bluegreen.notifications.policy.notifier import shared_notify_queue
 
 
 @frozen
@@ -35,6 +36,7 @@ class FinishedRelease:
     job: ReleaseJob | None = None
 
 
+@shared_notify_queue()
 async def release_manifest(
     store: RolloutStore,
     rollout: Rollout,

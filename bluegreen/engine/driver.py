@@ -38,6 +38,7 @@ from bluegreen.engine.tasks import Tasks
 from bluegreen.engine.unexpected_errors import UnexpectedErrors
 from bluegreen.engine.waiting import resync_s, wait_for_change, watched
 from bluegreen.errors import RecordConflict, RecordError, SpecError, error_text
+from bluegreen.notifications.policy.notifier import PolicyNotifier
 from bluegreen.ports import Backend
 
 POLL_BUSY_S = 1.0
@@ -129,6 +130,7 @@ class _ObservedTasks(Tasks):
 
     dispatcher: EventDispatcher
     actor: Actor
+    notifier: PolicyNotifier
 
     async def __aexit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
@@ -139,7 +141,10 @@ class _ObservedTasks(Tasks):
             finally:
                 await super().__aexit__(kind, error, trace)
         finally:
-            await self.dispatcher.flush()
+            try:
+                await self.dispatcher.flush()
+            finally:
+                await self.notifier.close()
 
 
 class Driver:
@@ -156,6 +161,7 @@ class Driver:
         self.last_seen: LastSeen | None = None
         self.tasks = _ObservedTasks(backend, clock, self._task_finished)
         self.dispatcher = self.tasks.dispatcher = EventDispatcher(observers)
+        self.notifier = self.tasks.notifier = PolicyNotifier(backend)
         self.reader = WorldReader(rollout, backend, clock, self.tasks)
         self.wake = asyncio.Event()
         self._actor = self.tasks.actor = Actor(backend, clock, self.tasks, self.emit, self.wake.set)
@@ -242,7 +248,9 @@ class Driver:
             raise
         self._version = version
         self._pace.saved(observation.stored, decision, began_s, self.clock.uptime_s())
-        self.saved(observation.stored.record, decision.record, version, observation)
+        before = observation.stored.record
+        self.saved(before, decision.record, version, observation)
+        self.notifier.on_saved(observation.rollout, before, decision.record, observation.snapshot, self.clock.now())
 
     async def run(self) -> None:
         """Hold the backend's lease and run steps until `stop` is called. A failed step is reported and retried."""

@@ -71,7 +71,7 @@ class Message:
 
 
 class DeliveryQueue:
-    """A bounded queue of messages. It needs no start-up, and has no task while it is empty. Use it in one event loop."""
+    """A bounded queue of messages. It needs no start-up, and has no task while it is empty."""
 
     def __init__(
         self,

@@ -32,6 +32,7 @@ from bluegreen.backends.kubernetes.routers.ingress_weights import KINDS
 from bluegreen.backends.kubernetes.routers.service_settings import POLICY_KINDS
 from bluegreen.core.placeholders import secret_refs
 from bluegreen.core.spec import Analysis, Rollout
+from bluegreen.core.spec.notify import notify_secrets
 
 Rights: TypeAlias = Mapping[Kind, str]
 """For each kind, a string with the required verbs, a colon, and their purpose."""
@@ -153,6 +154,7 @@ def _secrets(rollout: Rollout) -> Iterator[str]:
     """Yield the names of the Secrets that the engine itself reads. Secrets that only pods use are not included."""
     for hook in rollout.policy.hooks:
         yield from (ref.name for ref in hook.secrets.values())
+    yield from (ref.name for ref in notify_secrets(rollout.policy.notify))
     for analysis in _analyses(rollout):
         yield from (arg.secret.name for arg in analysis.args if arg.secret)
     for router in rollout.policy.routers:

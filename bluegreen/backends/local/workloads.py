@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final, TypedDict
 from attrs import evolve
 
 from bluegreen.backends.local.state import logs
-from bluegreen.backends.local.state.state_dir import Place
+from bluegreen.backends.local.state.state_dir import Place, default_state_dir
 from bluegreen.backends.local.state.store import ReplicaRow, RevisionRow, StateStore, age_s, now_s
 from bluegreen.backends.local.state.watch import DatabaseWatch
 from bluegreen.core.snapshot import RevisionState, WorkloadsState
@@ -61,6 +61,13 @@ class LocalWorkloads:
             self._state(row, [replica for replica in replicas if replica.revision == row.id]) for row in revisions
         )
         return WorkloadsState(revision_of(rollout.template), states, now_s())
+
+    @property
+    def _cli_selector(self) -> tuple[str, ...]:
+        """The arguments with which a command finds this rollout. Notifications show them."""
+        place = self._place
+        name = place.name if place.namespace == "default" else f"{place.namespace}/{place.name}"
+        return (name,) if place.state_dir == default_state_dir() else (name, "--state-dir", str(place.state_dir))
 
     @cached_property
     def declarer(self) -> Declarer:

@@ -32,7 +32,8 @@ async def connect(
     engines. By default a new one is created.
 
     The backend simulates each of the rollout's routers. It sends no requests and runs no programs, so it has only the
-    metric providers in `metrics`, and runs hooks only through `hooks`.
+    metric providers in `metrics`, and runs hooks only through `hooks`. The engine still sends the notifications in the
+    policy's `notify`, except in virtual time.
     """
     yield backend_for(world or World(rollout), metrics=metrics, hooks=hooks, secrets=secrets)
 

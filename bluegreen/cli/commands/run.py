@@ -31,6 +31,7 @@ from bluegreen.errors import PermanentBackendError
 from bluegreen.io.descriptors import DescriptorLimit
 from bluegreen.io.file_watch import FileWatch
 from bluegreen.io.processes import Process, zombies
+from bluegreen.notifications.policy.notifier import shared_notify_queue
 
 RETRY_S = 1.0
 """The shortest interval, in seconds, at which `serve` looks for rollouts to supervise."""
@@ -128,7 +129,7 @@ async def serve(common: CommonOptions, screen: Screen, names: tuple[str, ...]) -
         served: dict[str, asyncio.Task[None]] = {}
         store = store_of(common)
         limit = DescriptorLimit(screen.echo)
-        async with asyncio.TaskGroup() as group:
+        async with shared_notify_queue(), asyncio.TaskGroup() as group:
             while stop.received is None:
                 with FileWatch(store.watched_paths()) as files:
                     known = await store.all()

@@ -148,9 +148,19 @@ async def _fetch_policies(api: Api, declared: Object) -> list[Object]:
     return []
 
 
+def _check(rollout: Rollout) -> tuple[list[Problem], list[Problem]]:
+    """Return the errors and warnings for a cluster. A command would run with the controller's permissions."""
+    errors, warnings = kubernetes.check(rollout)
+    for index, rule in enumerate(rollout.policy.notify):
+        if rule.command:
+            path = ("spec", "policy", "notify", index, "command")
+            errors.append(Problem(path, "the controller does not run commands", "use a webhook instead"))
+    return errors, warnings
+
+
 def _load(objects: list[Object]) -> Loaded | SpecError:
     try:
-        loaded = read_objects(objects, check=kubernetes.check, elsewhere=("Rollout",))
+        loaded = read_objects(objects, check=_check, elsewhere=("Rollout",))
         return evolve(loaded, objects=(), notes=())  # these are not needed, and would use memory in the cache
     except ManifestError as error:
         return error

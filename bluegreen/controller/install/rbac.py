@@ -56,7 +56,7 @@ FEATURES: Final[Mapping[str, str]] = {
     "job": "hooks and metrics of kind `job`",
     "Deployment": "`workloadRef` to a Deployment",
     "PodTemplate": "`workloadRef` to a PodTemplate",
-    "Secret": "values from a Secret in analyses, hooks and routers",
+    "Secret": "values from a Secret in analyses, hooks, notifications and routers",
     "gatewayApi": "routers of kind `gatewayApi`",
     "ingressWeights": "routers of kind `ingressWeights`",
 }

@@ -19,6 +19,7 @@ from bluegreen.core.spec.analysis import (
     SequentialTest,
 )
 from bluegreen.core.spec.check import problems
+from bluegreen.core.spec.notify import NotifyRule
 from bluegreen.core.spec.policy import (
     ApprovalRule,
     GateSpec,
@@ -60,6 +61,7 @@ __all__ = [
     "HookPoint",
     "LocalSpec",
     "Metric",
+    "NotifyRule",
     "OnDeadline",
     "OnFailure",
     "OnHookFailure",

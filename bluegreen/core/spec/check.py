@@ -11,6 +11,7 @@ from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, Any
 
 from bluegreen.core.spec.analysis import Analysis, Metric
+from bluegreen.core.spec.notify import notify_problems
 from bluegreen.core.spec.policy import Hook, HookPoint, OnDeadline
 from bluegreen.core.spec.sequential_check import sequential_test_problems
 from bluegreen.errors import Problem
@@ -81,7 +82,7 @@ def problems(rollout: Rollout) -> list[Problem]:
     ):
         if analysis is not None:
             errors += analysis_problems(analysis, ("spec", "strategy", "blueGreen", key))
-    return errors
+    return errors + notify_problems(rollout.policy.notify, ("spec", "policy", "notify"))
 
 
 def _name_problems(rollout: Rollout) -> list[Problem]:

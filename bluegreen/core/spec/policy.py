@@ -8,6 +8,7 @@ from enum import StrEnum
 from attrs import field, frozen
 
 from bluegreen.core.spec.analysis import SecretKeyRef
+from bluegreen.core.spec.notify import NotifyRule, as_tuple
 from bluegreen.core.spec.values import JSON, keys_only, without_models
 from bluegreen.core.spec.windows import Window
 
@@ -181,3 +182,4 @@ class RolloutPolicy:
     sources: Mapping[str, PolicySource] = field(factory=dict[str, PolicySource], eq=_defaults_in)
     approvals: tuple[ApprovalRule, ...] = field(default=(), kw_only=True)
     windows: tuple[Window, ...] = field(default=(), kw_only=True)
+    notify: tuple[NotifyRule, ...] = field(default=(), converter=as_tuple, kw_only=True)

@@ -27,7 +27,7 @@ from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.deployment.hand_over import HandOver
 from bluegreen.deployment.observe import read_state
 from bluegreen.deployment.stores.base import ManifestObject, PrintedLine, RolloutHandle, RolloutStore
-from bluegreen.deployment.stores.secrets import check_secrets, required_secrets, secrets_in
+from bluegreen.deployment.stores.secrets import check_secrets, required_secrets, secrets_in, warn_about_notify_secrets
 from bluegreen.engine.job.job import JobOptions
 from bluegreen.engine.job.state import RolloutState
 from bluegreen.errors import BackendError, CommandError
@@ -227,6 +227,7 @@ class ClusterRollout(RolloutHandle):
         """
         if self._secrets is not None and await self.driver() is None:
             await check_secrets(required_secrets(rollout), self._secrets, rollout.name)
+            await warn_about_notify_secrets(rollout, lambda ref: check_secrets([ref], self._secrets, rollout.name))
 
     @asynccontextmanager
     async def connect(self, rollout: Rollout) -> AsyncGenerator[Backend]:

@@ -18,7 +18,7 @@ from bluegreen.backends.local.workloads import LocalWorkloads
 from bluegreen.core.snapshot import Key
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.deployment.stores.base import ManifestObject, PrintedLine, RolloutHandle, RolloutStore
-from bluegreen.deployment.stores.secrets import required_secrets, secrets_in
+from bluegreen.deployment.stores.secrets import required_secrets, secrets_in, warn_about_notify_secrets
 from bluegreen.errors import PermanentBackendError
 from bluegreen.ports import Backend, Stored
 from bluegreen.ports.functions import MetricSource
@@ -83,9 +83,11 @@ class LocalRollout(RolloutHandle):
         sources = self._sources(rollout)
         if self._is_release:
             await check_applied(sources, required_secrets(rollout))
+            await warn_about_notify_secrets(rollout, lambda secret: check_applied(sources, [secret]))
         else:
             for secret in required_secrets(rollout):
                 await sources.read(secret.name, secret.key)
+            await warn_about_notify_secrets(rollout, lambda secret: sources.read(secret.name, secret.key))
 
     async def use_manifest(self, rollout: Rollout, objects: Sequence[ManifestObject]) -> None:
         from bluegreen.backends.local.declare.declarer import check_first_declaration

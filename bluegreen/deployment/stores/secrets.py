@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+import logging
+from collections.abc import Awaitable, Callable, Iterable, Iterator
 from pathlib import Path
 
 from bluegreen.backends import local
 from bluegreen.core.spec import Rollout, SecretKeyRef
-from bluegreen.errors import PermanentBackendError
+from bluegreen.core.spec.notify import notify_secrets
+from bluegreen.errors import BackendError, PermanentBackendError
 from bluegreen.ports import Secrets
 
 
@@ -23,6 +25,17 @@ def required_secrets(rollout: Rollout) -> Iterator[SecretKeyRef]:
         yield from filter(None, (arg.secret for arg in analysis.args))
     for hook in rollout.policy.hooks:
         yield from hook.secrets.values()
+
+
+async def warn_about_notify_secrets(rollout: Rollout, check: Callable[[SecretKeyRef], Awaitable[object]]) -> None:
+    """Log a warning for each secret of `notify` for which `check` raises. A release does not need these secrets."""
+    for ref in dict.fromkeys(notify_secrets(rollout.policy.notify)):
+        try:
+            await check(ref)
+        except BackendError as error:
+            logging.getLogger("bluegreen.notifications").warning(
+                "%s cannot send notifications: %s", rollout.name, error
+            )
 
 
 async def check_secrets(refs: Iterable[SecretKeyRef | None], directory: Path | None, owner: str) -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from bluegreen.core.spec import Direction, OnDeadline, OnFailure, OnHookFailure, OnNoData
+from bluegreen.core.spec.notify import EVENTS, FORMATS
 from bluegreen.manifests.json_schema.kubernetes import SECRET_KEY_REF, job
 from bluegreen.manifests.json_schema.routers import ROUTER_TYPES
 from bluegreen.manifests.json_schema.shapes import (
@@ -62,6 +63,21 @@ _HOOKS: Final = {
     "afterPromotion": list_of("Hooks that run after live traffic has moved.", _HOOK),
     "onAbort": list_of("Hooks that run after an attempt has failed. The rollback does not wait for them.", _HOOK),
 }
+_NOTIFY_WEBHOOK: Final = {
+    "url": string("The HTTP or HTTPS URL to post to. Must not contain credentials. Set either url or urlFrom."),
+    "urlFrom": object_of("The URL from a Secret.", {"secretKeyRef": SECRET_KEY_REF}, required=["secretKeyRef"]),
+    "headers": _pairs("Extra request headers.", "header"),
+    "format": one_of("The body: text for a chat service, or event for the event's fields. Default: text.", FORMATS),
+}
+_NOTIFY: Final = object_of(
+    "A receiver of notifications. Set exactly one of webhook and command.",
+    {
+        "webhook": object_of("An HTTP POST request.", _NOTIFY_WEBHOOK),
+        "command": list_of("A program that gets the text on its standard input. Not in the controller.", string()),
+        "env": _pairs("Environment variables for the command.", "variable"),
+        "events": list_of("The events to send. Default: all.", one_of("", EVENTS)),
+    },
+)
 _PROBE: Final = {
     "url": string("A URL that reaches the active revision through this router."),
     "header": string("The response header that holds the ID of the revision. Default: X-Revision."),
@@ -123,6 +139,7 @@ _POLICY: Final = {
     ),
     "local": object_of("Settings for the local backend, which runs replicas as processes.", _LOCAL),
     "gates": {**list_of("Gates from plugins.", _GATE), "type": ["array", "object"], "maxProperties": 0},
+    "notify": list_of("Webhooks or commands that are notified of events. A release never waits for them.", _NOTIFY),
     "hooks": object_of("Commands, webhooks or Jobs that run during a release.", _HOOKS),
     "metrics": map_of(
         'Extra settings for metrics. Each key is TEMPLATE/METRIC, METRIC, or "*" for all metrics.',

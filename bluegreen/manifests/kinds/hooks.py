@@ -71,7 +71,7 @@ def _hook(at: Field, point: HookPoint) -> Hook:
             "command": texts,
             "webhook": lambda child: _webhook(child, secrets),
             "job": job,
-            "env": lambda child: _pairs(child, _variable, secrets, "variable"),
+            "env": lambda child: _pairs(child, variable_name, secrets, "variable"),
             "inheritEnv": boolean,
             "deadlineSeconds": seconds,
             "onDeadline": choice(OnDeadline),
@@ -129,13 +129,18 @@ def _url(at: Field) -> str:
 
 
 def _pairs(at: Field, name: Reader, secrets: _Secrets, noun: str) -> dict[str, str]:
-    """Read a hook's list of environment variables or HTTP headers. Each has a literal value or a Secret reference.
+    pairs = named_values(at, name, noun).items()
+    return {key: value if isinstance(value, str) else secrets.placeholder_for(value, key) for key, value in pairs}
+
+
+def named_values(at: Field, name: Reader, noun: str) -> dict[str, str | SecretKeyRef]:
+    """Read a list of environment variables or HTTP headers. Each has a literal value or a Secret reference.
 
     Header names are case-insensitive.
     """
-    values = dict[str, str]()
+    values = dict[str, str | SecretKeyRef]()
     seen = set[str]()
-    readers: Mapping[str, Reader] = {"name": name, "value": _value, "valueFrom": _secret}
+    readers: Mapping[str, Reader] = {"name": name, "value": _value, "valueFrom": secret_source}
     for item, pair in items(at, lambda item: (item, fields(item, readers))):
         item.require("name", f"a {noun} needs a name")
         given = [key for key in ("value", "valueFrom") if item.child(key).value is not None]
@@ -147,12 +152,12 @@ def _pairs(at: Field, name: Reader, secrets: _Secrets, noun: str) -> dict[str, s
         if normalized in seen:
             item.child("name").error(f"duplicate {noun} {shortened(pair['name'])}", "remove one of the two entries")
         seen.add(normalized)
-        ref = pair.get("valueFrom")
-        values[pair["name"]] = secrets.placeholder_for(ref, pair["name"]) if ref else pair["value"]
+        values[pair["name"]] = pair[given[0]]
     return values
 
 
-def _variable(at: Field) -> str:
+def variable_name(at: Field) -> str:
+    """Read the name of an environment variable."""
     value = text(at)
     if not _VARIABLE.fullmatch(value):
         at.type_error("a valid variable name", "use only letters, digits and _, and do not start with a digit")
@@ -166,7 +171,8 @@ def _value(at: Field) -> str:
     return at.value
 
 
-def _secret(at: Field) -> SecretKeyRef:
+def secret_source(at: Field) -> SecretKeyRef:
+    """Read a mapping such as `valueFrom`, whose only field is `secretKeyRef`."""
     required = {"secretKeyRef": ("a reference to a Secret is required", "write secretKeyRef: {name: NAME, key: KEY}")}
     ref: SecretKeyRef = fields(at, {"secretKeyRef": secret_key_ref}, required)["secretKeyRef"]
     return ref

@@ -14,6 +14,7 @@ from bluegreen.core.spec import GateSpec, LocalSpec, OnFailure, ProbeSpec, Route
 from bluegreen.errors import SpecError, did_you_mean, nearest
 from bluegreen.manifests.analysis.metric_rules import SettingsByMetric, default_metric_settings, metric_settings
 from bluegreen.manifests.kinds.hooks import hooks
+from bluegreen.manifests.kinds.notify import notify
 from bluegreen.manifests.schema.fields import (
     Field,
     Reader,
@@ -208,6 +209,7 @@ POLICY: Mapping[str, Reader] = {
     "onFailure": choice(OnFailure),
     "local": _local,
     "gates": _gates,
+    "notify": notify,
     "hooks": hooks,
     "metrics": metric_settings,
 }

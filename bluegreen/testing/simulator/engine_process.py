@@ -59,6 +59,7 @@ class EngineProcess:
         self.proxy.current_action = lambda: self._action
         self.proxy.on_late_action = lambda action: observer(Acted(action))
         self.engine = Engine(rollout, backend, observers=[observer, self._on_event], clock=clock)
+        self.engine._driver.notifier.enabled = False
         self.reader = SimulatedReader(rollout, backend, clock, self.engine.tasks)
         self.engine._driver.reader = self.reader
         self._task = asyncio.create_task(self._run(), name=who)

@@ -111,6 +111,11 @@ class ReplicaSets:
         """The last observation. A write can start from it, because the write fails if anything has changed since."""
         self._unavailable = False
 
+    @property
+    def _cli_selector(self) -> tuple[str, ...]:
+        """The arguments with which a command finds this rollout. Notifications show them."""
+        return self._rollout.name, "--backend", "kubernetes", "--namespace", self._rollout.namespace
+
     async def observe(self, rollout: Rollout) -> WorkloadsState:
         listing = await self._read(rollout)
         if self._sync is not None and await self._sync.sync(rollout, listing.replica_sets, listing.declared):

@@ -16,6 +16,7 @@ from bluegreen.backends.local.secrets import DirectorySecrets, SecretNotFound, r
 from bluegreen.backends.local.state.declarations import SecretCopies
 from bluegreen.core.placeholders import secret_refs
 from bluegreen.core.spec import JSON, Rollout, SecretKeyRef
+from bluegreen.core.spec.notify import notify_secrets
 from bluegreen.errors import PermanentBackendError
 from bluegreen.ports import Secrets
 
@@ -107,7 +108,8 @@ def not_found(reference: ObjectReference, source: Secrets | None) -> PermanentBa
 
 
 def rollout_secrets(rollout: Rollout) -> Iterator[SecretKeyRef]:
-    """Yield the secrets that the rollout's hooks, analyses and routers read."""
+    """Yield the secrets that the rollout's hooks, notifications, analyses and routers read."""
+    yield from notify_secrets(rollout.policy.notify)
     for hook in rollout.policy.hooks:
         yield from hook.secrets.values()
     for router in rollout.policy.routers:

@@ -1,0 +1,246 @@
+"""Finds the events of `notify` in a change of the record, and describes them."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Iterator, Sequence
+from datetime import datetime
+from typing import Final
+
+from attrs import frozen
+
+from bluegreen.core import stored_text
+from bluegreen.core.check_gate import check_gate_named
+from bluegreen.core.gates import PROMOTION
+from bluegreen.core.json_values import printable
+from bluegreen.core.outages import unserved_routers, with_unready_reasons
+from bluegreen.core.record import RECOVERING, Degraded, Entry, Healthy, Paused, PauseReason, Promoting, Reason, Record
+from bluegreen.core.release_variables import container_images, main_image
+from bluegreen.core.snapshot import Observed, RevisionState, Snapshot
+from bluegreen.core.spec import JSON, RevisionId, Rollout
+from bluegreen.views.text import format_duration
+
+TEXT_MAX: Final = 1500
+"""Maximum length of a notification's sentence, in characters. The command to type is not counted."""
+
+
+@frozen
+class RecordChange:
+    """A saved decision. `selector` has the CLI's arguments that select the rollout: its name, and then options."""
+
+    rollout: Rollout
+    before: Record | None
+    after: Record
+    snapshot: Snapshot
+    at: datetime
+    selector: Sequence[str]
+
+
+@frozen
+class ReleaseEvent:
+    """An event of `notify`. `summary` and `why` form its sentence, and `command` is what an operator should type."""
+
+    name: str
+    change: RecordChange
+    record: Record
+    """The record that describes the event's attempt."""
+    summary: str
+    why: str = ""
+    by: str = ""
+    gate: str = ""
+    command: str = ""
+    is_outage: bool = False
+
+    def data(self) -> dict[str, JSON]:
+        """Return the event's fields. Those of the release have the same names and meanings as in a hook."""
+        record = self.record
+        rollout = self.change.rollout
+        stable = record.previous if self.name == "completed" else record.stable
+        revision = record.stable if self.is_outage else record.current
+        name = rollout.name if rollout.namespace == "default" else f"{rollout.namespace}/{rollout.name}"
+        image = _image(self.change, revision)
+        subject = f"{name}: revision {revision}" + (f" ({image})" if image else "")
+        return {
+            "event": self.name,
+            "rollout": rollout.name,
+            "namespace": rollout.namespace,
+            "revision": revision,
+            "stable": stable,
+            "attempt": record.attempt,
+            "image": image or None,
+            "stableImage": _image(self.change, stable) or None,
+            "time": self.change.at.isoformat(),
+            "gate": self.gate,
+            "by": self.by,
+            "why": self.why,
+            "command": self.command,
+            "message": f"{subject} {self.summary}" + (f": {self.why}" if self.why else ""),
+        }
+
+
+def text_of(data: JSON) -> str:
+    """Return the plain text for an event's fields: one line, and the command to type on a second line.
+
+    Mask the fields first, because a secret that is cut off can no longer be recognized.
+    """
+    sentence = printable(data["message"])
+    sentence = sentence if len(sentence) <= TEXT_MAX else f"{sentence[: TEXT_MAX - 3]}..."
+    return f"{sentence}\nTo continue: {printable(data['command'])}" if data["command"] else sentence
+
+
+def events_in(change: RecordChange) -> Iterator[ReleaseEvent]:
+    """Yield the events that a saved decision causes, oldest first."""
+    yield from _failures(change)
+    for find in (_approval_needed, _completed, _stalled, _outage):
+        if event := find(change):
+            yield event
+
+
+def _failure(record: Record | None) -> tuple[int, Reason] | None:
+    """Identify the failure of the record's attempt, or return None if it has not failed."""
+    if record is None or not isinstance(record.phase, Degraded) or record.phase.reason in RECOVERING:
+        return None
+    return record.attempt, record.phase.reason
+
+
+def _is_new_abort(record: Record | None) -> bool:
+    """Return True if the record has an abort that no engine has acted on. An engine adds to the phase's message."""
+    phase = record.phase if record else None
+    return isinstance(phase, Degraded) and phase.reason is Reason.ABORTED and phase.message == phase.why
+
+
+def _failures(change: RecordChange) -> Iterator[ReleaseEvent]:
+    before = change.before
+    after = change.after
+    is_same = _failure(before) == _failure(after)
+    if before is not None and _is_new_abort(before) and not is_same:  # the next attempt has already started
+        yield _failed(change, before)
+    if _failure(after) and not _is_new_abort(after) and (not is_same or _is_new_abort(before)):
+        yield _failed(change, after)
+
+
+def _failed(change: RecordChange, record: Record) -> ReleaseEvent:
+    phase = record.phase
+    assert isinstance(phase, Degraded)  # both callers have checked this
+    why = phase.message or phase.why
+    if phase.reason is Reason.FROZEN:
+        return ReleaseEvent("rolledBack", change, record, "failed after its promotion", why)
+    entry = _last_entry(record, stored_text.ABORTED)
+    by = entry.by if entry else ""
+    if _had_traffic(change, record):
+        return ReleaseEvent("rolledBack", change, record, "had live traffic and is rolled back", why, by)
+    return ReleaseEvent("aborted", change, record, "was aborted before its promotion", why, by)
+
+
+def _had_traffic(change: RecordChange, record: Record) -> bool:
+    """Return True if the failed revision has, or may have, the live traffic of a router."""
+    if record.current == record.stable:
+        return False
+    return any(
+        record.current == (layer.seen.value.active if isinstance(layer.seen, Observed) else record.layer(layer.name).on)
+        for layer in change.snapshot.layers
+    )
+
+
+def _waiting(record: Record | None) -> tuple[int, PauseReason, str] | None:
+    """Identify the decision that the release needs from an operator, or return None if it needs none."""
+    if record is None or not isinstance(phase := record.phase, Paused | Promoting):
+        return None
+    if phase.reason not in (PauseReason.PERSON, PauseReason.INCONCLUSIVE) or check_gate_named(phase.gate):
+        return None
+    return record.attempt, phase.reason, phase.gate
+
+
+def _approval_needed(change: RecordChange) -> ReleaseEvent | None:
+    after = change.after
+    waiting = _waiting(after)
+    if waiting is None or waiting == _waiting(change.before):
+        return None
+    _, reason, gate = waiting
+    if reason is PauseReason.PERSON and _was_interrupted(change, gate):
+        return None
+    name, *options = change.selector
+    short_gate = gate.removeprefix(stored_text.APPROVAL_GATE_PREFIX)
+    request = ["promote", name] if gate == PROMOTION else ["approve", name, "--gate", short_gate]
+    command = shlex.join(["bluegreen", *request, "--revision", str(after.current), *options])
+    if gate == PROMOTION:
+        return ReleaseEvent("approvalNeeded", change, after, "is ready for promotion", gate=gate, command=command)
+    summary = f"needs approval at gate {short_gate}"
+    return ReleaseEvent("approvalNeeded", change, after, summary, after.phase.message, gate=short_gate, command=command)
+
+
+def _was_interrupted(change: RecordChange, gate: str) -> bool:
+    """Return True if the release returns to a gate at which it was already waiting, such as after `resume`."""
+    before = change.before
+    if before is None or before.attempt != change.after.attempt or getattr(before.phase, "gate", "") == gate:
+        return False
+    return any(memory.gate == gate and not memory.answer for memory in before.gates)
+
+
+def _completed(change: RecordChange) -> ReleaseEvent | None:
+    before = change.before
+    after = change.after
+    was_completed = before is not None and isinstance(before.phase, Healthy) and before.attempt == after.attempt
+    entry = _last_entry(after, stored_text.COMPLETED)
+    # The entry has a reason if the revision was stable already, for example because it was adopted.
+    if not isinstance(after.phase, Healthy) or was_completed or entry is None or entry.why:
+        return None
+    summary = "is live" + (f", replacing revision {after.previous}" if after.previous else "")
+    if started := _last_entry(after, stored_text.STARTED):
+        summary += f"; the release took {format_duration(max(int((entry.at - started.at).total_seconds()), 0))}"
+    return ReleaseEvent("completed", change, after, summary)
+
+
+def _stalled(change: RecordChange) -> ReleaseEvent | None:
+    """Return the event for an attempt that has become Degraded, but can still recover."""
+    before = change.before
+    phase = change.after.phase
+    if not isinstance(phase, Degraded) or phase.reason not in RECOVERING:
+        return None
+    if before is not None and isinstance(before.phase, Degraded) and before.attempt == change.after.attempt:
+        return None
+    return ReleaseEvent("unhealthy", change, change.after, "is not making progress", phase.why)
+
+
+def _reports_outage(record: Record | None) -> bool:
+    if record is None or record.stable is None:
+        return False
+    return stored_text.NOTHING_AVAILABLE in record.phase.message.removeprefix(getattr(record.phase, "why", ""))
+
+
+def _outage(change: RecordChange) -> ReleaseEvent | None:
+    """Return the event for a stable revision that has lost its last available replica."""
+    after = change.after
+    if not _reports_outage(after) or _reports_outage(change.before):
+        return None
+    state = _state(change, after.stable)
+    is_scaling_up = state is not None and not state.replicas
+    if (
+        is_scaling_up
+        or (state is not None and state.available)
+        or not unserved_routers(change.rollout, change.snapshot)
+    ):
+        return None
+    why = with_unready_reasons("", after, change.snapshot)
+    return ReleaseEvent(
+        "unhealthy", change, after, "has the live traffic, but no available replica", why, is_outage=True
+    )
+
+
+def _last_entry(record: Record, what: str) -> Entry | None:
+    entries = (entry for entry in reversed(record.history) if (entry.what, entry.revision) == (what, record.current))
+    return next(entries, None)
+
+
+def _state(change: RecordChange, revision: RevisionId | None) -> RevisionState | None:
+    workloads = change.snapshot.workloads
+    states = workloads.value.revisions if isinstance(workloads, Observed) else ()
+    return next((state for state in states if state.id == revision), None)
+
+
+def _image(change: RecordChange, revision: RevisionId | None) -> str:
+    workloads = change.snapshot.workloads
+    if isinstance(workloads, Observed) and workloads.value.template == revision:
+        return main_image(container_images(change.rollout.template))
+    state = _state(change, revision)
+    return main_image(container_images(state.template)) if state else ""
