@@ -18,10 +18,12 @@ from bluegreen.core.record import RECOVERING, Degraded, Entry, Healthy, Paused, 
 from bluegreen.core.release_variables import container_images, main_image
 from bluegreen.core.snapshot import Observed, RevisionState, Snapshot
 from bluegreen.core.spec import JSON, RevisionId, Rollout
+from bluegreen.views.outcomes import AttemptOutcome, had_live_traffic, outcomes
 from bluegreen.views.text import format_duration
 
 TEXT_MAX: Final = 1500
 """Maximum length of a notification's sentence, in characters. The command to type is not counted."""
+_ROLLED_BACK: Final = "is rolled back"
 
 
 @frozen
@@ -91,7 +93,7 @@ def text_of(data: JSON) -> str:
 def events_in(change: RecordChange) -> Iterator[ReleaseEvent]:
     """Yield the events that a saved decision causes, oldest first."""
     yield from _failures(change)
-    for find in (_approval_needed, _completed, _stalled, _outage):
+    for find in (_reverted, _approval_needed, _completed, _stalled, _outage):
         if event := find(change):
             yield event
 
@@ -127,25 +129,28 @@ def _failed(change: RecordChange, record: Record) -> ReleaseEvent:
         return ReleaseEvent("rolledBack", change, record, "failed after its promotion", why)
     entry = _last_entry(record, stored_text.ABORTED)
     by = entry.by if entry else ""
-    if _had_traffic(change, record):
-        return ReleaseEvent("rolledBack", change, record, "had live traffic and is rolled back", why, by)
+    if entry and had_live_traffic(record, entry):
+        return ReleaseEvent("rolledBack", change, record, _ROLLED_BACK, why, by)
     return ReleaseEvent("aborted", change, record, "was aborted before its promotion", why, by)
 
 
-def _had_traffic(change: RecordChange, record: Record) -> bool:
-    """Return True if the failed revision has, or may have, the live traffic of a router."""
-    if record.current == record.stable:
-        return False
-    return any(
-        record.current == (layer.seen.value.active if isinstance(layer.seen, Observed) else record.layer(layer.name).on)
-        for layer in change.snapshot.layers
-    )
+def _reverted(change: RecordChange) -> ReleaseEvent | None:
+    """Return the event for a promotion that was ended by declaring an earlier revision, as `undo` does."""
+    before = change.before
+    after = change.after
+    if before is None or before.attempt == after.attempt:
+        return None
+    if (_last_entry(after, stored_text.STARTED), AttemptOutcome.ROLLED_BACK) not in outcomes(after):
+        return None
+    return ReleaseEvent("rolledBack", change, before, _ROLLED_BACK, f"revision {after.current} was declared again")
 
 
 def _waiting(record: Record | None) -> tuple[int, PauseReason, str] | None:
     """Identify the decision that the release needs from an operator, or return None if it needs none."""
     if record is None or not isinstance(phase := record.phase, Paused | Promoting):
         return None
+    if phase.gate.startswith(stored_text.APPROVAL_GATE_PREFIX):  # also while the approvals cannot be read
+        return record.attempt, PauseReason.PERSON, phase.gate
     if phase.reason not in (PauseReason.PERSON, PauseReason.INCONCLUSIVE) or check_gate_named(phase.gate):
         return None
     return record.attempt, phase.reason, phase.gate

@@ -1,0 +1,189 @@
+"""Which events of `notify` a release causes, in virtual time."""
+
+import asyncio
+from collections.abc import AsyncGenerator
+from contextlib import asynccontextmanager
+from types import SimpleNamespace
+
+import pytest
+
+from bluegreen import Degraded, Healthy, Paused, Rollout
+from bluegreen.backends.memory import World
+from bluegreen.core import commands
+from bluegreen.core.check_gate import with_hold
+from bluegreen.core.gates import CannotSay, No, Stage
+from bluegreen.core.record import PauseReason
+from bluegreen.core.spec import ApprovalRule, OnFailure
+from bluegreen.notifications.policy.events import RecordChange, events_in, text_of
+from bluegreen.testing.virtual_time import run
+from tests.support.engines import engine_on, virtual
+from tests.support.worlds import V1, V2, Says, rollout
+
+BAD = No("error rate 0.3 > 0.01")
+
+
+class Scene:
+    """A world, and the events that its engines would send."""
+
+    def __init__(self, declared: Rollout) -> None:
+        self.declared = declared
+        self.world = World(declared)
+        self.sent: list[dict] = []
+        self.operator = engine_on(self.world, declared)
+        """An engine that only saves commands, as another process would."""
+
+    @asynccontextmanager
+    async def supervised(self) -> AsyncGenerator[None]:
+        engine = engine_on(self.world, self.declared)
+        engine._driver.notifier = SimpleNamespace(on_saved=self._on_saved)
+        async with engine:
+            yield
+
+    def _on_saved(self, *saved) -> None:
+        self.sent += [event.data() for event in events_in(RecordChange(*saved, selector=["shop"]))]
+
+    async def take(self, seconds: float = 100) -> list[str]:
+        """Let time pass, and return the names of the new events. `last` has their fields."""
+        await asyncio.sleep(seconds)
+        self.last = self.sent
+        self.sent = []
+        return [data["event"] for data in self.last]
+
+    async def release(self, image: str = "v2") -> None:
+        await self.operator.apply(self.declared.with_image(image))
+
+
+@asynccontextmanager
+async def deployed(**fields) -> AsyncGenerator[Scene]:
+    """Yield a supervised rollout whose first deployment has completed."""
+    scene = Scene(rollout(scale_down_delay_seconds=3600, **fields))
+    async with scene.supervised():
+        assert await scene.take() == ["completed"]
+        yield scene
+
+
+@virtual
+async def test_a_manual_promotion_is_announced_once_even_if_the_rollout_is_paused_and_resumed() -> None:
+    async with deployed(auto_promotion_enabled=False) as scene:
+        await scene.release()
+        assert await scene.take() == ["approvalNeeded"]
+        assert text_of(scene.last[0]) == (
+            f"shop: revision {V2} (v2) is ready for promotion\nTo continue: bluegreen promote shop --revision {V2}"
+        )
+        for change in (commands.pause, commands.resume):
+            await scene.operator.change(change)
+            assert await scene.take() == []
+        await scene.operator.promote(V2, by="ann")
+        assert await scene.take() == ["completed"]
+        assert text_of(scene.last[0]).startswith(f"shop: revision {V2} (v2) is live, replacing revision {V1}; the")
+        assert (scene.last[0]["stable"], scene.last[0]["stableImage"]) == (V1, "v1")
+
+
+@virtual
+async def test_an_inconclusive_gate_and_an_approval_gate_end_with_their_commands() -> None:
+    unsure = Says("errors", CannotSay("too few samples", pause=PauseReason.INCONCLUSIVE))
+    async with deployed(gates=(unsure,)) as scene:
+        await scene.release()
+        assert await scene.take() == ["approvalNeeded"]
+        assert "too few samples" in scene.last[0]["why"]
+        assert text_of(scene.last[0]).endswith(f"bluegreen approve shop --gate errors --revision {V2}")
+        await scene.operator.promote(V2, by="ann")  # measures again
+        assert await scene.take() == ["approvalNeeded"]
+    scene = Scene(rollout(approvals=(ApprovalRule("business"),)))
+    async with scene.supervised():
+        assert await scene.take() == ["approvalNeeded"]
+        assert text_of(scene.last[0]).endswith(f"bluegreen approve shop --gate business --revision {V1}")
+
+
+@virtual
+async def test_a_timer_a_programs_check_and_a_return_to_the_stable_revision_are_not_announced() -> None:
+    async with deployed(auto_promotion_seconds=3600) as scene:
+        await scene.release()
+        assert await scene.take() == []
+        await scene.release("v1")
+        assert await scene.take() == []
+        await scene.operator._apply(with_hold(scene.declared.with_image("v2"), V2), "", hold=True)
+        assert await scene.take() == []
+        assert (type(scene.world.record.phase), scene.world.record.phase.reason) == (Paused, PauseReason.PERSON)
+
+
+@pytest.mark.parametrize(
+    ("stage_of_gate", "on_failure", "event", "traffic"),
+    [
+        (Stage.PRE_PROMOTION, OnFailure.ROLLBACK, "aborted", f"all traffic is on revision {V1}"),
+        (Stage.POST_PROMOTION, OnFailure.ROLLBACK, "rolledBack", f"rolling traffic back to revision {V1}"),
+        (Stage.POST_PROMOTION, OnFailure.FREEZE, "rolledBack", "traffic is not rolled back"),
+    ],
+)
+def test_a_failed_gate_is_announced_once_per_attempt_with_its_reason(stage_of_gate, on_failure, event, traffic) -> None:
+    async def scenario() -> None:
+        async with deployed(gates=(Says("errors", BAD, stage_of_gate),), on_failure=on_failure) as scene:
+            await scene.release()
+            assert await scene.take() == [event]
+            assert BAD.reason in text_of(scene.last[0])
+            assert traffic in text_of(scene.last[0])
+            await (scene.operator.abort if on_failure is OnFailure.FREEZE else scene.operator.retry)(V2, by="ann")
+            assert await scene.take() == [event]
+
+    run(scenario())
+
+
+@virtual
+async def test_an_abort_by_another_process_is_announced_once_by_one_of_two_engines() -> None:
+    async with deployed() as scene, scene.supervised():
+        await scene.release()
+        assert await scene.take() == ["completed"]
+        await scene.operator.abort(V2, by="ann", why="checkout fails")
+        assert await scene.take() == ["rolledBack"]
+        assert (scene.last[0]["by"], scene.last[0]["revision"], scene.last[0]["stable"]) == ("ann", V2, V1)
+    async with scene.supervised():
+        assert await scene.take() == []
+
+
+@virtual
+async def test_an_abort_that_was_retried_while_no_engine_ran_is_still_announced() -> None:
+    async with deployed(auto_promotion_enabled=False) as scene:
+        await scene.release()
+        await scene.take()
+    await scene.operator.abort(V2, by="ann")
+    await scene.operator.retry(V2, by="ann")
+    async with scene.supervised():
+        assert await scene.take() == ["aborted", "approvalNeeded"]
+
+
+@virtual
+async def test_an_undo_during_the_post_promotion_gates_is_a_rollback() -> None:
+    async with deployed(gates=(Says("errors", stage=Stage.POST_PROMOTION),)) as scene:
+        await scene.release()
+        assert await scene.take() == []
+        await scene.release("v1")
+        assert await scene.take() == ["rolledBack"]
+        assert scene.last[0]["revision"] == V2
+
+
+@pytest.mark.parametrize(("aborts", "event"), [(False, "unhealthy"), (True, "aborted")])
+def test_a_missed_progress_deadline_is_announced_once(aborts, event) -> None:
+    async def scenario() -> None:
+        async with deployed(progress_deadline_seconds=30, progress_deadline_abort=aborts) as scene:
+            scene.world.set_ready_after("v2", 10_000)
+            await scene.release()
+            assert await scene.take() == [event]
+            assert "made no progress for 30 s" in scene.last[0]["why"]
+            assert isinstance(scene.world.record.phase, Degraded)
+
+    run(scenario())
+
+
+@virtual
+async def test_an_outage_is_announced_but_a_scale_up_from_zero_and_a_lost_record_are_not() -> None:
+    async with deployed() as scene:
+        scene.world.ready_after_s = 5
+        for replicas in (0, 2):
+            await scene.operator.apply(rollout(replicas=replicas))
+            assert await scene.take() == []
+        scene.world.lose_record()
+        assert await scene.take() == []
+        assert isinstance(scene.world.record.phase, Healthy)
+        scene.world.fail(V1)
+        assert await scene.take() == ["unhealthy"]
+        assert f"revision {V1} (v1) has the live traffic, but no available replica" in text_of(scene.last[0])
