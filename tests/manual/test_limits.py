@@ -38,6 +38,20 @@ CONSTANTS = {
     "Length of a Service or namespace name": "manifests.schema.readers._HOST_PART_MAX",
     "Routers in one policy": "manifests.kinds.policy.ROUTERS_MAX",
     "Hooks at one hook point": "manifests.kinds.hooks.HOOKS_MAX",
+    "Entries in one `notify` list": "core.spec.notify.RULES_MAX",
+    "Messages that wait in one queue, after which the receiver with the most loses its newest": (
+        "notifications.delivery.MESSAGES_MAX"
+    ),
+    "Time for one try to send a message": "notifications.delivery.TRY_TIMEOUT_S",
+    "Time after an event in which its message is retried": "notifications.delivery.RETRY_PERIOD_S",
+    "Time between two warnings about one receiver": "notifications.delivery.LOG_INTERVAL_S",
+    "Time for which a command or an engine waits for its messages when it ends": (
+        "notifications.policy.notifier.FLUSH_S"
+    ),
+    "Time between two `unhealthy` events for outages of one revision, in one process": (
+        "notifications.policy.notifier.OUTAGE_INTERVAL_S"
+    ),
+    "Length of a notification's text, without the command to type": "notifications.policy.events.TEXT_MAX",
     "Size of a default policy's `spec`, as JSON": "manifests.effective_policy.BYTES_MAX",
     "Metrics in one analysis": "manifests.analysis.resolution.METRICS_MAX",
     "Templates in one analysis": "manifests.analysis.templates.TEMPLATES_MAX",
@@ -70,6 +84,13 @@ CONSTANTS = {
     "Size of the record and the rollout in their ConfigMap": "backends.kubernetes.configmap_records.BYTES_MAX",
     "Concurrent requests to the API server, apart from aborts and slow writes": (
         "backends.kubernetes.client.flow_control.MAX_IN_FLIGHT"
+    ),
+    "Values in one key of the notification ConfigMap, after YAML aliases are expanded": (
+        "notifications.argo.values.VALUES_MAX"
+    ),
+    "Sent messages that a Rollout's annotation lists": "notifications.argo.triggers.NOTIFIED_MAX",
+    "Events or statuses of one Rollout that wait to be checked against the triggers": (
+        "controller.observability.notifications.PENDING_MAX"
     ),
     "Time for one observation of a router or the workloads": "engine.observation.LOOK_TIMEOUT_S",
     "Time for one action, such as a traffic switch": "engine.act.ACT_TIMEOUT_S",

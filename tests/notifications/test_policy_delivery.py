@@ -42,7 +42,7 @@ def shop(*rules: NotifyRule, **fields) -> Rollout:
 
 async def until(condition) -> None:
     async with asyncio.timeout(60):
-        while not condition():  # noqa: ASYNC110
+        while not condition():
             await asyncio.sleep(0.01)
 
 

@@ -16,7 +16,7 @@ async def test_each_event_is_sent_once_and_a_command_is_refused(world: World) ->
 
         async def arrives(count: int) -> None:
             async with asyncio.timeout(60):
-                while len(receiver.events()) < count:  # noqa: ASYNC110
+                while len(receiver.events()) < count:
                     await asyncio.sleep(0.05)
 
         await world.make(SECRET, "chat", stringData={"url": f"{receiver.url}/events"})
