@@ -46,14 +46,16 @@ async def send_request(
     if url is None:
         remedy = "correct the URL, or the secret that holds it"
         raise PermanentBackendError("the receiver's URL is not an http:// or https:// URL", remedy=remedy)
-    for _ in range(_REDIRECTS_MAX + 1):
-        response = await _send_once(method, url, headers, body, verify=verify, read_body=read_body)
+    response = await _send_once(method, url, headers, body, verify=verify, read_body=read_body)
+    for _ in range(_REDIRECTS_MAX):
         target = _redirect_target(url, response)
         if target is None:
             break
         url = target
         if response.status not in (307, 308):
-            method, body = "GET", b""
+            method = "GET"
+            body = b""
+        response = await _send_once(method, url, headers, body, verify=verify, read_body=read_body)
     if response.ok:
         return response
     message = f"{response.place} returned HTTP {response.status}"

@@ -46,7 +46,7 @@ def test_a_manifest_gives_the_same_rules_as_python_and_rbac_covers_their_secrets
         ("{webhook: {}, command: [mail]}", "found both"),
         ("{command: mail}", "expected a list"),
         ("{command: [mail], event: [aborted]}", "did you mean events?"),
-        ("{command: [mail], events: [live]}", "unknown event 'live'"),
+        ("{command: [mail], events: [rollback]}", "did you mean rolledBack?"),
         ("{webhook: {url: 'https://ann:pw@chat.example'}}", "without credentials"),
         ("{webhook: {urlFrom: {name: chat}}}", "secretKeyRef"),
     ],

@@ -1,13 +1,16 @@
-"""Read the `notify` list of a RolloutPolicy. The values are validated by `core.spec.notify`."""
+"""Read the `notify` list of a RolloutPolicy. `core.spec.notify` has the rules that also apply in Python."""
 
 from __future__ import annotations
 
+from collections.abc import Callable, Sequence
 from typing import Any
 
 from bluegreen.core.spec import NotifyRule, SecretKeyRef
+from bluegreen.core.spec.notify import EVENTS, FORMATS
+from bluegreen.errors import did_you_mean
 from bluegreen.manifests.kinds.hooks import named_values, secret_source, variable_name
 from bluegreen.manifests.schema.fields import Field, Unreadable, fields, items
-from bluegreen.manifests.schema.readers import header_name, http_url, text, texts
+from bluegreen.manifests.schema.readers import header_name, http_url, texts
 
 
 def notify(at: Field) -> tuple[NotifyRule, ...]:
@@ -23,7 +26,7 @@ def _rule(at: Field) -> NotifyRule:
         "webhook": _webhook,
         "command": texts,
         "env": lambda child: named_values(child, variable_name, "variable"),
-        "events": texts,
+        "events": lambda child: items(child, _one_of(EVENTS)),
     }
     values = fields(at, readers)
     if "webhook" in values and "command" in values:
@@ -38,10 +41,19 @@ def _webhook(at: Field) -> dict[str, Any]:
         "url": http_url,
         "urlFrom": secret_source,
         "headers": lambda child: named_values(child, header_name, "header"),
-        "format": text,
+        "format": _one_of(FORMATS),
     }
     values = fields(at, readers)
     return {"url_from": values.pop("urlFrom", None), **_split("headers", values.pop("headers", {})), **values}
+
+
+def _one_of(known: Sequence[str]) -> Callable[[Field], str]:
+    def read(at: Field) -> str:
+        if at.value not in known:
+            at.type_error(" or ".join(known), did_you_mean(str(at.value), dict.fromkeys(known)))
+        return str(at.value)
+
+    return read
 
 
 def _split(name: str, values: dict[str, str | SecretKeyRef]) -> dict[str, Any]:

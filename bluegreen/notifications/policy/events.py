@@ -140,7 +140,8 @@ def _reverted(change: RecordChange) -> ReleaseEvent | None:
     after = change.after
     if before is None or before.attempt == after.attempt:
         return None
-    if (_last_entry(after, stored_text.STARTED), AttemptOutcome.ROLLED_BACK) not in outcomes(after):
+    started = _last_entry(after, stored_text.STARTED)
+    if not any(entry is started and outcome is AttemptOutcome.ROLLED_BACK for entry, outcome in outcomes(after)):
         return None
     return ReleaseEvent("rolledBack", change, before, _ROLLED_BACK, f"revision {after.current} was declared again")
 
