@@ -9,10 +9,10 @@ import pytest
 
 from bluegreen import Degraded, Healthy, Paused, Rollout
 from bluegreen.backends.memory import World
-from bluegreen.core import commands
 from bluegreen.core.check_gate import with_hold
 from bluegreen.core.gates import CannotSay, No, Stage
 from bluegreen.core.record import PauseReason
+from bluegreen.core.snapshot import Slot
 from bluegreen.core.spec import ApprovalRule, OnFailure
 from bluegreen.notifications.policy.events import RecordChange, events_in, text_of
 from bluegreen.testing.virtual_time import run
@@ -63,16 +63,17 @@ async def deployed(**fields) -> AsyncGenerator[Scene]:
 
 
 @virtual
-async def test_a_manual_promotion_is_announced_once_even_if_the_rollout_is_paused_and_resumed() -> None:
-    async with deployed(auto_promotion_enabled=False) as scene:
+async def test_a_manual_promotion_is_announced_once_even_if_the_pause_is_interrupted() -> None:
+    async with deployed(auto_promotion_enabled=False, preview_service="preview") as scene:
         await scene.release()
         assert await scene.take() == ["approvalNeeded"]
         assert text_of(scene.last[0]) == (
             f"shop: revision {V2} (v2) is ready for promotion\nTo continue: bluegreen promote shop --revision {V2}"
         )
-        for change in (commands.pause, commands.resume):
-            await scene.operator.change(change)
-            assert await scene.take() == []
+        paused_since = scene.world.record.phase.since
+        scene.world.point_elsewhere("edge", V1, slot=Slot.PREVIEW)
+        assert await scene.take() == []
+        assert scene.world.record.phase.since > paused_since
         await scene.operator.promote(V2, by="ann")
         assert await scene.take() == ["completed"]
         assert text_of(scene.last[0]).startswith(f"shop: revision {V2} (v2) is live, replacing revision {V1}; the")
