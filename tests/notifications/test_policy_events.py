@@ -12,7 +12,6 @@ from bluegreen.backends.memory import World
 from bluegreen.core.check_gate import with_hold
 from bluegreen.core.gates import CannotSay, No, Stage
 from bluegreen.core.record import PauseReason
-from bluegreen.core.snapshot import Slot
 from bluegreen.core.spec import ApprovalRule, OnFailure
 from bluegreen.notifications.policy.events import RecordChange, events_in, text_of
 from bluegreen.testing.virtual_time import run
@@ -64,14 +63,14 @@ async def deployed(**fields) -> AsyncGenerator[Scene]:
 
 @virtual
 async def test_a_manual_promotion_is_announced_once_even_if_the_pause_is_interrupted() -> None:
-    async with deployed(auto_promotion_enabled=False, preview_service="preview") as scene:
+    async with deployed(auto_promotion_enabled=False) as scene:
         await scene.release()
         assert await scene.take() == ["approvalNeeded"]
         assert text_of(scene.last[0]) == (
             f"shop: revision {V2} (v2) is ready for promotion\nTo continue: bluegreen promote shop --revision {V2}"
         )
         paused_since = scene.world.record.phase.since
-        scene.world.point_elsewhere("edge", V1, slot=Slot.PREVIEW)
+        scene.world.point_elsewhere("edge", V2)  # the engine leaves the pause to repair the router
         assert await scene.take() == []
         assert scene.world.record.phase.since > paused_since
         await scene.operator.promote(V2, by="ann")

@@ -176,7 +176,7 @@ def _approval_needed(change: RecordChange) -> ReleaseEvent | None:
 
 
 def _was_interrupted(change: RecordChange, gate: str) -> bool:
-    """Return True if the release returns to a gate at which it was already waiting, such as after a router was repaired."""
+    """Return True if the release returns to a gate at which it was already waiting."""
     before = change.before
     if before is None or before.attempt != change.after.attempt or getattr(before.phase, "gate", "") == gate:
         return False
