@@ -124,6 +124,7 @@ nav:
           - reference/conditions.md
           - reference/notification-templates.md
           - reference/hooks.md
+          - reference/notifications.md
           - reference/jobs.md
           - reference/lint.md
       - Backends:

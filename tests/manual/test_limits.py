@@ -40,6 +40,20 @@ CONSTANTS = {
     "Hooks at one hook point": "manifests.kinds.hooks.HOOKS_MAX",
     "Approval gates of a rollout": "core.spec.restriction_check.APPROVAL_RULES_MAX",
     "`minApprovals` of a gate": "core.spec.restriction_check.APPROVERS_MAX",
+    "Entries in one `notify` list": "core.spec.notify.RULES_MAX",
+    "Messages that wait in one queue, after which the receiver with the most loses its newest": (
+        "notifications.delivery.MESSAGES_MAX"
+    ),
+    "Time for one try to send a message": "notifications.delivery.TRY_TIMEOUT_S",
+    "Time after an event in which its message is retried": "notifications.delivery.RETRY_PERIOD_S",
+    "Time between two warnings about one receiver": "notifications.delivery.LOG_INTERVAL_S",
+    "Time for which a command or an engine waits for its messages when it ends": (
+        "notifications.policy.notifier.FLUSH_S"
+    ),
+    "Time between two `unhealthy` events for outages of one revision, in one process": (
+        "notifications.policy.notifier.OUTAGE_INTERVAL_S"
+    ),
+    "Length of a notification's text, without the command to type": "notifications.policy.events.TEXT_MAX",
     "Size of a default policy's `spec`, as JSON": "manifests.effective_policy.BYTES_MAX",
     "Metrics in one analysis": "manifests.analysis.resolution.METRICS_MAX",
     "Templates in one analysis": "manifests.analysis.templates.TEMPLATES_MAX",

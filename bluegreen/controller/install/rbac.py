@@ -66,7 +66,7 @@ FEATURES: Final[Mapping[str, str]] = {
     "job": "hooks and metrics of kind `job`",
     "Deployment": "`workloadRef` to a Deployment",
     "PodTemplate": "`workloadRef` to a PodTemplate",
-    "Secret": "values from a Secret in analyses, hooks and routers",
+    "Secret": "values from a Secret in analyses, hooks, routers and `notify`",
     "notifications": "Argo's notifications",
     "gatewayApi": "routers of kind `gatewayApi`",
     "ingressWeights": "routers of kind `ingressWeights`",

@@ -15,6 +15,7 @@ from bluegreen.errors import SpecError, did_you_mean, nearest
 from bluegreen.manifests.analysis.metric_rules import SettingsByMetric, default_metric_settings, metric_settings
 from bluegreen.manifests.kinds.approvals import approvals
 from bluegreen.manifests.kinds.hooks import hooks
+from bluegreen.manifests.kinds.notify import notify
 from bluegreen.manifests.schema.fields import (
     Field,
     Reader,
@@ -210,6 +211,7 @@ POLICY: Mapping[str, Reader] = {
     "local": _local,
     "gates": _gates,
     "approvals": approvals,
+    "notify": notify,
     "hooks": hooks,
     "metrics": metric_settings,
 }

@@ -8,8 +8,9 @@ import yaml
 from attrs import evolve
 
 from bluegreen import deploy_async, load
-from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, SERVICE
+from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, SECRET, SERVICE
 from bluegreen.core.gates import Yes
+from bluegreen.core.spec import NotifyRule, SecretKeyRef
 from tests.backends.kubernetes import server, shop
 from tests.support.jobs import answer, judged_after
 
@@ -93,3 +94,12 @@ async def test_a_cancelled_job_rolls_back_a_build_that_is_not_verified(manifest,
         await job
     assert "refused (cancelled)" in cancelled.value.__notes__[0]
     assert await selected(api, namespace) == first.revision
+
+
+async def test_notify_reads_a_secret_of_the_cluster_and_runs_a_command(manifest, api, namespace, tmp_path):
+    await api.create(SECRET, namespace, {"metadata": {"name": "chat"}, "stringData": {"token": "s3cr3t"}})
+    command = ["sh", "-c", f"echo $BLUEGREEN_EVENT $TOKEN >> {tmp_path / 'events'}"]
+    rollout = load(manifest)
+    rule = NotifyRule(command=command, env_from={"TOKEN": SecretKeyRef("chat", "token")})
+    await deploy_async(evolve(rollout, policy=evolve(rollout.policy, notify=[rule])), backend="kubernetes")
+    assert (tmp_path / "events").read_text() == "completed s3cr3t\n"
