@@ -54,6 +54,8 @@ COMMAND_ENDS: Final[Mapping[str, CommandEnd]] = {
     "retry": _RELEASE,
     "pause": CommandEnd("no new promotion can start"),
     "resume": _RELEASE,
+    "freeze": CommandEnd("the freeze or the calendar is stored"),
+    "unfreeze": CommandEnd("the freeze or the calendar is gone, even if other calendars still hold promotions"),
     "undo": _RELEASE,
     "set image": _RELEASE,
     "restart": CommandEnd("every replica has been replaced by an available one", (Exit.DEGRADED, Exit.TIMED_OUT)),

@@ -33,6 +33,8 @@ COMMANDS: Final = {
     "retry": ("commands.promote", "Retry an aborted release, including all its gates."),
     "pause": ("commands.promote", "Block promotions until you resume them."),
     "resume": ("commands.promote", "Allow promotions again and follow the waiting release."),
+    "freeze": ("commands.freeze", "Hold the promotions of all rollouts on a machine or in a cluster."),
+    "unfreeze": ("commands.freeze", "End a freeze."),
     "undo": ("commands.declare", "Release an earlier revision again."),
     "set": ("commands.declare", "Change one field of the declared rollout."),
     "restart": ("commands.restart", "Replace all replicas with new ones, without a release."),
@@ -55,6 +57,7 @@ COMMANDS: Final = {
 HELP_SECTIONS: Final = {
     "Release commands": ("run", "set", "undo", "restart", "serve", "delete"),
     "Commands for a release in progress": ("promote", "approve", "abort", "retry", "pause", "resume"),
+    "Commands for all rollouts": ("freeze", "unfreeze"),
     "Inspection commands": ("get", "list", "status", "logs", "history", "report"),
     "Testing commands": ("lint", "verify", "simulate", "backtest", "create"),
     "Kubernetes commands": ("install", "controller", "rbac"),

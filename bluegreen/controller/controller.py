@@ -32,6 +32,7 @@ from bluegreen.backends.kubernetes.client.kinds import (
 )
 from bluegreen.controller.argo.canary import is_canary
 from bluegreen.controller.argo.presence import ArgoPresence
+from bluegreen.controller.declaration.calendars import CALENDARS, CalendarCache
 from bluegreen.controller.declaration.default_replicas import DefaultReplicas
 from bluegreen.controller.declaration.spec_reader import SpecReader
 from bluegreen.controller.reconcilers.analysis_run import StandaloneRun, needs_no_reconcile
@@ -156,6 +157,7 @@ class Controller:
         self._namespace = namespace
         selectors = dict.fromkeys(ROLLOUTS, f"{INSTANCE}={instance}") if instance else {}
         self._informers = Informers(opened.api, namespace, self._on_change, selectors)
+        self._calendars = CalendarCache(opened.api, self._on_calendars, namespaced=bool(namespace))
         self._specs = SpecReader()
         self._replicas = DefaultReplicas(opened.api)
         self.argo = ArgoPresence(opened.api, self._argo_rollouts, self._clock)
@@ -163,7 +165,7 @@ class Controller:
     @asynccontextmanager
     async def watching(self) -> AsyncGenerator[None]:
         """Watch the cluster and keep the cache up to date while the `async with` block is open."""
-        async with self._informers:
+        async with self._informers, self._calendars.watching():
             for kind in WATCHED:
                 self._informers.of(kind)
             yield
@@ -195,7 +197,7 @@ class Controller:
         enqueue = self.queue.add
         busy = self.queue.is_behind
         connection = Connection(self._connection.api, self._informers)
-        shared = Dependencies(connection, self._informers, specs, self._clock, self._on_event, enqueue, busy=busy)
+        shared = Dependencies(connection, self._informers, specs, self._clock, self._on_event, enqueue, busy=busy, calendars=self._calendars)
         self.leads = not self._dry_run
         try:
             async with asyncio.TaskGroup() as group:
@@ -366,6 +368,10 @@ class Controller:
         for key in self._dependents.of(marks):
             expected = self._expectations(key).has_revision(informer, cached, key.name)
             self.queue.add(key, EXPECTED_DELAY_S if expected else 0.0)
+
+    def _on_calendars(self) -> None:
+        for key in self._dependents.of([CALENDARS]):
+            self.queue.add(key)
 
     def _on_own_change(self, key: ObjectKey, cached: CachedObject) -> None:
         self._enqueue(key.kind, cached, EXPECTED_DELAY_S if cached.version == self._expectations(key).version else 0.0)

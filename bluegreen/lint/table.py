@@ -295,6 +295,12 @@ RULES: Final = (
         "correct the field's name or location",
     ),
     Rule(
+        "window-over",
+        "`to` of each release window, and the clock",
+        "the window is over",
+        "remove it, or change its dates",
+    ),
+    Rule(
         "given-twice",
         "field names",
         "a field appears twice with the same value",

@@ -18,6 +18,7 @@ from bluegreen.manifests.effective_policy import settings_of_all
 from bluegreen.manifests.kinds.policy import policy
 from bluegreen.manifests.kinds.rollout import rollout
 from bluegreen.manifests.kinds.service import service
+from bluegreen.manifests.kinds.windows import DeclaredCalendar, calendar
 from bluegreen.manifests.link import Check, CheckAround, link
 from bluegreen.manifests.references import DeclaredObjects
 from bluegreen.manifests.schema.fields import Field
@@ -37,6 +38,7 @@ _KINDS: Mapping[str, tuple[str, ...]] = {
     "Service": ("v1",),
     "AnalysisTemplate": (_ARGO,),
     "ClusterAnalysisTemplate": (_ARGO,),
+    "ReleaseCalendar": (_OWN,),
 }
 _REFERENCES = {
     "secretKeyRef": "Secret",
@@ -89,6 +91,9 @@ def assemble(
     declared = _read(name, parsed, problems, _KINDS, uses_inputs="Service" not in elsewhere)
     if not declared.rollouts and not problems.failed and not (declared.objects and "Rollout" in elsewhere):
         problems.whole_file(name, "no Rollout found", f"a Rollout begins with apiVersion: {_ARGO} and kind: Rollout")
+    if declared.rollouts and declared.calendars:
+        remedy = "install it with kubectl apply, or on one machine with bluegreen freeze -f FILE"
+        problems.note(name, "a ReleaseCalendar is not installed by a release", remedy)
     if not several:
         for second in declared.rollouts[1:]:
             message = f'expected one rollout, found another named "{second.name}"'
@@ -127,6 +132,16 @@ def assemble_templates(
     problems.raise_if_failed()
     assert resolved.analysis is not None, "its errors were reported"
     return resolved.analysis, {template.namespace for template in declared.templates}
+
+
+def assemble_calendars(name: str, sources: Iterable[Source], problems: ProblemList) -> list[DeclaredCalendar]:
+    """Return the ReleaseCalendars in the manifest files. Raises `ManifestError` if there is none, or any error."""
+    declared = _read(name, _parse(sources, problems), problems, {"ReleaseCalendar": (_OWN,)})
+    if not declared.calendars and not problems.failed:
+        remedy = f"a calendar begins with apiVersion: {_OWN} and kind: ReleaseCalendar"
+        problems.whole_file(name, "no ReleaseCalendar found", remedy)
+    problems.raise_if_failed()
+    return declared.calendars
 
 
 def _parse(sources: Iterable[Source], problems: ProblemList) -> list[ParsedObject]:
@@ -254,6 +269,8 @@ def _declare(at: Field, kind: str, version: str, declared: DeclaredObjects) -> N
         declared.services.append(service(at))
     elif kind == "RolloutPolicy":
         declared.policies.append(policy(at))
+    elif kind == "ReleaseCalendar":
+        declared.calendars.append(calendar(at))
     else:
         declared.templates.append(template(at, kind))
 

@@ -20,7 +20,7 @@ from bluegreen.manifests.syntax.other_tools import kustomize_patches
 from bluegreen.manifests.syntax.problems import ProblemList
 from bluegreen.manifests.syntax.values import DocumentReader
 
-_KINDS = dict.fromkeys(("Rollout", "RolloutPolicy", "AnalysisTemplate", "ClusterAnalysisTemplate"))
+_KINDS = dict.fromkeys(("Rollout", "RolloutPolicy", "AnalysisTemplate", "ClusterAnalysisTemplate", "ReleaseCalendar"))
 _KIND_IN_TEXT = re.compile(rf"""(?m)(?:^|[{{,]\s*)["']?kind["']?\s*:\s*["']?(?:{"|".join(_KINDS)})\b""")
 """Recognizes one of `_KINDS` in a file that cannot be parsed."""
 
@@ -31,7 +31,7 @@ class _Outline:
 
     - `objects`: the kind, namespace and name of each object.
     - `words`: all string values outside `metadata`. They include the names of the objects that the file refers to.
-    - `has_own_kind`: whether the file has a Rollout, a RolloutPolicy or an analysis template.
+    - `has_own_kind`: whether the file has a Rollout, a RolloutPolicy, a calendar or an analysis template.
     - `only_canary`: whether it has a canary Rollout and no blue-green Rollout.
     """
 

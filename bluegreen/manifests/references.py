@@ -11,6 +11,7 @@ from bluegreen.manifests.analysis.templates import DeclaredTemplate
 from bluegreen.manifests.kinds.policy import DeclaredPolicy
 from bluegreen.manifests.kinds.rollout import WORKLOADS, DeclaredRollout
 from bluegreen.manifests.kinds.service import DeclaredService, check_service
+from bluegreen.manifests.kinds.windows import DeclaredCalendar
 from bluegreen.manifests.schema.fields import TOGETHER, Field, Unreadable, meant_object
 from bluegreen.manifests.schema.pod import PodTemplate, pod
 
@@ -28,6 +29,7 @@ class DeclaredObjects:
     policies: list[DeclaredPolicy] = field(factory=list[DeclaredPolicy])
     services: list[DeclaredService] = field(factory=list[DeclaredService])
     templates: list[DeclaredTemplate] = field(factory=list[DeclaredTemplate])
+    calendars: list[DeclaredCalendar] = field(factory=list[DeclaredCalendar])
 
     @cached_property
     def services_by_name(self) -> dict[tuple[str, str], DeclaredService]:

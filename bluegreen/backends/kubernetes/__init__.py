@@ -42,6 +42,7 @@ from attrs import frozen
 from bluegreen import deprecated_names
 from bluegreen.backends.kubernetes.adapters import Declarations, FollowedReplicaSets, open_routers
 from bluegreen.backends.kubernetes.cache.informer import Informers
+from bluegreen.backends.kubernetes.calendars import ClusterCalendars
 from bluegreen.backends.kubernetes.client.api import QPS, Api, RequestInterceptor
 from bluegreen.backends.kubernetes.client.api import connect as connect_api
 from bluegreen.backends.kubernetes.client.errors import Forbidden, NotFound
@@ -195,7 +196,7 @@ async def backend_for(
             measuring = connect_metrics(rollout, replicas, services={}, own=own)
             providers = declarations.providers = await stack.enter_async_context(measuring)
         yield Backend(
-            workloads, routers, records, providers, runner, secrets, prepare=declarations.prepare, lease=lease
+            workloads, routers, records, providers, runner, secrets, prepare=declarations.prepare, lease=lease, _calendars=ClusterCalendars(api, warns=drive),
         )
 
 

@@ -18,7 +18,9 @@ from bluegreen.backends.kubernetes.client.kinds import (
     HTTP_ROUTE,
     JOB,
     LEASE,
+    NAMESPACE,
     POD,
+    RELEASE_CALENDAR,
     REPLICA_SET,
     ROLLOUTS,
     SECRET,
@@ -108,6 +110,19 @@ def manifest(rollouts: Collection[Rollout], namespace: str, account: str = "blue
         },
     ]
     return to_yaml(documents)
+
+
+def calendar_manifest(namespace: str, account: str) -> str:
+    """Return YAML for a ClusterRole and its binding that let an account read the release calendars of its namespace."""
+    group = "rbac.authorization.k8s.io"
+    metadata = {"name": f"bluegreen-calendars:{namespace}:{account}"}
+    rules = [_rule(RELEASE_CALENDAR, ["list", "watch"]), {**_rule(NAMESPACE, ["get"]), "resourceNames": [namespace]}]
+    binding = {
+        "roleRef": {"apiGroup": group, "kind": "ClusterRole", **metadata},
+        "subjects": [{"kind": "ServiceAccount", "name": account, "namespace": namespace}],
+    }
+    role = {"apiVersion": f"{group}/v1", "kind": "ClusterRole", "metadata": metadata}
+    return to_yaml([{**role, "rules": rules}, {**role, "kind": "ClusterRoleBinding", **binding}])
 
 
 def rules_of(*rights: Rights) -> list[dict[str, Any]]:

@@ -50,6 +50,7 @@ from bluegreen.backends.local.records import LocalRecords, pin_records
 from bluegreen.backends.local.router import LocalRouter
 from bluegreen.backends.local.secrets import DirectorySecrets
 from bluegreen.backends.local.state import access, inventory, members
+from bluegreen.backends.local.state.calendars import CalendarFiles
 from bluegreen.backends.local.state.declarations import SecretCopies
 from bluegreen.backends.local.state.lock import BeingDeleted, DriverLock, is_doomed, is_half_deleted, require_held
 from bluegreen.backends.local.state.log_times import LogLine, read_lines
@@ -161,6 +162,7 @@ async def connect(
     """
     location = place(state_dir, rollout.name, rollout.namespace)
     secrets = sources = SecretSources(SecretCopies(location), rollout, secrets, objects)
+    new_backend = partial(Backend, _calendars=CalendarFiles(location.state_dir))
     with ExitStack() as cleanup:
         if not drive:
             _create_if_new(location)
@@ -170,7 +172,7 @@ async def connect(
             routers = _in_order(rollout, service, map(ReadOnlyRouter, gateways))
             try:
                 providers = {} if metrics is None else metrics
-                yield Backend(workloads, routers, records, providers, hooks, secrets, prepare=_refuse_unrunnable)
+                yield new_backend(workloads, routers, records, providers, hooks, secrets, prepare=_refuse_unrunnable)
             finally:
                 await close_all(gateways)
                 await proxy.close()
@@ -184,7 +186,7 @@ async def connect(
         try:
             workloads.store.pin(partial(require_held, lock))
             pin_records(records, partial(require_held, lock))
-            parts = Backend(workloads, (), records, {} if metrics is None else metrics, hooks, secrets)
+            parts = new_backend(workloads, (), records, {} if metrics is None else metrics, hooks, secrets)
             async with _supervised(sources, local_plan, location, workloads, proxy, parts) as backend:
                 yield backend
         finally:

@@ -198,15 +198,16 @@ def install(
 @click.command("rbac")
 @manifest_option
 @click.option("--account", default="bluegreen", show_default=True, help="Name of the ServiceAccount.")
+@click.option("--calendars", is_flag=True, help="Add a ClusterRole to read release calendars, so that freezes apply.")
 @checking_command
-async def rbac(common: CommonOptions, screen: Screen, files: tuple[str, ...], account: str) -> Exit:
+async def rbac(common: CommonOptions, screen: Screen, files: tuple[str, ...], account: str, calendars: bool) -> Exit:
     """Print the ServiceAccount, Role and RoleBinding needed to release a manifest.
 
     They grant only the permissions that these rollouts need in their namespace. Pipe them into kubectl apply -f -.
 
     Example: bluegreen rbac -f shop.yaml
     """
-    from bluegreen.backends.kubernetes.rbac_manifest import manifest
+    from bluegreen.backends.kubernetes.rbac_manifest import calendar_manifest, manifest
 
     loaded = read(*files, elsewhere=("Service",))
     show_skipped_rollouts(loaded)
@@ -220,5 +221,6 @@ async def rbac(common: CommonOptions, screen: Screen, files: tuple[str, ...], ac
         )
         for namespace in namespaces
     ]
+    documents += [calendar_manifest(namespace, account) for namespace in namespaces if calendars]
     click.echo("---\n".join(documents), nl=False)
     return Exit.OK

@@ -24,7 +24,7 @@ from bluegreen.manifests.warning_groups import grouped_warnings
 from bluegreen.views.policy import policy_data, policy_lines
 from bluegreen.views.text import plural
 
-PARTS = ("RolloutPolicy", "Service", "AnalysisTemplate", "ClusterAnalysisTemplate")
+PARTS = ("RolloutPolicy", "Service", "AnalysisTemplate", "ClusterAnalysisTemplate", "ReleaseCalendar")
 _FILE_HELP = "Manifest file or directory, or - for standard input. Can be repeated. The same as a FILE argument."
 _CHANGED_HELP = (
     "Treat the files as a list of changed files, as in a Git hook. Skip those that are not part of a rollout, and "

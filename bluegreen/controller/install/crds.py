@@ -19,12 +19,15 @@ from bluegreen.backends.kubernetes.client.kinds import (
     ANALYSIS_TEMPLATE,
     CLUSTER_ANALYSIS_TEMPLATE,
     EXPERIMENT,
+    NAMESPACE,
     OWN_ROLLOUT,
+    RELEASE_CALENDAR,
     ROLLOUT,
     ROLLOUT_POLICY,
     Kind,
     Object,
 )
+from bluegreen.controller.install.calendar_schema import CALENDAR_SCHEMA
 from bluegreen.manifests.analysis.templates import RUN, TEMPLATE
 from bluegreen.manifests.json_schema.document import SPECS
 from bluegreen.manifests.json_schema.shapes import Schema
@@ -111,7 +114,7 @@ _ROLLOUT_STATUS: Final[Schema] = {**_OBJECT, "properties": {"duration": _DURATIO
 _OWN_ROLLOUT_STATUS: Final[Schema] = {**_ROLLOUT_STATUS, "default": {"observedGeneration": -1}}
 """A status schema whose default marks a new object as unprocessed. Otherwise Flux and Helm would consider it ready."""
 
-CLUSTER_WIDE: Final = (CLUSTER_ANALYSIS_TEMPLATE,)
+CLUSTER_WIDE: Final = (CLUSTER_ANALYSIS_TEMPLATE, RELEASE_CALENDAR, NAMESPACE)
 """The cluster-scoped kinds."""
 
 _AGE: Final = ("Age", "date", ".metadata.creationTimestamp")
@@ -154,9 +157,10 @@ def argo_crds() -> list[Object]:
 
 
 def bluegreen_crds() -> list[Object]:
-    """Return bluegreen's own CRDs: Rollout and RolloutPolicy."""
+    """Return bluegreen's own CRDs."""
     return [
         _definition(OWN_ROLLOUT, "", _OWN_ROLLOUT, _ROLLOUT_COLUMNS, _ROLLOUT_SUBRESOURCES, _OWN_ROLLOUT_STATUS),
+        _definition(RELEASE_CALENDAR, "", CALENDAR_SCHEMA, (("Description", "string", ".spec.windows[0].description"), _AGE)),
         _definition(ROLLOUT_POLICY, "", _ROLLOUT_POLICY, _POLICY_COLUMNS),
     ]
 

@@ -13,8 +13,10 @@ from bluegreen.backends.kubernetes.client.kinds import (
     DEPLOYMENT,
     EXPERIMENT,
     LEASE,
+    NAMESPACE,
     OWN_ROLLOUT,
     POD,
+    RELEASE_CALENDAR,
     REPLICA_SET,
     ROLLOUT,
     ROLLOUT_POLICY,
@@ -45,6 +47,8 @@ _CONTROLLER: Final[Rights] = {
     ANALYSIS_RUN: (
         "list watch create patch delete: create an AnalysisRun for each analysis; run AnalysisRuns that users create"
     ),
+    RELEASE_CALENDAR: "list watch: hold promotions outside release windows and during a freeze",
+    NAMESPACE: f"{READ}: match the `namespaceSelector` of a ReleaseCalendar",
     POD: "watch: find out why a revision is not ready",
     _subresource(POD, "eviction"): "create: restart pods for restartAt",
     Kind("v1", "Event", "events"): "list create patch: record Events; find out why a Job has no pod",
@@ -94,7 +98,7 @@ OWN_NAMESPACE: Final = lease_rules(NAME)
 _VIEW: Final[Rights] = dict.fromkeys(
     (
         *(*_ROLLOUTS, ROLLOUT_POLICY, ANALYSIS_TEMPLATE, CLUSTER_ANALYSIS_TEMPLATE, ANALYSIS_RUN, EXPERIMENT),
-        *(REPLICA_SET, POD, DEPLOYMENT),
+        *(REPLICA_SET, POD, DEPLOYMENT, RELEASE_CALENDAR),
     ),
     READ,
 )

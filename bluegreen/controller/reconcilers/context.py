@@ -10,6 +10,7 @@ from attrs import field, frozen
 from bluegreen.backends.kubernetes import Connection
 from bluegreen.backends.kubernetes.cache.informer import Informers
 from bluegreen.backends.kubernetes.client.kinds import Kind, Object
+from bluegreen.controller.declaration.calendars import CalendarCache
 from bluegreen.controller.declaration.spec_reader import SpecReader
 from bluegreen.controller.reconcilers.shared_listing import SharedListing
 from bluegreen.controller.status.writer import StatusWriter
@@ -46,5 +47,6 @@ class Dependencies:
     """The status fields that the installed CRDs lack. See `StatusStore`."""
     busy: Callable[[], bool] = bool
     """Returns True if objects are waiting for a free worker."""
+    calendars: CalendarCache | None = None
     statuses: StatusWriter = field(factory=StatusWriter)
     listing: SharedListing = field(factory=SharedListing)

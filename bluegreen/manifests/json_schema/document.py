@@ -10,6 +10,7 @@ from bluegreen.manifests.json_schema.policy import POLICY_SPEC
 from bluegreen.manifests.json_schema.providers import PROVIDER
 from bluegreen.manifests.json_schema.rollout import ARGO_ROLLOUT_SPEC, OWN_ROLLOUT_SPEC
 from bluegreen.manifests.json_schema.shapes import Schema, object_of, reference, untyped
+from bluegreen.manifests.json_schema.windows import CALENDAR_SPEC
 
 _ARGO: Final = "argoproj.io/v1alpha1"
 _OWN: Final = "bluegreen.dev/v1alpha1"
@@ -19,6 +20,7 @@ SPECS: Final = {
     (_OWN, "RolloutPolicy"): POLICY_SPEC,
     (_ARGO, "AnalysisTemplate"): TEMPLATE_SPEC,
     (_ARGO, "ClusterAnalysisTemplate"): TEMPLATE_SPEC,
+    (_OWN, "ReleaseCalendar"): CALENDAR_SPEC,
     (_ARGO, "AnalysisRun"): RUN_SPEC,
     ("v1", "Service"): SERVICE_SPEC,
 }

@@ -20,6 +20,7 @@ from bluegreen.manifests.json_schema.shapes import (
     typed,
     untyped,
 )
+from bluegreen.manifests.json_schema.windows import WINDOWS
 from bluegreen.manifests.kinds.policy import DefaultFor
 
 
@@ -123,6 +124,7 @@ _POLICY: Final = {
     ),
     "local": object_of("Settings for the local backend, which runs replicas as processes.", _LOCAL),
     "gates": {**list_of("Gates from plugins.", _GATE), "type": ["array", "object"], "maxProperties": 0},
+    "windows": WINDOWS,
     "hooks": object_of("Commands, webhooks or Jobs that run during a release.", _HOOKS),
     "metrics": map_of(
         'Extra settings for metrics. Each key is TEMPLATE/METRIC, METRIC, or "*" for all metrics.',

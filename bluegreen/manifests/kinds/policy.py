@@ -14,6 +14,7 @@ from bluegreen.core.spec import GateSpec, LocalSpec, OnFailure, ProbeSpec, Route
 from bluegreen.errors import SpecError, did_you_mean, nearest
 from bluegreen.manifests.analysis.metric_rules import SettingsByMetric, default_metric_settings, metric_settings
 from bluegreen.manifests.kinds.hooks import hooks
+from bluegreen.manifests.kinds.windows import windows
 from bluegreen.manifests.schema.fields import (
     Field,
     Reader,
@@ -78,6 +79,8 @@ def policy(at: Field) -> DeclaredPolicy:
     spec = at.child("spec")
     is_default = spec.is_mapping and spec.child("defaultFor").value is not None
     elsewhere = dict.fromkeys(POLICY, "the policy of a single rollout, not in a default policy") if is_default else None
+    if elsewhere:
+        elsewhere["windows"] = "a ReleaseCalendar, which applies to many rollouts, not in a default policy"
     try:
         values = fields(spec, {**_FOR, **(DEFAULT if is_default else POLICY)}, elsewhere=elsewhere)
     except Unreadable:
@@ -208,6 +211,7 @@ POLICY: Mapping[str, Reader] = {
     "onFailure": choice(OnFailure),
     "local": _local,
     "gates": _gates,
+    "windows": windows,
     "hooks": hooks,
     "metrics": metric_settings,
 }

@@ -224,6 +224,11 @@ class Api:
             if not is_ordered or now_s() - began_s < HEARTBEAT_S / 2:  # the caller decides how soon to try again
                 return
 
+    async def is_starting(self) -> bool:
+        """Return True if the API server is not ready, so that it may wrongly report a kind as missing."""
+        readiness: ServerReadiness | None = getattr(self, "_readiness", None)  # see `server_time_s`
+        return readiness is not None and await readiness.is_starting()
+
     def server_url(self) -> str:
         """Return the API server's URL."""
         return self._transport.server

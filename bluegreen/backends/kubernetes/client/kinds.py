@@ -72,6 +72,7 @@ def new_write() -> dict[str, str]:
 
 SERVICE: Final = Kind("v1", "Service", "services")
 POD: Final = Kind("v1", "Pod", "pods")
+NAMESPACE: Final = Kind("v1", "Namespace", "namespaces", namespaced=False)
 CONFIG_MAP: Final = Kind("v1", "ConfigMap", "configmaps")
 SECRET: Final = Kind("v1", "Secret", "secrets")
 REPLICA_SET: Final = Kind("apps/v1", "ReplicaSet", "replicasets")

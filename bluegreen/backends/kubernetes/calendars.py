@@ -1,0 +1,167 @@
+"""Reads the cluster's ReleaseCalendar objects, and finds those that apply to a namespace."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections.abc import Mapping
+from contextlib import aclosing
+from typing import TYPE_CHECKING, Final
+
+from attrs import field, frozen
+
+from bluegreen.backends.kubernetes.client.api import Api
+from bluegreen.backends.kubernetes.client.errors import Forbidden, NotFound
+from bluegreen.backends.kubernetes.client.kinds import NAMESPACE, RELEASE_CALENDAR, Kind, Object, labels_of
+from bluegreen.backends.last_observed import LastObserved
+from bluegreen.core.spec import Rollout
+from bluegreen.core.spec.windows import Calendar
+from bluegreen.errors import BackendError, PermanentBackendError, SpecError
+
+if TYPE_CHECKING:
+    from bluegreen.manifests.kinds.windows import DeclaredCalendar
+
+_DISCOVERY: Final = Kind(RELEASE_CALENDAR.version, "APIResourceList", "")
+log = logging.getLogger("bluegreen")
+
+
+@frozen
+class CalendarList:
+    """The result of listing the cluster's calendars.
+
+    `invalid` has a message for each calendar that has errors. `forbidden` is True if the CRD exists, but the account
+    may not list its objects. `version` is the list's resourceVersion, or empty if nothing could be listed.
+    """
+
+    calendars: tuple[DeclaredCalendar, ...] = ()
+    invalid: tuple[str, ...] = ()
+    forbidden: bool = False
+    version: str = field(default="", eq=False)
+
+    def needs_labels(self, namespace: str) -> bool:
+        """Return True if a selector depends on the labels of this namespace."""
+        return any(entry.needs_labels(namespace) for entry in self.calendars)
+
+    def selected(self, namespace: str, labels: Mapping[str, str] | None) -> tuple[Calendar, ...]:
+        """Return the calendars that apply to a namespace. If `labels` is None, omit those that depend on them."""
+        decided = (entry for entry in self.calendars if labels is not None or not entry.needs_labels(namespace))
+        return tuple(entry.calendar for entry in decided if entry.selects(namespace, labels or {}))
+
+
+class CalendarLister:
+    """Lists the cluster's calendars. It parses an object only when it has changed."""
+
+    def __init__(self, api: Api) -> None:
+        self._api = api
+        self._parsed: dict[tuple[str, str], DeclaredCalendar | str] = {}
+        self._is_missing = False
+        self._is_forbidden = False
+
+    async def read(self) -> CalendarList:
+        """Return the calendars. A missing CRD means that there are none. Raises `BackendError` after other failures."""
+        if self._is_forbidden and self._is_missing and not await is_installed(self._api):
+            return CalendarList()
+        try:
+            objects, version = await self._api.list(RELEASE_CALENDAR, "")
+        except Forbidden:  # the API server checks permissions before it looks for the kind
+            self._is_forbidden = True
+            return CalendarList(forbidden=True) if await is_installed(self._api) else await self._missing()
+        except NotFound:
+            return await self._missing()
+        self._is_missing = self._is_forbidden = False
+        keys = [(body["metadata"]["name"], body["metadata"]["resourceVersion"]) for body in objects]
+        self._parsed = {key: self._parsed.get(key) or _parse(body) for key, body in zip(keys, objects, strict=True)}
+        calendars = tuple(entry for entry in self._parsed.values() if not isinstance(entry, str))
+        invalid = tuple(entry for entry in self._parsed.values() if isinstance(entry, str))
+        return CalendarList(calendars, invalid, version=version)
+
+    async def _missing(self) -> CalendarList:
+        # An API server that has just started briefly reports every custom resource as missing.
+        if not self._is_missing and await self._api.is_starting():
+            raise BackendError("cannot list releasecalendars: the API server is not ready")
+        self._is_missing = True
+        return CalendarList()
+
+
+async def is_installed(api: Api) -> bool:
+    """Return True if the cluster has the ReleaseCalendar CRD. Every account may read API discovery."""
+    try:
+        discovery = await api.get(_DISCOVERY, "", "")
+    except NotFound:
+        return False
+    return any(resource["name"] == RELEASE_CALENDAR.plural for resource in discovery.get("resources") or ())
+
+
+async def namespace_labels(api: Api, namespace: str) -> Mapping[str, str]:
+    """Return the labels of a namespace. Raises `BackendError`."""
+    return labels_of(await api.get(NAMESPACE, "", namespace))
+
+
+async def wait_for_calendars(api: Api, version: str) -> None:
+    """Wait until a calendar has changed after the resourceVersion `version`. Raises `BackendError` if a watch fails."""
+    while True:
+        async with aclosing(api.watch(RELEASE_CALENDAR, "", version)) as events:
+            async for event_type, body in events:
+                if event_type != "BOOKMARK":
+                    return
+                version = body["metadata"]["resourceVersion"]
+        await asyncio.sleep(1.0)
+
+
+def _parse(body: Object) -> DeclaredCalendar | str:
+    from bluegreen.manifests.calendars import calendar_of  # slow to import, and most clusters have no calendar
+
+    try:
+        return calendar_of(body)
+    except SpecError as error:
+        return str(error.problems[0])
+
+
+class ClusterCalendars:
+    """The calendars of a rollout that runs without the controller. Calling it returns those that apply.
+
+    A calendar that the account may not read, or that is invalid, is left out. With `warns`, each such case is logged
+    once. A temporary failure is raised, so it holds the promotion until a read succeeds.
+    """
+
+    def __init__(self, api: Api, *, warns: bool) -> None:
+        self._api = api
+        self._lister = CalendarLister(api)
+        self._warns = warns
+        self._warned = set[str]()
+        self._seen = LastObserved("")
+
+    async def __call__(self, rollout: Rollout) -> tuple[Calendar, ...]:
+        """Return the rollout's calendars, from uncached reads."""
+        namespace = rollout.namespace
+        remedy = "bluegreen rbac --calendars prints the permissions"
+        labels = None
+        try:
+            listed = await self._lister.read()
+            if listed.needs_labels(namespace):
+                try:
+                    labels = await namespace_labels(self._api, namespace)
+                except Forbidden:
+                    cause = f"this account may not get namespace {namespace}"
+                    self._warn(f"release calendars that select namespaces by label are ignored: {cause}; {remedy}")
+        except PermanentBackendError as error:
+            self._warn(f"release calendars and freezes are ignored: {error}")
+            return ()
+        if listed.forbidden:
+            self._warn(f"release calendars and freezes are ignored: this account may not list them; {remedy}")
+        for problem in listed.invalid:
+            self._warn(f"an invalid release calendar is ignored: {problem}")
+        calendars = listed.selected(namespace, labels)
+        self._seen.observe(listed.version if calendars else "")
+        return calendars
+
+    async def changed(self) -> None:
+        """Wait until a calendar has changed. Nothing is watched unless one applied at the last observation."""
+        version = self._seen.wait()
+        self._seen.value = ""
+        await (wait_for_calendars(self._api, version) if version else asyncio.Event().wait())
+
+    def _warn(self, message: str) -> None:
+        if self._warns and message not in self._warned:
+            self._warned.add(message)
+            log.warning("%s", message)

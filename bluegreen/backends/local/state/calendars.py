@@ -1,0 +1,131 @@
+"""The release calendars of one machine: the manifest files in `calendars/` in the state directory."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import os
+import tempfile
+from collections.abc import Mapping
+from pathlib import Path
+from typing import TYPE_CHECKING, Final, TypeAlias
+
+from bluegreen.backends.last_observed import LastObserved
+from bluegreen.core.spec import JSON, Rollout
+from bluegreen.core.spec.windows import Calendar
+from bluegreen.errors import PermanentBackendError, SpecError
+from bluegreen.io.file_watch import FileWatch
+
+if TYPE_CHECKING:
+    from bluegreen.manifests.kinds.windows import DeclaredCalendar
+
+FOLDER: Final = "calendars"
+"""The name has no dot, so no version mistakes it for a rollout's folder."""
+POLL_S: Final = 0.25
+"""The shortest time between two checks for a change, in seconds."""
+_SUFFIXES: Final = (".yaml", ".yml", ".json")
+_Stamps: TypeAlias = Mapping[Path, tuple[int, ...]]
+
+
+class CalendarFiles:
+    """Reads and writes the calendars of a state directory. Calling it returns those that apply to a rollout."""
+
+    def __init__(self, state_dir: Path) -> None:
+        self.folder = state_dir / FOLDER
+        self._seen = LastObserved[_Stamps | None](None)
+
+    async def __call__(self, rollout: Rollout) -> tuple[Calendar, ...]:
+        """Return the rollout's calendars. Raises `PermanentBackendError` if a file cannot be read."""
+        stamps = self._stamps()
+        self._seen.observe(stamps)
+        declared = [calendar for path in stamps for calendar in _read(path)]
+        return tuple(entry.calendar for entry in declared if entry.selects(rollout.namespace, {}))
+
+    async def changed(self) -> None:
+        """Wait until a file has changed. If the last observation needed no calendars, nothing is watched."""
+        seen = self._seen.wait()
+        self._seen.value = None
+        if seen is None:
+            await asyncio.Event().wait()
+        while True:
+            with FileWatch([self.folder, *(seen or ())]) as files:
+                if self._stamps() != seen:
+                    return
+                await asyncio.sleep(POLL_S)
+                await files.changed
+
+    def all(self) -> tuple[list[DeclaredCalendar], list[PermanentBackendError]]:
+        """Return the valid calendars, and an error for each file that cannot be read."""
+        calendars: list[DeclaredCalendar] = []
+        errors: list[PermanentBackendError] = []
+        for path in self._stamps():
+            try:
+                calendars += _read(path)
+            except PermanentBackendError as error:
+                errors.append(error)
+        return calendars, errors
+
+    def save(self, body: Mapping[str, JSON]) -> None:
+        """Store a ReleaseCalendar durably, in place of one that was saved with the same name."""
+        self.folder.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+        if not self.folder.is_dir():
+            self.folder.mkdir(exist_ok=True)
+            self.folder.chmod(0o755)  # several users may share a state directory
+            _sync(self.folder.parent)
+        with tempfile.TemporaryDirectory(prefix=".", dir=self.folder) as scratch:
+            new = Path(scratch) / "new"
+            new.write_text(json.dumps(body, indent=2, ensure_ascii=False) + "\n", encoding="utf-8")
+            new.chmod(0o644)
+            _sync(new)
+            new.replace(self._path(body["metadata"]["name"]))
+        _sync(self.folder)
+
+    def remove(self, name: str) -> bool:
+        """Remove the calendar that was saved with this name. Return False if there is none."""
+        try:
+            self._path(name).unlink()
+        except FileNotFoundError:
+            return False
+        return True
+
+    def _path(self, name: str) -> Path:
+        return self.folder / f"{name}.json"
+
+    def _stamps(self) -> _Stamps:
+        """Return the calendar files, each with values that change when the file does."""
+        try:
+            names = sorted(os.listdir(self.folder))
+        except FileNotFoundError:
+            return {}
+        except OSError as error:
+            message = f"cannot read {self.folder}: {error.strerror}"
+            raise PermanentBackendError(message, remedy="make it a readable directory, or remove it") from None
+        paths = (self.folder / name for name in names if name.endswith(_SUFFIXES) and not name.startswith("."))
+        return {path: _stamp(path) for path in paths}
+
+
+def _read(path: Path) -> list[DeclaredCalendar]:
+    from bluegreen.manifests.calendars import calendars_in_files  # slow to import, and most machines have no calendar
+
+    try:
+        return calendars_in_files([str(path)])
+    except SpecError as error:
+        if not os.path.lexists(path):  # it has just been removed
+            return []
+        raise PermanentBackendError(str(error.problems[0]), remedy="correct or remove the file") from None
+
+
+def _stamp(path: Path) -> tuple[int, ...]:
+    try:
+        status = path.stat()
+    except OSError:
+        return ()
+    return status.st_ino, status.st_size, status.st_ctime_ns
+
+
+def _sync(path: Path) -> None:
+    descriptor = os.open(path, os.O_RDONLY)
+    try:
+        os.fsync(descriptor)
+    finally:
+        os.close(descriptor)

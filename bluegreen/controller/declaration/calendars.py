@@ -1,0 +1,145 @@
+"""Keeps the cluster's ReleaseCalendar objects in memory for the controller, and reads them again before a promotion.
+
+Engine steps read the calendars from the API server, and decisions from the informer cache use the last result. An
+informer would not do: for up to 30 seconds after the CRD is installed, the two would contradict each other.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections.abc import AsyncGenerator, Callable
+from contextlib import asynccontextmanager, suppress
+from datetime import datetime
+from typing import Final
+
+from bluegreen.backends.kubernetes.cache.informer import CacheMiss, Mark
+from bluegreen.backends.kubernetes.calendars import CalendarList, CalendarLister, namespace_labels, wait_for_calendars
+from bluegreen.backends.kubernetes.client.api import Api
+from bluegreen.backends.kubernetes.client.kinds import RELEASE_CALENDAR
+from bluegreen.controller.runtime.cached_client import CachedClient
+from bluegreen.core.snapshot import Unobserved
+from bluegreen.core.spec import Rollout
+from bluegreen.core.spec.windows import Calendar
+from bluegreen.errors import BackendError, PermanentBackendError
+
+CALENDARS: Final[Mark] = f"{RELEASE_CALENDAR.plural}.{RELEASE_CALENDAR.group} "
+"""The mark of the rollouts that are reconciled when a calendar changes."""
+UNAVAILABLE_S: Final = 30.0
+"""Seconds between two reads while the CRD is missing or the permission is lacking."""
+RETRY_S: Final = 5.0
+"""Seconds until the next read after a failed read or watch."""
+_REMEDY: Final = "apply the output of bluegreen install again, which grants the permission"
+log = logging.getLogger("bluegreen")
+
+
+class CalendarCache:
+    """The calendars of all rollouts of a controller. `on_change` is called when a read has a new result.
+
+    A controller for one namespace (`namespaced`) usually has only a Role, which cannot grant access to calendars. If it
+    may not list them, none apply. For any other controller, that holds all promotions.
+    """
+
+    def __init__(self, api: Api, on_change: Callable[[], None], *, namespaced: bool = False) -> None:
+        self._api = api
+        self._lister = CalendarLister(api)
+        self._on_change = on_change
+        self._namespaced = namespaced
+        self._listed: CalendarList | None = None
+        """The result of the last read, or None if it failed."""
+        self._logged = ""
+        self._reading = asyncio.Lock()
+        self._reads = 0
+        """The number of reads that have started."""
+        self._succeeded = 0
+        """The number of the last read that succeeded."""
+        self._available = asyncio.Event()
+
+    async def read(self, rollout: Rollout) -> tuple[Calendar, ...]:
+        """Return the rollout's calendars, from uncached reads. Raises `BackendError` if any is unknown."""
+        listed = await self._refresh()
+        if error := self._error(listed):
+            raise error
+        return await _selected(listed, self._api, rollout.namespace)
+
+    async def cached(self, cache: CachedClient, rollout: Rollout, now: datetime) -> tuple[Calendar, ...] | Unobserved:
+        """Return the rollout's calendars without an API request. Raises `BackendError` if that is not possible."""
+        cache.marks.add(CALENDARS)
+        if self._listed is None:
+            raise CacheMiss("the release calendars have not been read")
+        if error := self._error(self._listed):
+            return Unobserved(now, str(error), permanent=True)
+        return await _selected(self._listed, cache, rollout.namespace)
+
+    @asynccontextmanager
+    async def watching(self) -> AsyncGenerator[None]:
+        """Keep the calendars up to date while the block is open."""
+        task = asyncio.create_task(self._watch(), name="watch releasecalendars")
+        try:
+            yield
+        finally:
+            task.cancel()
+            await asyncio.wait([task])
+
+    async def _watch(self) -> None:
+        while True:
+            try:
+                if version := (await self._refresh()).version:
+                    await wait_for_calendars(self._api, version)
+                else:
+                    self._available.clear()
+                    with suppress(TimeoutError):
+                        async with asyncio.timeout(UNAVAILABLE_S):
+                            await self._available.wait()
+            except Exception as error:
+                if not isinstance(error, BackendError):
+                    log.exception("the watch on releasecalendars failed and will be restarted")
+                await asyncio.sleep(RETRY_S)
+
+    async def _refresh(self) -> CalendarList:
+        """Return the result of a read that started after this call. Concurrent callers share one read."""
+        before = self._reads
+        async with self._reading:
+            if self._succeeded > before and self._listed is not None:
+                return self._listed
+            self._reads += 1
+            previous = self._listed
+            try:
+                listed = await self._lister.read()
+            except BaseException:
+                self._listed = None
+                raise
+            self._listed = listed
+            self._succeeded = self._reads
+        if listed.version:
+            self._available.set()
+        if listed != previous:
+            self._log(listed)
+            self._on_change()
+        return listed
+
+    def _error(self, listed: CalendarList) -> PermanentBackendError | None:
+        """Return the reason why no promotion may start, or None."""
+        if listed.forbidden and not self._namespaced:
+            return PermanentBackendError("the controller may not list releasecalendars.bluegreen.dev", remedy=_REMEDY)
+        if listed.invalid:
+            return PermanentBackendError(listed.invalid[0], remedy="correct or delete that calendar")
+        return None
+
+    def _log(self, listed: CalendarList) -> None:
+        message = ""
+        if error := self._error(listed):
+            message = f"promotions are held because the release calendars cannot be read: {error}"
+        elif listed.forbidden:
+            message = (
+                "release calendars and freezes do not apply: this controller manages one namespace, and may not list "
+                "releasecalendars.bluegreen.dev; see docs/how-to/release-windows.md"
+            )
+        if message and message != self._logged:
+            log.warning("%s", message)
+        self._logged = message
+
+
+async def _selected(listed: CalendarList, api: Api, namespace: str) -> tuple[Calendar, ...]:
+    labels = await namespace_labels(api, namespace) if listed.needs_labels(namespace) else None
+    return listed.selected(namespace, labels)

@@ -1,0 +1,178 @@
+"""Read release windows, and the ReleaseCalendar objects that apply them to many rollouts."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from contextlib import suppress
+from datetime import UTC, datetime, timedelta, tzinfo
+from typing import Final
+from zoneinfo import ZoneInfo, available_timezones
+
+from attrs import frozen
+
+from bluegreen.core.spec import JSON, BlueGreen, Rollout, RolloutPolicy, Window, WindowKind
+from bluegreen.core.spec.windows import Calendar
+from bluegreen.core.units import UnitError, duration_s
+from bluegreen.errors import SpecError, did_you_mean
+from bluegreen.manifests.schema.fields import Field, Reader, Unreadable, fields, items
+from bluegreen.manifests.schema.object_meta import name_and_namespace
+from bluegreen.manifests.schema.readers import any_text, anything, choice, string_map, text
+
+NAME_LABEL: Final = "kubernetes.io/metadata.name"
+"""The label that Kubernetes gives every namespace. Its value is the namespace's name."""
+OPERATORS: Final = ("In", "NotIn", "Exists", "DoesNotExist")
+TIME_PATTERN: Final = (
+    "^[0-9]{4}-[0-9]{2}-[0-9]{2}([T ][0-9]{2}:[0-9]{2}(:[0-9]{2}([.][0-9]+)?)? ?(Z|[+-][0-9]{2}(:?[0-9]{2})?)?)?$"
+)
+TIME_EXAMPLES: Final = "use a value such as 2030-12-24, 2030-12-24T18:00 or 2030-12-24T18:00+01:00"
+_DATE_LENGTH: Final = len("2030-12-24")
+
+
+@frozen
+class LabelRequirement:
+    """One condition of a namespace selector. `operator` is one of `OPERATORS`."""
+
+    key: str
+    operator: str
+    values: tuple[str, ...] = ()
+
+    def holds(self, labels: Mapping[str, str]) -> bool:
+        """Return True if the labels meet this condition."""
+        found = labels.get(self.key) in self.values if self.values else self.key in labels
+        return found == (self.operator in ("In", "Exists"))
+
+
+@frozen
+class DeclaredCalendar:
+    """A ReleaseCalendar. An empty `selector` selects all namespaces. `body` is the object as it was written."""
+
+    calendar: Calendar
+    selector: tuple[LabelRequirement, ...]
+    body: Mapping[str, JSON]
+
+    def needs_labels(self, namespace: str) -> bool:
+        """Return True if the namespace's name alone does not decide whether the calendar applies to it."""
+        by_name = [term.holds({NAME_LABEL: namespace}) for term in self.selector if term.key == NAME_LABEL]
+        return all(by_name) and len(by_name) < len(self.selector)
+
+    def selects(self, namespace: str, labels: Mapping[str, str]) -> bool:
+        """Return True if the calendar applies to a namespace with this name and these labels."""
+        return all(term.holds({**labels, NAME_LABEL: namespace}) for term in self.selector)
+
+
+def parse_time(value: str, zone: tzinfo, *, is_end: bool = False) -> datetime:
+    """Parse a date, or a date and time, and return it in UTC. A value without an offset is a local time in `zone`.
+
+    A date means the start of that day, or with `is_end` the start of the next day. Raises `ValueError` if the value is
+    invalid.
+    """
+    if not re.fullmatch(TIME_PATTERN, value):
+        raise ValueError("not a date or a time")
+    try:
+        parsed = datetime.fromisoformat(value[: _DATE_LENGTH + 1] + value[_DATE_LENGTH + 1 :].replace(" ", ""))
+        if is_end and len(value) == _DATE_LENGTH:
+            parsed += timedelta(days=1)
+        return parsed.replace(tzinfo=parsed.tzinfo or zone, microsecond=0).astimezone(UTC)
+    except OverflowError:
+        raise ValueError("the date is out of range") from None
+
+
+def windows(at: Field) -> tuple[Window, ...]:
+    """Read a list of windows. `Rollout` validates the values."""
+    read = items(at, _window)
+    if len(read) < len(at.value):
+        raise Unreadable  # later errors would have the wrong index
+    return read
+
+
+def _window(at: Field) -> Window:
+    readers: Mapping[str, Reader] = {
+        "kind": choice(WindowKind),
+        "schedule": text,
+        "duration": _duration,
+        "from": anything,
+        "to": anything,
+        "timeZone": _time_zone,
+        "description": any_text,
+    }
+    values = fields(at, readers, {"kind": ("a window needs a kind", "write kind: allow or kind: deny")})
+    zone = values.get("timeZone", "UTC")
+    start = _time(at.child("from"), zone, is_end=False)
+    end = _time(at.child("to"), zone, is_end=True)
+    if not at.valid:
+        raise Unreadable
+    kind = values["kind"]
+    if end is not None and end <= datetime.now(UTC):
+        effect = "has no effect" if kind is WindowKind.DENY else "allows no more promotions"
+        at.child("to").warn(f"this window is over, so it {effect}", "remove it, or change its dates", rule="window-over")
+    schedule = values.get("schedule", "")
+    return Window(kind, schedule, values.get("duration", 0), start, end, zone, values.get("description", ""))
+
+
+def _duration(at: Field) -> int:
+    if not isinstance(at.value, str):
+        at.type_error("a duration", "use a value such as 30m or 8h")
+    try:
+        seconds = duration_s(at.value)
+    except UnitError as error:
+        days = re.fullmatch("([0-9]{1,4})d", at.value)
+        at.fail(str(error), f"write {int(days[1]) * 24}h" if days else error.remedy)
+    if seconds < 1:
+        at.fail("a window must last at least one second", "use a value such as 30m or 8h")
+    return round(seconds)
+
+
+def _time_zone(at: Field) -> str:
+    name = text(at)
+    try:
+        ZoneInfo(name)
+    except (LookupError, ValueError, OSError):
+        known = dict.fromkeys(sorted(available_timezones()) if at.problems.may_search() else ())
+        at.type_error("an IANA time zone", did_you_mean(name, known, "use a name such as Europe/Berlin or UTC"))
+    return name
+
+
+def _time(at: Field, zone: str, *, is_end: bool) -> datetime | None:
+    if at.value is None:
+        return None
+    with suppress(ValueError):
+        return parse_time(str(at.value), ZoneInfo(zone), is_end=is_end)
+    with suppress(Unreadable):
+        at.type_error("a date or a time", TIME_EXAMPLES)
+    return None
+
+
+def calendar(at: Field) -> DeclaredCalendar:
+    """Read a ReleaseCalendar document, and report its errors. The result is incomplete if there are any."""
+    name, _ = name_and_namespace(at)
+    spec = at.child("spec")
+    required = {"windows": ("a calendar needs windows", "write windows: [{kind: deny, from: DATE, to: DATE}]")}
+    try:
+        values = fields(spec, {"windows": windows, "namespaceSelector": _selector}, required)
+    except Unreadable:
+        return DeclaredCalendar(Calendar(name, ()), (), at.value)
+    try:
+        Rollout("any", BlueGreen("any"), policy=RolloutPolicy(windows=values["windows"]))
+    except SpecError as error:
+        for problem in error.problems:
+            spec.descend(problem.path[2:]).error(problem.message, problem.remedy)
+    return DeclaredCalendar(Calendar(name, values["windows"]), values.get("namespaceSelector", ()), at.value)
+
+
+def _selector(at: Field) -> tuple[LabelRequirement, ...]:
+    values = fields(at, {"matchLabels": string_map, "matchExpressions": lambda terms: items(terms, _requirement)})
+    labels = (LabelRequirement(key, "In", (value,)) for key, value in values.get("matchLabels", {}).items())
+    return (*labels, *values.get("matchExpressions", ()))
+
+
+def _requirement(at: Field) -> LabelRequirement:
+    required = {"key": ("the key of a label is required", ""), "operator": ("an operator is required", "")}
+    values = fields(at, {"key": text, "operator": text, "values": lambda listed: items(listed, any_text)}, required)
+    operator = values["operator"]
+    if operator not in OPERATORS:
+        at.child("operator").type_error("In, NotIn, Exists or DoesNotExist")
+    needs_values = operator in ("In", "NotIn")
+    if needs_values != bool(values.get("values")):
+        at.child("values").fail(f"the operator {operator} {'needs' if needs_values else 'takes no'} values")
+    return LabelRequirement(values["key"], operator, values.get("values", ()))
