@@ -3,12 +3,21 @@
 from __future__ import annotations
 
 import shlex
+from collections.abc import Iterable
+from contextlib import suppress
+from datetime import UTC, datetime
 from difflib import get_close_matches
 from functools import cache
+from typing import TYPE_CHECKING
 
-from bluegreen.cli.options import CommonOptions
+from bluegreen.cli.options import KUBERNETES, CommonOptions
 from bluegreen.deployment.stores.base import NoSuchRollout, RolloutHandle, RolloutStore
+from bluegreen.deployment.stores.calendars import CalendarStore, LocalCalendarStore
 from bluegreen.deployment.stores.selection import open_store
+from bluegreen.errors import BackendError
+
+if TYPE_CHECKING:
+    from bluegreen.manifests.kinds.windows import DeclaredCalendar
 
 
 @cache
@@ -22,6 +31,39 @@ def store_of(common: CommonOptions) -> RolloutStore:
         namespace=common.namespace,
         secrets=common.secrets,
     )
+
+
+async def calendar_store_of(common: CommonOptions) -> CalendarStore:
+    """Return the release calendars of the cluster or the state directory that the options select."""
+    if common.backend != KUBERNETES:
+        return LocalCalendarStore(common.state_dir)
+    from bluegreen.deployment.stores.cluster import ClusterRolloutStore  # The Kubernetes client is slow to import.
+    from bluegreen.deployment.stores.cluster_calendars import ClusterCalendarStore
+
+    store = store_of(common)
+    assert isinstance(store, ClusterRolloutStore)
+    return ClusterCalendarStore((await store.connection()).api)
+
+
+def hold_line(declared: DeclaredCalendar) -> str:
+    """Return why a calendar allows no promotion now, and until when. Return "" if it allows them."""
+    from bluegreen.core.windows import closure
+
+    closed = closure((declared.calendar,), datetime.now(UTC))
+    if closed is None:
+        return ""
+    return f"promotion is {closed.reason}" + (f" until {closed.local_time(closed.until)}" if closed.until else "")
+
+
+async def hold_notices(common: CommonOptions, handles: Iterable[RolloutHandle]) -> list[str]:
+    """Return a line for each calendar that holds the promotions of any of these rollouts now, if it can be read."""
+    lines = list[str]()
+    with suppress(BackendError):
+        store = await calendar_store_of(common)
+        for namespace in sorted({handle.namespace for handle in handles}):
+            calendars, errors = await store.all(namespace)
+            lines += [*filter(None, map(hold_line, calendars)), *(f"a calendar is invalid: {text}" for text in errors)]
+    return [f"note: {line}" for line in dict.fromkeys(lines)]
 
 
 def backend_line(common: CommonOptions) -> str:

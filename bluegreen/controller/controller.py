@@ -197,7 +197,16 @@ class Controller:
         enqueue = self.queue.add
         busy = self.queue.is_behind
         connection = Connection(self._connection.api, self._informers)
-        shared = Dependencies(connection, self._informers, specs, self._clock, self._on_event, enqueue, busy=busy, calendars=self._calendars)
+        shared = Dependencies(
+            connection,
+            self._informers,
+            specs,
+            self._clock,
+            self._on_event,
+            enqueue,
+            busy=busy,
+            calendars=self._calendars,
+        )
         self.leads = not self._dry_run
         try:
             async with asyncio.TaskGroup() as group:

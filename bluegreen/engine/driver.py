@@ -30,7 +30,7 @@ from bluegreen.engine.events import (
     SnapshotTaken,
     Transition,
 )
-from bluegreen.engine.observation import LOOK_TIMEOUT_S, Observation, WorldReader
+from bluegreen.engine.observation import LOOK_TIMEOUT_S, Observation, WorldReader, awaits_calendars
 from bluegreen.engine.observers import EventDispatcher
 from bluegreen.engine.release_log import ReleaseLog
 from bluegreen.engine.save_pace import SavePace
@@ -94,7 +94,7 @@ class Step:
         """
         if self.again_s == 0.0:
             return 0.0
-        waits = [missed_s if watched else POLL_BUSY_S]
+        waits = [missed_s if watched and not awaits_calendars(self.look.snapshot) else POLL_BUSY_S]
         if self.decision.wake_at is not None:
             waits.append((self.decision.wake_at - now).total_seconds())
         if self.again_s is not None:

@@ -10,6 +10,7 @@ from typing import TypeVar
 from attrs import evolve, frozen
 
 from bluegreen.core.python_gates import with_code_of
+from bluegreen.core.record import RECOVERING, Degraded, Healthy, Record
 from bluegreen.core.snapshot import (
     ActionFailure,
     LayerSeen,
@@ -20,7 +21,7 @@ from bluegreen.core.snapshot import (
     WorkloadsState,
     check_types,
 )
-from bluegreen.core.spec import Rollout
+from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.engine.clock import Clock
 from bluegreen.engine.tasks import Tasks
 from bluegreen.engine.unexpected_errors import UnexpectedErrors
@@ -40,6 +41,22 @@ def call_timeout_s(adapter: object, default_s: float) -> float:
     `call_timeout_s`. For all others, a short timeout keeps one hanging router from delaying a rollback on the rest.
     """
     return max(default_s, getattr(adapter, "call_timeout_s", 0.0))
+
+
+def needs_calendars(record: Record | None, template: RevisionId | None) -> bool:
+    """Return False if no promotion can follow, because the last attempt has ended and `template` starts no other.
+
+    An idle rollout therefore never reads the calendars, and neither does a rollback.
+    """
+    if record is None or record.request or template not in (None, record.current):
+        return True
+    phase = record.phase
+    return not (isinstance(phase, Healthy) or (isinstance(phase, Degraded) and phase.reason not in RECOVERING))
+
+
+def awaits_calendars(snapshot: Snapshot) -> bool:
+    """Return True if the calendars could not be read, but the next try may succeed."""
+    return isinstance(snapshot.calendars, Unobserved) and not snapshot.calendars.permanent
 
 
 @frozen
@@ -106,10 +123,12 @@ class WorldReader:
                 group.create_task(read_part(f"router {router.name}", router, _observer(router, rollout), RouterState))
                 for router in routers
             ]
-            calendars = self._start_read(group, "the calendars", self._backend._calendars, rollout)
             read_approvals = self._backend._approvals if rollout.policy.approvals else None
             approvals = self._start_read(group, "the approvals", read_approvals, rollout)
             workloads = await read_part("the workloads", adapter, lambda: adapter.observe(rollout), WorkloadsState)
+            template = workloads.value.template if isinstance(workloads, Observed) else None
+            read_calendars = self._backend._calendars if needs_calendars(stored.record, template) else None
+            calendars = self._start_read(group, "the calendars", read_calendars, rollout)
         layers = tuple(LayerSeen(router.name, part.result()) for router, part in zip(routers, parts, strict=True))
         snapshot = Snapshot(
             workloads,

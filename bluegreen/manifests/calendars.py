@@ -1,4 +1,4 @@
-"""Load ReleaseCalendar objects without a rollout. Every function raises `ManifestError` with all errors."""
+"""Load ReleaseCalendar objects without a rollout. The loaders raise `ManifestError` with all errors."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ import json
 from collections.abc import Mapping, Sequence
 
 from bluegreen.core.spec import JSON
+from bluegreen.errors import SpecError
 from bluegreen.manifests.assemble import assemble_calendars
 from bluegreen.manifests.kinds.windows import DeclaredCalendar
 from bluegreen.manifests.syntax.files import from_paths, from_text
@@ -16,6 +17,11 @@ def calendars_in_files(paths: Sequence[str]) -> list[DeclaredCalendar]:
     """Load the calendars in files or directories. There must be at least one."""
     problems = ProblemList()
     return assemble_calendars(", ".join(paths), from_paths(paths, problems), problems)
+
+
+def first_problem(error: SpecError) -> str:
+    """Return the first error of a calendar as one line, without the excerpt of the source."""
+    return str(error.problems[0]).partition("\n")[0]
 
 
 def calendar_of(body: Mapping[str, JSON]) -> DeclaredCalendar:

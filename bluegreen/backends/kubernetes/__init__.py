@@ -196,7 +196,15 @@ async def backend_for(
             measuring = connect_metrics(rollout, replicas, services={}, own=own)
             providers = declarations.providers = await stack.enter_async_context(measuring)
         yield Backend(
-            workloads, routers, records, providers, runner, secrets, prepare=declarations.prepare, lease=lease, _calendars=ClusterCalendars(api, warns=drive),
+            workloads,
+            routers,
+            records,
+            providers,
+            runner,
+            secrets,
+            prepare=declarations.prepare,
+            lease=lease,
+            _calendars=ClusterCalendars(api, warns=drive),
         )
 
 

@@ -109,12 +109,12 @@ async def wait_for_calendars(api: Api, version: str) -> None:
 
 
 def _parse(body: Object) -> DeclaredCalendar | str:
-    from bluegreen.manifests.calendars import calendar_of  # slow to import, and most clusters have no calendar
+    from bluegreen.manifests.calendars import calendar_of, first_problem  # slow to import
 
     try:
         return calendar_of(body)
     except SpecError as error:
-        return str(error.problems[0])
+        return first_problem(error)
 
 
 class ClusterCalendars:

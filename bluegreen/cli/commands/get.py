@@ -12,7 +12,7 @@ import click
 from attrs import evolve
 
 from bluegreen.cli.exit_codes import Exit
-from bluegreen.cli.lookup import copy_notice, find, store_of
+from bluegreen.cli.lookup import copy_notice, find, hold_notices, store_of
 from bluegreen.cli.options import LOCAL, CommonOptions, command, timeout_option
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.plain import echo
@@ -71,6 +71,8 @@ async def get(
     from bluegreen.cli.output.render import tree
 
     screen.draw(tree(view, view.at, screen.no_supervisor))
+    for notice in await hold_notices(common, [handle]) if view.phase != "Paused" else ():
+        echo(notice, err=True)
     return Exit.OK
 
 
@@ -111,6 +113,8 @@ async def list_(common: CommonOptions, screen: Screen) -> Exit:
 
         columns = ("NAME", "PHASE", "CURRENT", "STABLE", "IMAGE", "SUPERVISOR", "AVAILABLE")
         screen.draw(table(columns, [_cells(row) for row in rows]))
+        for notice in await hold_notices(common, handles):
+            echo(notice, err=True)
         needs_supervisor = False
         for handle, row in zip(handles, rows, strict=True):  # On standard error, so that scripts can read the table.
             if row["phase"] == "Unknown" and not row["down"]:

@@ -62,9 +62,10 @@ class CalendarCache:
             raise error
         return await _selected(listed, self._api, rollout.namespace)
 
-    async def cached(self, cache: CachedClient, rollout: Rollout, now: datetime) -> tuple[Calendar, ...] | Unobserved:
+    async def cached(self, cache: Api, rollout: Rollout, now: datetime) -> tuple[Calendar, ...] | Unobserved:
         """Return the rollout's calendars without an API request. Raises `BackendError` if that is not possible."""
-        cache.marks.add(CALENDARS)
+        if isinstance(cache, CachedClient):
+            cache.marks.add(CALENDARS)
         if self._listed is None:
             raise CacheMiss("the release calendars have not been read")
         if error := self._error(self._listed):

@@ -15,7 +15,7 @@ from bluegreen.manifests.kinds.windows import TIME_PATTERN
 _DATED: Final[Schema] = {"anyOf": [{"required": ["from"]}, {"required": ["to"]}]}
 _RECURRING: Final[Schema] = {"anyOf": [{"required": ["schedule"]}, {"required": ["duration"]}]}
 _RULES: Final[dict[str, Schema]] = {
-    "windows[]": {"oneOf": [{"required": ["schedule", "duration"], "not": _DATED}, {**_DATED, "not": _RECURRING}]},
+    "windows[]": {"oneOf": [{"required": ["schedule", "duration"], "not": _DATED}, {"not": _RECURRING}]},
     "schedule": {"pattern": r"^\s*\S+(\s+\S+){4}\s*$"},
     "duration": {"pattern": "^([0-9]+([.][0-9]+)?(h|m|s))+$"},
     "from": {"pattern": TIME_PATTERN},

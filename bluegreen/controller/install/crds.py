@@ -160,7 +160,9 @@ def bluegreen_crds() -> list[Object]:
     """Return bluegreen's own CRDs."""
     return [
         _definition(OWN_ROLLOUT, "", _OWN_ROLLOUT, _ROLLOUT_COLUMNS, _ROLLOUT_SUBRESOURCES, _OWN_ROLLOUT_STATUS),
-        _definition(RELEASE_CALENDAR, "", CALENDAR_SCHEMA, (("Description", "string", ".spec.windows[0].description"), _AGE)),
+        _definition(
+            RELEASE_CALENDAR, "", CALENDAR_SCHEMA, (("Description", "string", ".spec.windows[0].description"), _AGE)
+        ),
         _definition(ROLLOUT_POLICY, "", _ROLLOUT_POLICY, _POLICY_COLUMNS),
     ]
 

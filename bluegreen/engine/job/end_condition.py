@@ -22,6 +22,7 @@ from attrs import frozen
 
 from bluegreen.core.actions import Forget, Point, Retire
 from bluegreen.core.decide import Decision
+from bluegreen.core.decide.restrictions import window_name
 from bluegreen.core.record import (
     RECOVERING,
     Degraded,
@@ -37,6 +38,7 @@ from bluegreen.core.snapshot import Observed, Snapshot
 from bluegreen.core.spec import HookPoint, RevisionId, Rollout
 from bluegreen.engine.job.exit_code import Exit
 from bluegreen.engine.job.state import RolloutState
+from bluegreen.engine.observation import awaits_calendars
 from bluegreen.views.rollout import name_of, replica_shortfall, waits_for_replicas
 from bluegreen.views.unknown_replicas import unknown_live_revision
 
@@ -174,6 +176,8 @@ def _code_of_phase(until: Until, rollout: Rollout, decision: Decision, snapshot:
     match record.phase:
         case Degraded():
             return Exit.DEGRADED if _is_rolled_back(record, snapshot) and not _abort_hook_pending(decision) else None
+        case Paused(gate=gate) if gate == window_name(rollout) and awaits_calendars(snapshot):
+            return None
         case Paused(until=at):
             waits = Exit.PAUSED if at is None else None
             return Exit.OK if until is Until.PAUSED else waits

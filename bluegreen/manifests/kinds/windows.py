@@ -105,7 +105,9 @@ def _window(at: Field) -> Window:
     kind = values["kind"]
     if end is not None and end <= datetime.now(UTC):
         effect = "has no effect" if kind is WindowKind.DENY else "allows no more promotions"
-        at.child("to").warn(f"this window is over, so it {effect}", "remove it, or change its dates", rule="window-over")
+        at.child("to").warn(
+            f"this window is over, so it {effect}", "remove it, or change its dates", rule="window-over"
+        )
     schedule = values.get("schedule", "")
     return Window(kind, schedule, values.get("duration", 0), start, end, zone, values.get("description", ""))
 

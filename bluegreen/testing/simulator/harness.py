@@ -185,8 +185,11 @@ class Harness:
 
     # Ending the faults.
 
-    async def run_without_faults(self, seconds: float) -> Trace:
-        """Clear all faults, run the engines undisturbed for `seconds`, stop them, and return the trace."""
+    async def run_without_faults(self, seconds: float, *, then: Callable[[], Awaitable[None]] | None = None) -> Trace:
+        """Clear all faults, run the engines undisturbed for `seconds`, await `then`, and return the trace.
+
+        The engines are stopped at the end.
+        """
         self.world.mend()
         await self.mend()
         self.trace.end_faults()
@@ -194,6 +197,8 @@ class Harness:
         for process in self.processes.values():
             process.trust_watches()
         await asyncio.sleep(max(seconds - MISSED_S, 0.0))
+        if then:
+            await then()
         self.trace.note("the end", "the simulation")
         await self.stop()
         return self.trace

@@ -5,13 +5,15 @@ from __future__ import annotations
 import asyncio
 from typing import TypeAlias
 
-from attrs import define, field
+from attrs import define, evolve, field
 
 from bluegreen.backends.memory import World
+from bluegreen.core.decide.restrictions import window_name
 from bluegreen.core.gates import PROMOTION
 from bluegreen.core.record import Paused, PauseReason, Promoting, Record
 from bluegreen.core.spec import Analysis, Metric, Rollout
 from bluegreen.testing import virtual_time
+from bluegreen.testing.simulator.engine_process import START, simulated_clock
 from bluegreen.testing.simulator.fault_injection import FaultInjector
 from bluegreen.testing.simulator.fault_validation import validate_faults
 from bluegreen.testing.simulator.faults import NO_FAULTS, Crash, Faults, Happening, LoseRecord, waits_for_call
@@ -25,6 +27,8 @@ LONGEST_S = 86_400.0
 """The upper limit, in seconds, on the default time that a simulated rollout gets to finish."""
 WAITS_FOR_CALL_S = 7200.0
 """The maximum number of seconds to wait for the call that triggers a fault."""
+WINDOW_WAIT_MAX_S = 31 * 86_400.0
+"""Seconds for which a simulation follows a release that waits for its release window."""
 PATIENCE_S = 300.0
 """Extra seconds that a release may take, on top of the rollout's own deadlines and delays."""
 
@@ -111,7 +115,8 @@ class _Simulation:
         trace.measured = self.providers.measured
         trace.level_note = _level_note(spec)
         trace.unknown_fault = next(filter(None, (unknown_fault(release.build) for release in spec.releases)), "")
-        self.harness = Harness(rollout, world, metrics=self.providers.by_name, hooks=self.providers, trace=trace)
+        unrestricted = evolve(rollout, policy=evolve(rollout.policy, windows=()))  # for the initial version
+        self.harness = Harness(unrestricted, world, metrics=self.providers.by_name, hooks=self.providers, trace=trace)
         self.injector = FaultInjector(self.harness, spec)
         self.approver = _Approver(self.harness, 0.0)
         for revision, build in spec.builds.items():
@@ -138,18 +143,37 @@ class _Simulation:
         ]
         try:
             process = await self.harness.first_deployment()
+            if self.rollout.policy.windows:
+                self.harness.rollout = self.rollout
+                await self.harness.person.apply(self.rollout)
             if not self.faults.happenings:
                 process.trust_watches()
             trace.begin({revision: build.name for revision, build in self.spec.builds.items()})
             self.approver.after_s = self.spec.promotes_after_s
             await self._play()
             await self.injector.stop()
-            await self.harness.run_without_faults(long_enough_s(self.rollout) if for_s is None else for_s)
+            if for_s is None:
+                await self.harness.run_without_faults(long_enough_s(self.rollout), then=self._wait_for_window)
+            else:
+                await self.harness.run_without_faults(for_s)
             trace.turned_bad = self.providers.turned_bad()
             return trace
         finally:
             trace.listeners.clear()
             await self.approver.stop()
+
+    async def _wait_for_window(self) -> None:
+        """If a release window holds the release, run until it has opened and the release has had time to finish."""
+        deadline_s = asyncio.get_running_loop().time() + WINDOW_WAIT_MAX_S
+        while (left_s := deadline_s - asyncio.get_running_loop().time()) > 0:
+            record = self.harness.world.record
+            phase = record.phase if record else None
+            is_held = isinstance(phase, Paused | Promoting) and phase.gate == window_name(self.rollout)
+            until = getattr(phase, "until", None)
+            if not (is_held and until and self.rollout.policy.windows):
+                return
+            now = simulated_clock(begins_at=self.harness.trace.begins_at or START).now()
+            await asyncio.sleep(min((until - now).total_seconds(), left_s) + long_enough_s(self.rollout))
 
     async def _play(self) -> None:
         began_s = asyncio.get_running_loop().time()

@@ -66,6 +66,7 @@ class Scenario:
         approvals = [Ask(promotes_after_s(assumptions), f"approve {name}") for name in manual_gates if self.attended]
         for_s = horizon_s(rollout, assumptions) if self.for_s is None else self.for_s
         resumed = evolve(with_distinct_metrics(rollout), paused=False)  # A paused rollout is verified as if resumed.
+        resumed = evolve(resumed, policy=evolve(resumed.policy, windows=()))  # `check_windows` examines them.
         faults = Faults((*self.happenings, *approvals))
         return simulate(resumed, self.world(rollout, assumptions), faults, for_s=for_s)
 

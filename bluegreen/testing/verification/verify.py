@@ -42,8 +42,8 @@ def verify(
     checked only against those values. `progress` is called after each scenario.
 
     A few dozen releases are simulated, using up to `processes` processes. No external system is called. The same
-    rollout and assumptions always give the same answers. A rollout with zero replicas is not simulated, and is reported
-    on from its spec alone.
+    rollout and assumptions always give the same answers, except that release windows are checked from the current time
+    unless `begins` is assumed. A rollout with zero replicas is not simulated, and is reported on from its spec alone.
 
     Raises `ValueError` if a good or bad value fits no metric, or if the simulated rollout does not become Healthy with
     its current pod template.

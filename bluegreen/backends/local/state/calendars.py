@@ -105,14 +105,14 @@ class CalendarFiles:
 
 
 def _read(path: Path) -> list[DeclaredCalendar]:
-    from bluegreen.manifests.calendars import calendars_in_files  # slow to import, and most machines have no calendar
+    from bluegreen.manifests.calendars import calendars_in_files, first_problem  # slow to import
 
     try:
         return calendars_in_files([str(path)])
     except SpecError as error:
         if not os.path.lexists(path):  # it has just been removed
             return []
-        raise PermanentBackendError(str(error.problems[0]), remedy="correct or remove the file") from None
+        raise PermanentBackendError(first_problem(error), remedy="correct or remove the file") from None
 
 
 def _stamp(path: Path) -> tuple[int, ...]:

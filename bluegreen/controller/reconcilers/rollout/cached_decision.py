@@ -24,6 +24,7 @@ from bluegreen.backends.kubernetes.client.kinds import Object
 from bluegreen.backends.kubernetes.routers.factory import routers_of
 from bluegreen.backends.kubernetes.workloads.deleted_revisions import RevisionMemory
 from bluegreen.backends.kubernetes.workloads.replicasets import ReplicaSets
+from bluegreen.controller.declaration.calendars import CalendarCache
 from bluegreen.controller.status.record_condition import needs_write
 from bluegreen.core.actions import Ensure, Point
 from bluegreen.core.decide import Decision, decide
@@ -32,7 +33,7 @@ from bluegreen.core.snapshot import LayerSeen, Observed, Snapshot
 from bluegreen.core.spec import Rollout
 from bluegreen.engine import Engine, Step
 from bluegreen.engine.draft import Draft
-from bluegreen.engine.observation import Observation
+from bluegreen.engine.observation import Observation, needs_calendars
 from bluegreen.engine.tasks import Tasks
 from bluegreen.ports import Stored
 
@@ -110,6 +111,7 @@ async def decide_from_cache(
     since: datetime,
     tasks: Tasks | None = None,
     *,
+    calendars: CalendarCache | None = None,
     trusted: bool = False,
     owner: Object | None = None,
     memory: RevisionMemory | None = None,
@@ -133,10 +135,12 @@ async def decide_from_cache(
         LayerSeen(router.name, Observed(await router.observe(), now, live=trusted))
         for router in routers_of(rollout, cache, caches)
     ]
+    calendars = calendars if needs_calendars(stored.record, state.template) else None
     snapshot = Snapshot(
         Observed(state, now, live=trusted),
         tuple(routers),
         since,
+        calendars=await calendars.cached(cache, rollout, now) if calendars else (),
         outcomes=tasks.outcomes() if tasks else (),
         running=tasks.running() if tasks else frozenset(),
         troubles=tasks.obstacles() if tasks else (),

@@ -81,7 +81,9 @@ class DryRun:
         remaining = DECISIONS_MAX
         while True:
             caches = self._shared.connection.caches
-            from_cache = await decide_from_cache(self._cache, caches, stored, clock.now(), clock.started_at)
+            from_cache = await decide_from_cache(
+                self._cache, caches, stored, clock.now(), clock.started_at, calendars=self._shared.calendars
+            )
             remaining -= 1
             if from_cache.settled or from_cache.decision.actions or not remaining:
                 return from_cache.decision

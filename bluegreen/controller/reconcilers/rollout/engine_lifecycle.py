@@ -19,6 +19,7 @@ from bluegreen.backends.kubernetes.jobs import FindRun
 from bluegreen.backends.kubernetes.secrets import KubernetesSecrets
 from bluegreen.backends.kubernetes.workloads.deleted_revisions import RevisionMemory
 from bluegreen.backends.kubernetes.workloads.replicasets import ReplicaSets
+from bluegreen.controller.declaration.calendars import CalendarCache
 from bluegreen.controller.reconcilers.rollout.job_annotations import JobAnnotations
 from bluegreen.core.spec import JSON, Rollout
 from bluegreen.engine import Engine
@@ -85,6 +86,8 @@ async def open_engine(
     observers: Iterable[Observer],
     find_run: FindRun,
     memory: RevisionMemory | None = None,
+    *,
+    calendars: CalendarCache | None = None,
 ) -> AsyncGenerator[Engine]:
     """Yield the engine for one Rollout object. It has no loop of its own: the caller calls `step` on it.
 
@@ -108,7 +111,15 @@ async def open_engine(
         open_routers(rollout, api, caches, secrets) as routers,
     ):
         # Unlike `kubernetes.backend_for`, this backend creates no Services and takes no Lease.
-        backend = Backend(workloads, routers, records, providers, hook_runners, secrets)
+        backend = Backend(
+            workloads,
+            routers,
+            records,
+            providers,
+            hook_runners,
+            secrets,
+            _calendars=calendars.read if calendars else None,
+        )
         engine = Engine(rollout, backend, observers=observers, clock=clock)
         engine._driver.detach_slow_actions()
         async with engine.tasks:

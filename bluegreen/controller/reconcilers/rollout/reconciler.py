@@ -189,6 +189,7 @@ class Reconciler:
                 now,
                 since,
                 tasks,
+                calendars=self._shared.calendars,
                 trusted=trusted,
                 owner=self._owner(cached.body),
                 memory=self._revisions,
@@ -266,7 +267,15 @@ class Reconciler:
         observers: list[Observer] = [self._records.on_event, partial(shared.on_event, owner), self._on_event]
         find_run = self._runs.find_measuring
         context = open_engine(
-            rollout, owner, shared.connection, self._records, self._clock, observers, find_run, self._revisions
+            rollout,
+            owner,
+            shared.connection,
+            self._records,
+            self._clock,
+            observers,
+            find_run,
+            self._revisions,
+            calendars=shared.calendars,
         )
         engine = await self._engine.open(context, f"engine of {self._key}")
         self._engine_rollout = rollout

@@ -9,11 +9,12 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import Final
 
-from bluegreen.testing.verification.questions import gates, progress, thresholds, traffic
+from bluegreen.testing.verification.questions import gates, progress, thresholds, traffic, windows
 from bluegreen.testing.verification.report import Answer, Evidence
 
 QUESTIONS: Final[tuple[Callable[[Evidence], Iterator[Answer]], ...]] = (
     progress.check_stuck,
+    windows.check_windows,
     gates.check_no_data,
     thresholds.check_good_values,
     thresholds.check_bad_metrics,

@@ -1,0 +1,69 @@
+"""The release calendars of a machine or a cluster, and the freezes among them."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from datetime import datetime
+from pathlib import Path
+from typing import TYPE_CHECKING, Final, Protocol
+
+from bluegreen.core.spec import JSON
+
+if TYPE_CHECKING:
+    from bluegreen.manifests.kinds.windows import DeclaredCalendar
+
+FREEZE: Final = "bluegreen-freeze"
+"""The name of the calendar that `freeze` creates. The freeze of one namespace is `bluegreen-freeze.NAMESPACE`."""
+FREEZE_LABEL: Final = "bluegreen.dev/freeze"
+"""The label of the calendars that `freeze` creates. `freeze` and `unfreeze` change no others."""
+
+
+def freeze_name(namespace: str | None) -> str:
+    """Return the name of the freeze of one namespace, or of the freeze of all rollouts."""
+    return f"{FREEZE}.{namespace}" if namespace else FREEZE
+
+
+def freeze_object(namespace: str | None, why: str, until: datetime | None) -> dict[str, JSON]:
+    """Return the ReleaseCalendar of a freeze. It has no start, so it also holds a process whose clock is behind."""
+    window = {"kind": "deny", "description": why, **({"to": until.isoformat()} if until else {})}
+    selector = {"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": namespace}}} if namespace else {}
+    return {
+        "apiVersion": "bluegreen.dev/v1alpha1",
+        "kind": "ReleaseCalendar",
+        "metadata": {"name": freeze_name(namespace), "labels": {FREEZE_LABEL: "true"}},
+        "spec": {"windows": [window], **selector},
+    }
+
+
+class CalendarStore(Protocol):
+    """The place where calendars are stored."""
+
+    async def all(self, namespace: str | None) -> tuple[list[DeclaredCalendar], list[str]]:
+        """Return the calendars that may apply to a namespace, or to any, and the errors of those that are invalid."""
+
+    async def save(self, body: Mapping[str, JSON]) -> None:
+        """Store a calendar, in place of the one with the same name."""
+
+    async def remove(self, name: str) -> bool:
+        """Remove a calendar. Return False if there is none."""
+
+
+class LocalCalendarStore(CalendarStore):
+    """The calendars in a state directory."""
+
+    def __init__(self, state_dir: Path | None) -> None:
+        from bluegreen.backends.local.state.calendars import CalendarFiles  # the local backend needs Linux
+        from bluegreen.backends.local.state.state_dir import place
+
+        self._files = CalendarFiles(place(state_dir, "any").state_dir)
+
+    async def all(self, namespace: str | None) -> tuple[list[DeclaredCalendar], list[str]]:
+        calendars, errors = self._files.all()
+        selected = [entry for entry in calendars if namespace is None or entry.selects(namespace, {})]
+        return selected, [str(error) for error in errors]
+
+    async def save(self, body: Mapping[str, JSON]) -> None:
+        self._files.save(body)
+
+    async def remove(self, name: str) -> bool:
+        return self._files.remove(name)

@@ -1,0 +1,40 @@
+"""Checks of a rollout's release windows. The scenarios are simulated without them, so that the date does not matter."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from datetime import UTC, datetime
+
+from bluegreen.core.spec import WindowKind
+from bluegreen.core.spec.windows import Calendar
+from bluegreen.core.windows import closure, next_opening
+from bluegreen.testing.verification.report import FROM_MANIFEST, Answer, AnswerBuilder, Evidence
+
+OPENS = AnswerBuilder("Does the release window open?", FROM_MANIFEST)
+
+
+def check_windows(evidence: Evidence) -> Iterator[Answer]:
+    """Yield a finding on whether the windows allow a promotion from now on, or from the assumed start time."""
+    windows = evidence.rollout.policy.windows
+    if not windows:
+        return
+    assumptions = evidence.assumptions
+    now = datetime.now(UTC) if assumptions.guessed("begins") else assumptions.begins
+    calendars = (Calendar("", windows),)
+    closed = closure(calendars, now)
+    opening = next_opening(calendars, now)
+    if closed and opening is None:
+        message = "The release window never opens, so every promotion needs an override."
+        remedy = "add an allow window that is not over and that no deny window covers, or end the deny window"
+        yield OPENS.fault("window-never-opens", message, remedy)
+        return
+    allowed = [window for window in windows if window.kind is WindowKind.ALLOW]
+    ends = [window.end for window in allowed if window.end]
+    if allowed and len(ends) == len(allowed):
+        last = max(ends).astimezone(UTC)
+        message = f"The last allow window ends at {last:%Y-%m-%d %H:%M} UTC. After that, nothing is promoted."
+        yield OPENS.warning("window-closes-for-good", message, "add a recurring allow window, or use deny windows")
+    elif closed and opening:
+        yield OPENS.fine(f"Yes. It is closed at first, and opens {closed.local_time(opening)}.")
+    else:
+        yield OPENS.fine("Yes. It is open when the release begins.")

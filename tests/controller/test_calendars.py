@@ -1,0 +1,162 @@
+"""Release calendars on a real API server, with and without the controller."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import logging
+import subprocess
+import sys
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+import pytest
+import yaml
+
+from bluegreen.backends.kubernetes.client.api import Api, connect
+from bluegreen.backends.kubernetes.client.errors import Refused
+from bluegreen.backends.kubernetes.client.kinds import NAMESPACE, RELEASE_CALENDAR
+from bluegreen.backends.kubernetes.rbac_manifest import calendar_manifest
+from bluegreen.controller.declaration.calendars import CalendarCache
+from bluegreen.controller.install import bluegreen_crds
+from bluegreen.controller.manager import ManagerOptions, run_manager
+from bluegreen.manifests import load_path
+from tests.backends.kubernetes.test_rbac import allowed
+from tests.cli.support import ROOT
+from tests.cluster.cluster import Cluster
+from tests.controller.world import RBAC, World, account, beside
+
+pytestmark = [pytest.mark.real, pytest.mark.cluster]
+
+MANIFEST = """
+apiVersion: bluegreen.dev/v1alpha1
+kind: Rollout
+metadata: {name: till}
+spec:
+  selector: {matchLabels: {app: till}}
+  template:
+    metadata: {labels: {app: till}}
+    spec: {containers: [{name: till, image: "till:%s"}]}
+  strategy: {blueGreen: {activeService: till, scaleDownDelaySeconds: 0}}
+  policy: {settleSeconds: 0, drain: {minSeconds: 0}}
+---
+{apiVersion: v1, kind: Service, metadata: {name: till}, spec: {selector: {app: till}, ports: [{port: 80}]}}
+"""
+
+
+def bluegreen(kubeconfig: Path | str, *words: str, code: int = 0) -> str:
+    """Run the program on the cluster, and return all of its output."""
+    command = [sys.executable, "-m", "bluegreen", *words, "--backend", "kubernetes"]
+    environment = {"KUBECONFIG": str(kubeconfig), "PYTHONPATH": str(ROOT)}
+    done = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=150, check=False)
+    assert done.returncode == code, f"{words}: {done.returncode}\n{done.stdout}\n{done.stderr}"
+    return done.stdout + done.stderr
+
+
+async def eventually(condition: Callable[[], object]) -> None:
+    async with asyncio.timeout(60):
+        while not condition():
+            await asyncio.sleep(0.1)
+
+
+async def test_the_controller_follows_freezes_and_namespace_labels(cluster: Cluster, world: World) -> None:
+    api = world.api
+    namespace = world.namespace
+    shop = await world.deploy("v1", strategy={"scaleDownDelaySeconds": 0})
+    assert f"only namespace {namespace}" in bluegreen(cluster.kubeconfig, "freeze", "--why", "outage", "-n", namespace)
+    await shop.release("v2")
+    await shop.becomes("Paused", "(outage)")
+
+    selector = {"matchLabels": {"frozen": namespace}}
+    spec = {"windows": [{"kind": "deny", "description": "year end"}], "namespaceSelector": selector}
+    await api.create(RELEASE_CALENDAR, "", {"metadata": {"name": namespace}, "spec": spec})
+    try:
+        await api.patch(NAMESPACE, "", namespace, {"metadata": {"labels": selector["matchLabels"]}})
+        assert "Still held: promotion is denied by" in bluegreen(cluster.kubeconfig, "unfreeze", "-n", namespace)
+        await shop.becomes("Paused", "(year end)")
+        assert await shop.live() == "v1"
+        await api.patch(NAMESPACE, "", namespace, {"metadata": {"labels": {"frozen": None}}})
+        await shop.shows("v2")
+    finally:
+        await api.delete(RELEASE_CALENDAR, "", namespace)
+
+
+@pytest.mark.usefixtures("access")
+@pytest.mark.parametrize(
+    "window",
+    [
+        {"kind": "block"},
+        {"kind": "deny", "schedule": "0 9 * * *"},
+        {"kind": "deny", "schedule": "daily", "duration": "1h"},
+        {"kind": "deny", "schedule": "0 9 * * *", "duration": "1h", "to": "2090-01-01"},
+        {"kind": "deny", "to": "tomorrow"},
+    ],
+)
+async def test_the_api_server_rejects_a_malformed_window(api: Api, namespace: str, window: dict[str, str]) -> None:
+    spec = {"windows": [window], "namespaceSelector": {"matchLabels": {"frozen": namespace}}}
+    with pytest.raises(Refused, match=r"spec\.windows"):
+        await api.create(RELEASE_CALENDAR, "", {"metadata": {"name": namespace}, "spec": spec})
+
+
+def test_run_needs_no_new_permission_and_obeys_a_freeze_once_it_can_read_it(
+    own_cluster: Cluster, tmp_path: Path
+) -> None:
+    def run(version: str, code: int = 0) -> str:
+        file.write_text(MANIFEST % version)
+        return bluegreen(restricted, "run", "-f", str(file), code=code)
+
+    admin = own_cluster.kubeconfig
+    file = tmp_path / "till.yaml"
+    file.write_text(MANIFEST % "v1")
+    restricted = allowed(own_cluster, "default", [load_path(file)], tmp_path)
+    assert "calendar" not in run("v1")
+    assert "no ReleaseCalendar CRD" in bluegreen(admin, "freeze", "--why", "outage", code=6)
+
+    own_cluster.define(bluegreen_crds())
+    assert "ALL namespaces" in bluegreen(admin, "freeze", "--why", "outage")
+    assert "needs a ClusterRole" in bluegreen(restricted, "unfreeze", code=6)
+    assert run("v2").count("release calendars and freezes are ignored") == 1
+
+    for body in yaml.safe_load_all(calendar_manifest("default", "bluegreen")):
+        own_cluster.ask("POST", f"/apis/{RBAC}/v1/{body['kind'].lower()}s", json.dumps(body))
+    assert "denied by calendar bluegreen-freeze (outage)" in run("v3", code=4)
+    bluegreen(admin, "unfreeze")
+    run("v3")
+
+
+async def test_the_controller_holds_promotions_only_if_calendars_exist_and_cannot_be_read(
+    own_cluster: Cluster, tmp_path: Path, caplog: pytest.LogCaptureFixture
+) -> None:
+    def grant(rules: list[Any]) -> None:
+        own_cluster.ask("PATCH", role, json.dumps({"rules": rules}), content="application/merge-patch+json")
+
+    caplog.set_level(logging.INFO, "bluegreen")
+    access = tmp_path / "kubeconfig"
+    access.write_text(account(own_cluster, "controller"))
+    role = f"/apis/{RBAC}/v1/clusterroles/controller"
+    rules = own_cluster.ask("GET", role)["rules"]
+    grant([rule for rule in rules if rule["resources"] != [RELEASE_CALENDAR.plural]])
+    own_cluster.define(crd for crd in bluegreen_crds() if crd["spec"]["names"]["kind"] != RELEASE_CALENDAR.name)
+    options = ManagerOptions(str(access), instance="test", metrics_port=0, leader_elect=False)
+    async with connect(kubeconfig=str(own_cluster.kubeconfig)) as api, connect(kubeconfig=str(access)) as restricted:
+        with beside(run_manager(options)):
+            shop = await World(api, "default", "test").deploy("v1")
+            assert "calendar" not in caplog.text
+
+            own_cluster.define(crd for crd in bluegreen_crds() if crd["spec"]["names"]["kind"] == RELEASE_CALENDAR.name)
+            await shop.release("v2")
+            await shop.becomes("Paused", "the controller may not list releasecalendars")
+
+            namespaced = CalendarCache(restricted, lambda: None, namespaced=True)
+            async with namespaced.watching():
+                await eventually(lambda: "release calendars and freezes do not apply" in caplog.text)
+
+            spec = {"windows": [{"kind": "deny", "timeZone": "Europe/Atlantis"}]}
+            await api.create(RELEASE_CALENDAR, "", {"metadata": {"name": "typo"}, "spec": spec})
+            grant(rules)
+            await shop.scale(2)  # any step reads the calendars again, sooner than the periodic retry
+            await shop.becomes("Paused", "ReleaseCalendar typo")
+            assert await shop.live() == "v1"
+            await api.delete(RELEASE_CALENDAR, "", "typo")
+            await shop.shows("v2")

@@ -1,0 +1,100 @@
+"""Release windows and ReleaseCalendars in manifests."""
+
+from datetime import UTC, datetime
+
+import pytest
+
+from bluegreen.core.spec import Window, WindowKind
+from bluegreen.manifests import ManifestError, load, read_text
+from bluegreen.manifests.calendars import calendar_of
+
+ROLLOUT = """
+apiVersion: bluegreen.dev/v1alpha1
+kind: Rollout
+metadata: {name: shop}
+spec:
+  selector: {matchLabels: {app: shop}}
+  template:
+    metadata: {labels: {app: shop}}
+    spec: {containers: [{name: shop, image: "shop:v1"}]}
+  strategy: {blueGreen: {activeService: shop}}
+  policy:
+    windows: [%s]
+"""
+OTHER = "---\n{apiVersion: bluegreen.dev/v1alpha1, kind: %s, metadata: {name: all}, spec: %s}"
+
+
+def test_a_recurring_window_has_the_fields_of_argo_cd() -> None:
+    rollout = load(ROLLOUT % '{kind: allow, schedule: "0 9 * * 1-4", duration: 7h30m, timeZone: Europe/Berlin}')
+    assert rollout.policy.windows == (Window(WindowKind.ALLOW, "0 9 * * 1-4", 27000, time_zone="Europe/Berlin"),)
+
+
+@pytest.mark.parametrize(
+    ("written", "start", "end"),
+    [
+        ("from: 2090-12-24, to: 2090-12-24", (12, 23, 23), (12, 24, 23)),
+        ('from: "2090-07-01", to: 2090-07-02T18:00', (6, 30, 22), (7, 2, 16)),
+        ("from: 2090-07-01 08:00:00, to: 2090-07-02T18:00Z", (7, 1, 6), (7, 2, 18)),
+        ("from: 2090-07-01T08:00:00-05:00, to: 2090-07-02 18:00:00 +01", (7, 1, 13), (7, 2, 17)),
+    ],
+)
+def test_times_are_in_the_zone_unless_they_have_an_offset_and_a_last_date_is_included(
+    written: str, start: tuple[int, int, int], end: tuple[int, int, int]
+) -> None:
+    [window] = load(ROLLOUT % f"{{kind: deny, timeZone: Europe/Berlin, {written}}}").policy.windows
+    assert (window.start, window.end) == (datetime(2090, *start, tzinfo=UTC), datetime(2090, *end, tzinfo=UTC))
+
+
+@pytest.mark.parametrize(
+    ("window", "field", "words"),
+    [
+        ("{from: 2090-01-01}", "kind", "write kind: allow or kind: deny"),
+        ("{kind: deny, to: 2090-02-30}", "to", "a date or a time"),
+        ("{kind: deny, to: 9999-12-31}", "to", "a date or a time"),
+        ("{kind: deny, from: 20900101}", "from", "a date or a time"),
+        ("{kind: deny, from: 2090-01-02, to: 2090-01-01}", "to", "ends before it starts"),
+        ("{kind: deny, timeZone: ../passwd}", "timeZone", "an IANA time zone"),
+        ("{kind: deny, schedule: 0 9 * * *, duration: 2d}", "duration", "write 48h"),
+        ("{kind: deny, schedule: 0 25 * * *, duration: 2h}", "schedule", "invalid cron schedule"),
+    ],
+)
+def test_an_invalid_window_is_reported_at_its_field(window: str, field: str, words: str) -> None:
+    with pytest.raises(ManifestError, match=words) as in_policy:
+        load(ROLLOUT % f"{{kind: allow}}, {window}")
+    assert [problem.path for problem in in_policy.value.problems] == [("spec", "policy", "windows", 1, field)]
+    with pytest.raises(ManifestError, match=words) as in_calendar:
+        load(ROLLOUT % "" + OTHER % ("ReleaseCalendar", f"{{windows: [{window}]}}"))
+    assert [problem.path for problem in in_calendar.value.problems] == [("spec", "windows", 0, field)]
+
+
+def test_a_default_policy_with_windows_is_referred_to_a_calendar() -> None:
+    with pytest.raises(ManifestError, match="belongs in a ReleaseCalendar"):
+        load(ROLLOUT % "" + OTHER % ("RolloutPolicy", "{defaultFor: cluster, windows: [{kind: deny}]}"))
+
+
+def test_a_window_that_is_over_gets_a_warning_and_a_calendar_beside_a_rollout_a_note() -> None:
+    windows = "{kind: deny, to: 2020-01-01}, {kind: deny, to: 2090-01-01}"
+    loaded = read_text(ROLLOUT % windows + OTHER % ("ReleaseCalendar", "{windows: []}"))
+    over = [warning.path for warning in loaded.warnings if warning.rule == "window-over"]
+    assert over == [("spec", "policy", "windows", 0, "to")]
+    assert [note.message for note in loaded.notes] == ["a ReleaseCalendar is not installed by a release"]
+
+
+@pytest.mark.parametrize(
+    ("operator", "values", "expected"),
+    [
+        ("In", ["prod"], [True, False, False]),
+        ("NotIn", ["prod"], [False, True, True]),
+        ("Exists", [], [True, True, False]),
+        ("DoesNotExist", [], [False, False, True]),
+    ],
+)
+def test_a_selector_matches_as_in_kubernetes(operator: str, values: list[str], expected: list[bool]) -> None:
+    selector = {
+        "matchLabels": {"kubernetes.io/metadata.name": "shop"},
+        "matchExpressions": [{"key": "tier", "operator": operator, "values": values}],
+    }
+    calendar = calendar_of({"metadata": {"name": "all"}, "spec": {"windows": [], "namespaceSelector": selector}})
+    assert [calendar.selects("shop", labels) for labels in ({"tier": "prod"}, {"tier": "test"}, {})] == expected
+    assert not calendar.selects("other", {"tier": "prod"})
+    assert (calendar.needs_labels("shop"), calendar.needs_labels("other")) == (True, False)

@@ -1,0 +1,53 @@
+"""Release windows in `verify` and in simulations."""
+
+from datetime import UTC, datetime, timedelta
+
+import pytest
+from attrs import evolve
+
+from bluegreen.core.record import Healthy, Paused
+from bluegreen.core.spec import BlueGreen, Rollout, RolloutPolicy, Window, WindowKind
+from bluegreen.testing import invariants
+from bluegreen.testing.simulator import SimulatedWorld, simulate
+from bluegreen.testing.verification.assumptions import Assumptions
+from bluegreen.testing.verification.questions.windows import check_windows
+from bluegreen.testing.verification.report import Evidence
+from bluegreen.testing.verification.verify import verify
+
+MONDAYS = Window(WindowKind.ALLOW, "0 9 * * mon", 3600)
+SATURDAY = datetime(2030, 1, 5, 9, tzinfo=UTC)
+
+
+def rollout_with(*windows: Window) -> Rollout:
+    template = {"spec": {"containers": [{"name": "shop", "image": "shop:v1"}]}}
+    return Rollout("shop", BlueGreen("shop"), template, policy=RolloutPolicy(windows=windows))
+
+
+def test_a_simulated_release_waits_over_the_weekend_and_then_completes() -> None:
+    rollout = rollout_with(MONDAYS)
+    trace = simulate(rollout, evolve(SimulatedWorld.of(rollout), begins_at=SATURDAY))
+    assert any(isinstance(phase, Paused) and phase.gate == "window" for _, phase in trace.phases)
+    assert isinstance(trace.phase, Healthy)
+    assert timedelta(hours=47.9) < trace.promotions[-1].at < timedelta(hours=48.1)
+    assert not list(invariants.violations(trace))
+
+
+@pytest.mark.parametrize(
+    ("windows", "fault"),
+    [
+        ((MONDAYS,), ""),
+        ((MONDAYS, Window(WindowKind.DENY, "0 0 * * mon", 86400)), "window-never-opens"),
+        ((Window(WindowKind.ALLOW, end=SATURDAY),), "window-never-opens"),
+        ((Window(WindowKind.ALLOW, end=SATURDAY + timedelta(days=1)),), "window-closes-for-good"),
+    ],
+)
+def test_verify_finds_a_window_that_never_opens(windows: tuple[Window, ...], fault: str) -> None:
+    evidence = Evidence(rollout_with(*windows), Assumptions.of("begins=2030-01-05T09:00"), {})
+    assert [answer.fault for answer in check_windows(evidence)] == [fault]
+
+
+@pytest.mark.search
+def test_a_closed_window_adds_its_own_finding_and_changes_no_other() -> None:
+    without = {answer.fault for answer in verify(rollout_with()).answers}
+    closed = {answer.fault for answer in verify(rollout_with(Window(WindowKind.DENY))).answers}
+    assert closed == {*without, "window-never-opens"}
