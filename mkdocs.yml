@@ -85,6 +85,7 @@ nav:
           - how-to/monitor-controller.md
       - Operate:
           - how-to/runbook.md
+          - how-to/release-windows.md
           - how-to/backup-and-restore.md
           - how-to/troubleshooting.md
       - Program:

@@ -26,6 +26,7 @@ SECTIONS: Mapping[str, FieldPath] = {
     "Anti-affinity": ("Rollout", "strategy", "blueGreen", "antiAffinity"),
     "RolloutPolicy": ("RolloutPolicy",),
     "Routers": ("RolloutPolicy", "routers", ITEM),
+    "Windows": ("RolloutPolicy", "windows", ITEM),
     "Hooks": ("RolloutPolicy", "hooks"),
     "Gates": ("RolloutPolicy", "gates", ITEM),
     "Metric settings": ("RolloutPolicy", "metrics", ANY),

@@ -37,6 +37,8 @@ CONSTANTS = {
     "Length of an object's name": "manifests.schema.readers._NAME_MAX",
     "Length of a Service or namespace name": "manifests.schema.readers._HOST_PART_MAX",
     "Routers in one policy": "manifests.kinds.policy.ROUTERS_MAX",
+    "Windows in one policy or calendar": "core.spec.restriction_check.WINDOWS_MAX",
+    "Length of a window's `description`, or of the reason for a freeze": "core.spec.restriction_check.DESCRIPTION_MAX",
     "Hooks at one hook point": "manifests.kinds.hooks.HOOKS_MAX",
     "Size of a default policy's `spec`, as JSON": "manifests.effective_policy.BYTES_MAX",
     "Metrics in one analysis": "manifests.analysis.resolution.METRICS_MAX",

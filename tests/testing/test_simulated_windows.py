@@ -47,7 +47,7 @@ def test_verify_finds_a_window_that_never_opens(windows: tuple[Window, ...], fau
 
 
 @pytest.mark.search
-def test_a_closed_window_adds_its_own_finding_and_changes_no_other() -> None:
+def test_a_closed_window_causes_no_finding_but_its_own() -> None:
     without = {answer.fault for answer in verify(rollout_with()).answers}
     closed = {answer.fault for answer in verify(rollout_with(Window(WindowKind.DENY))).answers}
-    assert closed == {*without, "window-never-opens"}
+    assert closed == {*without, "window-never-opens"} - {"no-gate"}

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from bluegreen.core.decide.gates import gates_of
+from bluegreen.core.decide.restrictions import declared_restrictions
 from bluegreen.core.gates import HookGate, OnDeadline, Stage
 from bluegreen.core.spec import OnNoData
 from bluegreen.core.spec.check import POST_ANALYSIS, PRE_ANALYSIS
@@ -134,6 +135,12 @@ def check_skippable_gates(evidence: Evidence) -> Iterator[Answer]:
     deadline expires, or to ignore failures.
     """
     names = [gate.name for stage in _STAGES for gate in gates_of(evidence.rollout, stage)]
+    restrictions = [gate.name for gate in declared_restrictions(evidence.rollout)]
+    if restrictions:
+        yield SKIPPED.fine(f"Neither promote --full nor a first deployment skips {listed(restrictions)}.")
+    names = [name for name in names if name not in restrictions]
+    if restrictions and not names:
+        return
     if not names:
         message = "The rollout has no gates. A new revision gets live traffic as soon as its replicas are available."
         yield SKIPPED.warning("no-gate", message, "add an analysis, or set autoPromotionEnabled: false")
