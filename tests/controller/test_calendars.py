@@ -25,6 +25,7 @@ from bluegreen.manifests import load_path
 from tests.backends.kubernetes.test_rbac import allowed
 from tests.cli.support import ROOT
 from tests.cluster.cluster import Cluster
+from tests.controller.installed import until
 from tests.controller.world import RBAC, World, account, beside
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster]
@@ -54,6 +55,13 @@ def bluegreen(kubeconfig: Path | str, *words: str, code: int = 0) -> str:
     return done.stdout + done.stderr
 
 
+def install_calendars(cluster: Cluster) -> None:
+    """Create bluegreen's CRDs, and wait until discovery lists the calendars."""
+    cluster.define(bluegreen_crds())
+    discovery = f"/apis/{RELEASE_CALENDAR.version}"
+    until(lambda: cluster.has(discovery) and "releasecalendars" in str(cluster.ask("GET", discovery)), "the CRD works")
+
+
 async def eventually(condition: Callable[[], object]) -> None:
     async with asyncio.timeout(60):
         while not condition():
@@ -61,12 +69,13 @@ async def eventually(condition: Callable[[], object]) -> None:
 
 
 async def test_the_controller_follows_freezes_and_namespace_labels(cluster: Cluster, world: World) -> None:
+    install_calendars(cluster)
     api = world.api
     namespace = world.namespace
     shop = await world.deploy("v1", strategy={"scaleDownDelaySeconds": 0})
     assert f"only namespace {namespace}" in bluegreen(cluster.kubeconfig, "freeze", "--why", "outage", "-n", namespace)
     await shop.release("v2")
-    await shop.becomes("Paused", "(outage)")
+    await shop.becomes("Progressing", "(outage)")
 
     selector = {"matchLabels": {"frozen": namespace}}
     spec = {"windows": [{"kind": "deny", "description": "year end"}], "namespaceSelector": selector}
@@ -74,7 +83,7 @@ async def test_the_controller_follows_freezes_and_namespace_labels(cluster: Clus
     try:
         await api.patch(NAMESPACE, "", namespace, {"metadata": {"labels": selector["matchLabels"]}})
         assert "Still held: promotion is denied by" in bluegreen(cluster.kubeconfig, "unfreeze", "-n", namespace)
-        await shop.becomes("Paused", "(year end)")
+        await shop.becomes("Progressing", "(year end)")
         assert await shop.live() == "v1"
         await api.patch(NAMESPACE, "", namespace, {"metadata": {"labels": {"frozen": None}}})
         await shop.shows("v2")
@@ -82,7 +91,6 @@ async def test_the_controller_follows_freezes_and_namespace_labels(cluster: Clus
         await api.delete(RELEASE_CALENDAR, "", namespace)
 
 
-@pytest.mark.usefixtures("access")
 @pytest.mark.parametrize(
     "window",
     [
@@ -93,7 +101,10 @@ async def test_the_controller_follows_freezes_and_namespace_labels(cluster: Clus
         {"kind": "deny", "to": "tomorrow"},
     ],
 )
-async def test_the_api_server_rejects_a_malformed_window(api: Api, namespace: str, window: dict[str, str]) -> None:
+async def test_the_api_server_rejects_a_malformed_window(
+    cluster: Cluster, api: Api, namespace: str, window: dict[str, str]
+) -> None:
+    install_calendars(cluster)
     spec = {"windows": [window], "namespaceSelector": {"matchLabels": {"frozen": namespace}}}
     with pytest.raises(Refused, match=r"spec\.windows"):
         await api.create(RELEASE_CALENDAR, "", {"metadata": {"name": namespace}, "spec": spec})
@@ -113,7 +124,7 @@ def test_run_needs_no_new_permission_and_obeys_a_freeze_once_it_can_read_it(
     assert "calendar" not in run("v1")
     assert "no ReleaseCalendar CRD" in bluegreen(admin, "freeze", "--why", "outage", code=6)
 
-    own_cluster.define(bluegreen_crds())
+    install_calendars(own_cluster)
     assert "ALL namespaces" in bluegreen(admin, "freeze", "--why", "outage")
     assert "needs a ClusterRole" in bluegreen(restricted, "unfreeze", code=6)
     assert run("v2").count("release calendars and freezes are ignored") == 1
@@ -144,9 +155,9 @@ async def test_the_controller_holds_promotions_only_if_calendars_exist_and_canno
             shop = await World(api, "default", "test").deploy("v1")
             assert "calendar" not in caplog.text
 
-            own_cluster.define(crd for crd in bluegreen_crds() if crd["spec"]["names"]["kind"] == RELEASE_CALENDAR.name)
+            install_calendars(own_cluster)
             await shop.release("v2")
-            await shop.becomes("Paused", "the controller may not list releasecalendars")
+            await shop.becomes("Progressing", "the controller may not list releasecalendars")
 
             namespaced = CalendarCache(restricted, lambda: None, namespaced=True)
             async with namespaced.watching():
@@ -156,7 +167,7 @@ async def test_the_controller_holds_promotions_only_if_calendars_exist_and_canno
             await api.create(RELEASE_CALENDAR, "", {"metadata": {"name": "typo"}, "spec": spec})
             grant(rules)
             await shop.scale(2)  # any step reads the calendars again, sooner than the periodic retry
-            await shop.becomes("Paused", "ReleaseCalendar typo")
+            await shop.becomes("Progressing", "ReleaseCalendar typo")
             assert await shop.live() == "v1"
             await api.delete(RELEASE_CALENDAR, "", "typo")
             await shop.shows("v2")

@@ -195,17 +195,8 @@ async def backend_for(
             own = ChainMap(cast("dict[str, Any]", providers), {"job": JobMetric(api, caches, rollout)})
             measuring = connect_metrics(rollout, replicas, services={}, own=own)
             providers = declarations.providers = await stack.enter_async_context(measuring)
-        yield Backend(
-            workloads,
-            routers,
-            records,
-            providers,
-            runner,
-            secrets,
-            prepare=declarations.prepare,
-            lease=lease,
-            _calendars=ClusterCalendars(api, warns=drive),
-        )
+        parts = (workloads, routers, records, providers, runner, secrets)
+        yield Backend(*parts, prepare=declarations.prepare, lease=lease, _calendars=ClusterCalendars(api, warns=drive))
 
 
 async def addresses(opened: Connection, rollout: Rollout) -> dict[str, str]:

@@ -162,7 +162,6 @@ async def connect(
     """
     location = place(state_dir, rollout.name, rollout.namespace)
     secrets = sources = SecretSources(SecretCopies(location), rollout, secrets, objects)
-    new_backend = partial(Backend, _calendars=CalendarFiles(location.state_dir))
     with ExitStack() as cleanup:
         if not drive:
             _create_if_new(location)
@@ -171,8 +170,8 @@ async def connect(
             service = _make_router(rollout, workloads.store, proxy, drives=False)
             routers = _in_order(rollout, service, map(ReadOnlyRouter, gateways))
             try:
-                providers = {} if metrics is None else metrics
-                yield new_backend(workloads, routers, records, providers, hooks, secrets, prepare=_refuse_unrunnable)
+                parts = Backend(workloads, routers, records, {} if metrics is None else metrics, hooks, secrets)
+                yield evolve(parts, prepare=_refuse_unrunnable, _calendars=CalendarFiles(location.state_dir))
             finally:
                 await close_all(gateways)
                 await proxy.close()
@@ -186,7 +185,7 @@ async def connect(
         try:
             workloads.store.pin(partial(require_held, lock))
             pin_records(records, partial(require_held, lock))
-            parts = new_backend(workloads, (), records, {} if metrics is None else metrics, hooks, secrets)
+            parts = Backend(workloads, (), records, {} if metrics is None else metrics, hooks, secrets)
             async with _supervised(sources, local_plan, location, workloads, proxy, parts) as backend:
                 yield backend
         finally:
@@ -258,7 +257,8 @@ async def _supervised(
 
         service = supervision.probed(router, rollout, local_plan) if listen else router
         routers = _in_order(rollout, service, (with_probe(gateway, rollout) for gateway in gateways))
-        yield evolve(parts, routers=routers, metrics=providers, hooks=runner, prepare=prepare)
+        calendars = CalendarFiles(location.state_dir)
+        yield evolve(parts, routers=routers, metrics=providers, hooks=runner, prepare=prepare, _calendars=calendars)
 
 
 def _claim(folder: Path, proxy: Proxy) -> None:

@@ -30,7 +30,7 @@ def _structural(source: Schema, name: str) -> Schema:
     Unknown fields are kept, so that the controller reports a misspelled `to` or `namespaceSelector`. Dropping them
     would silently change when and where the calendar applies.
     """
-    schema = {key: source[key] for key in ("description", "enum", "required") if key in source}
+    schema: Schema = {key: source[key] for key in ("description", "enum", "required") if key in source}
     schema["type"] = source["type"][0]
     if "properties" in source:
         schema["properties"] = {key: _structural(field, key) for key, field in source["properties"].items()}

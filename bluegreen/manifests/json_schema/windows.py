@@ -6,7 +6,7 @@ from typing import Final
 
 from bluegreen.core.spec import WindowKind
 from bluegreen.manifests.json_schema.shapes import list_of, map_of, object_of, one_of, string
-from bluegreen.manifests.kinds.windows import OPERATORS
+from bluegreen.manifests.kinds.windows import LabelOperator
 
 _WINDOW: Final = object_of(
     "A period. Set either schedule and duration, or from and to.",
@@ -26,7 +26,7 @@ _REQUIREMENT: Final = object_of(
     "",
     {
         "key": string("The key of a label."),
-        "operator": one_of("How the label is compared.", OPERATORS),
+        "operator": one_of("How the label is compared.", LabelOperator),
         "values": list_of("The values for In and NotIn.", string()),
     },
     required=["key", "operator"],

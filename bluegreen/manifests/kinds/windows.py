@@ -6,6 +6,7 @@ import re
 from collections.abc import Mapping
 from contextlib import suppress
 from datetime import UTC, datetime, timedelta, tzinfo
+from enum import StrEnum
 from typing import Final
 from zoneinfo import ZoneInfo, available_timezones
 
@@ -21,7 +22,6 @@ from bluegreen.manifests.schema.readers import any_text, anything, choice, strin
 
 NAME_LABEL: Final = "kubernetes.io/metadata.name"
 """The label that Kubernetes gives every namespace. Its value is the namespace's name."""
-OPERATORS: Final = ("In", "NotIn", "Exists", "DoesNotExist")
 TIME_PATTERN: Final = (
     "^[0-9]{4}-[0-9]{2}-[0-9]{2}([T ][0-9]{2}:[0-9]{2}(:[0-9]{2}([.][0-9]+)?)? ?(Z|[+-][0-9]{2}(:?[0-9]{2})?)?)?$"
 )
@@ -29,18 +29,27 @@ TIME_EXAMPLES: Final = "use a value such as 2030-12-24, 2030-12-24T18:00 or 2030
 _DATE_LENGTH: Final = len("2030-12-24")
 
 
+class LabelOperator(StrEnum):
+    """The operators of a Kubernetes label selector."""
+
+    IN = "In"
+    NOT_IN = "NotIn"
+    EXISTS = "Exists"
+    DOES_NOT_EXIST = "DoesNotExist"
+
+
 @frozen
 class LabelRequirement:
-    """One condition of a namespace selector. `operator` is one of `OPERATORS`."""
+    """One condition of a namespace selector."""
 
     key: str
-    operator: str
+    operator: LabelOperator
     values: tuple[str, ...] = ()
 
     def holds(self, labels: Mapping[str, str]) -> bool:
         """Return True if the labels meet this condition."""
         found = labels.get(self.key) in self.values if self.values else self.key in labels
-        return found == (self.operator in ("In", "Exists"))
+        return found == (self.operator in (LabelOperator.IN, LabelOperator.EXISTS))
 
 
 @frozen
@@ -164,17 +173,20 @@ def calendar(at: Field) -> DeclaredCalendar:
 
 def _selector(at: Field) -> tuple[LabelRequirement, ...]:
     values = fields(at, {"matchLabels": string_map, "matchExpressions": lambda terms: items(terms, _requirement)})
-    labels = (LabelRequirement(key, "In", (value,)) for key, value in values.get("matchLabels", {}).items())
+    labels = (LabelRequirement(key, LabelOperator.IN, (value,)) for key, value in values.get("matchLabels", {}).items())
     return (*labels, *values.get("matchExpressions", ()))
 
 
 def _requirement(at: Field) -> LabelRequirement:
     required = {"key": ("the key of a label is required", ""), "operator": ("an operator is required", "")}
-    values = fields(at, {"key": text, "operator": text, "values": lambda listed: items(listed, any_text)}, required)
+    readers: Mapping[str, Reader] = {
+        "key": text,
+        "operator": choice(LabelOperator),
+        "values": lambda listed: items(listed, any_text),
+    }
+    values = fields(at, readers, required)
     operator = values["operator"]
-    if operator not in OPERATORS:
-        at.child("operator").type_error("In, NotIn, Exists or DoesNotExist")
-    needs_values = operator in ("In", "NotIn")
+    needs_values = operator in (LabelOperator.IN, LabelOperator.NOT_IN)
     if needs_values != bool(values.get("values")):
         at.child("values").fail(f"the operator {operator} {'needs' if needs_values else 'takes no'} values")
     return LabelRequirement(values["key"], operator, values.get("values", ()))
