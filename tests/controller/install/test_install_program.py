@@ -31,6 +31,8 @@ AFTER_A_RACE = {("argoproj.io", "rollouts", "get")}
 """A Rollout without hooks is read live only when somebody else has written it just before a save: not in every run."""
 DIAGNOSING = {("", "events", "list")}
 """Needed only to report why a Job has no pod."""
+SELECTING = {("", "namespaces", verb) for verb in ("get", "list", "watch")}
+"""Needed only if a ReleaseCalendar selects namespaces by label."""
 
 
 @pytest.fixture(scope="module")
@@ -120,7 +122,8 @@ def test_releases_take_every_right_and_no_other(kubectl: Kubectl, tmp_path: Path
     kubectl.cluster.processes.end(CONTROLLER)
 
     assert used(kubectl, "forbid") == set()
-    assert used(kubectl) | AFTER_A_RACE | STANDING_BY | DIAGNOSING == given(yaml.safe_load_all(printed())) - OWNING
+    occasional = AFTER_A_RACE | STANDING_BY | DIAGNOSING | SELECTING
+    assert used(kubectl) | occasional == given(yaml.safe_load_all(printed())) - OWNING
 
 
 def test_without_the_right_to_a_rollouts_finalizers_nothing_could_belong_to_it(kubectl: Kubectl) -> None:
