@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable
 from datetime import datetime
+from functools import partial
 from typing import TypeVar
 
 from attrs import evolve, frozen
@@ -123,12 +124,13 @@ class WorldReader:
                 group.create_task(read_part(f"router {router.name}", router, _observer(router, rollout), RouterState))
                 for router in routers
             ]
+            read_calendars = partial(self._start_read, group, "the calendars", self._backend._calendars, rollout)
+            calendars = read_calendars() if needs_calendars(stored.record, None) else None
             read_approvals = self._backend._approvals if rollout.policy.approvals else None
             approvals = self._start_read(group, "the approvals", read_approvals, rollout)
             workloads = await read_part("the workloads", adapter, lambda: adapter.observe(rollout), WorkloadsState)
-            template = workloads.value.template if isinstance(workloads, Observed) else None
-            read_calendars = self._backend._calendars if needs_calendars(stored.record, template) else None
-            calendars = self._start_read(group, "the calendars", read_calendars, rollout)
+            if not calendars and isinstance(workloads, Observed):  # a new template may start an attempt
+                calendars = read_calendars() if needs_calendars(stored.record, workloads.value.template) else None
         layers = tuple(LayerSeen(router.name, part.result()) for router, part in zip(routers, parts, strict=True))
         snapshot = Snapshot(
             workloads,

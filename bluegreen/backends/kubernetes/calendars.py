@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final
 
 from attrs import field, frozen
 
-from bluegreen.backends.kubernetes.client.api import Api
+from bluegreen.backends.kubernetes.client.api import CALL_TIMEOUT_S, Api
 from bluegreen.backends.kubernetes.client.errors import Forbidden, NotFound
 from bluegreen.backends.kubernetes.client.kinds import NAMESPACE, RELEASE_CALENDAR, Kind, Object, labels_of
 from bluegreen.backends.last_observed import LastObserved
@@ -123,6 +123,8 @@ class ClusterCalendars:
     A calendar that the account may not read, or that is invalid, is left out. With `warns`, each such case is logged
     once. A temporary failure is raised, so it holds the promotion until a read succeeds.
     """
+
+    call_timeout_s = CALL_TIMEOUT_S
 
     def __init__(self, api: Api, *, warns: bool) -> None:
         self._api = api

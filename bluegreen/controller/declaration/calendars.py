@@ -15,7 +15,7 @@ from typing import Final
 
 from bluegreen.backends.kubernetes.cache.informer import CacheMiss, Mark
 from bluegreen.backends.kubernetes.calendars import CalendarList, CalendarLister, namespace_labels, wait_for_calendars
-from bluegreen.backends.kubernetes.client.api import Api
+from bluegreen.backends.kubernetes.client.api import CALL_TIMEOUT_S, Api
 from bluegreen.backends.kubernetes.client.kinds import RELEASE_CALENDAR
 from bluegreen.controller.runtime.cached_client import CachedClient
 from bluegreen.core.snapshot import Unobserved
@@ -40,6 +40,8 @@ class CalendarCache:
     may not list them, none apply. For any other controller, that holds all promotions.
     """
 
+    call_timeout_s = CALL_TIMEOUT_S
+
     def __init__(self, api: Api, on_change: Callable[[], None], *, namespaced: bool = False) -> None:
         self._api = api
         self._lister = CalendarLister(api)
@@ -54,19 +56,27 @@ class CalendarCache:
         self._succeeded = 0
         """The number of the last read that succeeded."""
         self._available = asyncio.Event()
+        self._unread = set[str]()
+        """The namespaces whose labels could not be read. The cache must not contradict that."""
 
-    async def read(self, rollout: Rollout) -> tuple[Calendar, ...]:
+    async def __call__(self, rollout: Rollout) -> tuple[Calendar, ...]:
         """Return the rollout's calendars, from uncached reads. Raises `BackendError` if any is unknown."""
         listed = await self._refresh()
         if error := self._error(listed):
             raise error
-        return await _selected(listed, self._api, rollout.namespace)
+        try:
+            calendars = await _selected(listed, self._api, rollout.namespace)
+        except BackendError:
+            self._unread.add(rollout.namespace)
+            raise
+        self._unread.discard(rollout.namespace)
+        return calendars
 
     async def cached(self, cache: Api, rollout: Rollout, now: datetime) -> tuple[Calendar, ...] | Unobserved:
         """Return the rollout's calendars without an API request. Raises `BackendError` if that is not possible."""
         if isinstance(cache, CachedClient):
             cache.marks.add(CALENDARS)
-        if self._listed is None:
+        if self._listed is None or rollout.namespace in self._unread:
             raise CacheMiss("the release calendars have not been read")
         if error := self._error(self._listed):
             return Unobserved(now, str(error), permanent=True)

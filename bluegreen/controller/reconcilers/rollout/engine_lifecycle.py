@@ -118,7 +118,7 @@ async def open_engine(
             providers,
             hook_runners,
             secrets,
-            _calendars=calendars.read if calendars else None,
+            _calendars=calendars,
         )
         engine = Engine(rollout, backend, observers=observers, clock=clock)
         engine._driver.detach_slow_actions()
