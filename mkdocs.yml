@@ -87,6 +87,7 @@ nav:
           - how-to/argo-notifications.md
       - Operate:
           - how-to/runbook.md
+          - how-to/release-windows.md
           - how-to/backup-and-restore.md
           - how-to/troubleshooting.md
       - Program:

@@ -42,6 +42,7 @@ from attrs import frozen
 from bluegreen import deprecated_names
 from bluegreen.backends.kubernetes.adapters import Declarations, FollowedReplicaSets, open_routers
 from bluegreen.backends.kubernetes.cache.informer import Informers
+from bluegreen.backends.kubernetes.calendars import ClusterCalendars
 from bluegreen.backends.kubernetes.client.api import QPS, Api, RequestInterceptor
 from bluegreen.backends.kubernetes.client.api import connect as connect_api
 from bluegreen.backends.kubernetes.client.errors import Forbidden, NotFound
@@ -198,9 +199,8 @@ async def backend_for(
             own = ChainMap(cast("dict[str, Any]", providers), {"job": JobMetric(api, caches, rollout)})
             measuring = connect_metrics(rollout, replicas, services={}, own=own)
             providers = declarations.providers = await stack.enter_async_context(measuring)
-        yield Backend(
-            workloads, routers, records, providers, runner, secrets, prepare=declarations.prepare, lease=lease
-        )
+        parts = (workloads, routers, records, providers, runner, secrets)
+        yield Backend(*parts, prepare=declarations.prepare, lease=lease, _calendars=ClusterCalendars(api, warns=drive))
 
 
 async def addresses(opened: Connection, rollout: Rollout) -> dict[str, str]:

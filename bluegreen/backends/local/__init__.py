@@ -50,6 +50,7 @@ from bluegreen.backends.local.records import LocalRecords, pin_records
 from bluegreen.backends.local.router import LocalRouter
 from bluegreen.backends.local.secrets import DirectorySecrets
 from bluegreen.backends.local.state import access, inventory, members
+from bluegreen.backends.local.state.calendars import CalendarFiles
 from bluegreen.backends.local.state.declarations import SecretCopies
 from bluegreen.backends.local.state.lock import BeingDeleted, DriverLock, is_doomed, is_half_deleted, require_held
 from bluegreen.backends.local.state.log_times import LogLine, read_lines
@@ -169,8 +170,8 @@ async def connect(
             service = _make_router(rollout, workloads.store, proxy, drives=False)
             routers = _in_order(rollout, service, map(ReadOnlyRouter, gateways))
             try:
-                providers = {} if metrics is None else metrics
-                yield Backend(workloads, routers, records, providers, hooks, secrets, prepare=_refuse_unrunnable)
+                parts = Backend(workloads, routers, records, {} if metrics is None else metrics, hooks, secrets)
+                yield evolve(parts, prepare=_refuse_unrunnable, _calendars=CalendarFiles(location.state_dir))
             finally:
                 await close_all(gateways)
                 await proxy.close()
@@ -256,7 +257,8 @@ async def _supervised(
 
         service = supervision.probed(router, rollout, local_plan) if listen else router
         routers = _in_order(rollout, service, (with_probe(gateway, rollout) for gateway in gateways))
-        yield evolve(parts, routers=routers, metrics=providers, hooks=runner, prepare=prepare)
+        calendars = CalendarFiles(location.state_dir)
+        yield evolve(parts, routers=routers, metrics=providers, hooks=runner, prepare=prepare, _calendars=calendars)
 
 
 def _claim(folder: Path, proxy: Proxy) -> None:

@@ -12,7 +12,7 @@ import click
 from attrs import evolve
 
 from bluegreen.cli.exit_codes import Exit
-from bluegreen.cli.lookup import copy_notice, find, find_any, store_of
+from bluegreen.cli.lookup import copy_notice, find, find_any, hold_notices, store_of
 from bluegreen.cli.options import LOCAL, CommonOptions, command, timeout_option
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.plain import echo
@@ -74,6 +74,8 @@ async def get(
     screen.draw(tree(view, view.at, screen.no_supervisor))
     if view.gate == WINDOW_GATE or view.gate.startswith(APPROVAL_GATE_PREFIX):
         print_how_to_continue(common, screen, handle.name, view)
+    for notice in await hold_notices(common, [handle]) if view.phase != "Paused" else ():
+        echo(notice, err=True)
     return Exit.OK
 
 
@@ -114,6 +116,8 @@ async def list_(common: CommonOptions, screen: Screen) -> Exit:
 
         columns = ("NAME", "PHASE", "CURRENT", "STABLE", "IMAGE", "SUPERVISOR", "AVAILABLE")
         screen.draw(table(columns, [_cells(row) for row in rows]))
+        for notice in await hold_notices(common, handles):
+            echo(notice, err=True)
         needs_supervisor = False
         for handle, row in zip(handles, rows, strict=True):  # On standard error, so that scripts can read the table.
             if row["phase"] == "Unknown" and not row["down"]:

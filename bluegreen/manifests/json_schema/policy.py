@@ -21,6 +21,7 @@ from bluegreen.manifests.json_schema.shapes import (
     typed,
     untyped,
 )
+from bluegreen.manifests.json_schema.windows import WINDOWS
 from bluegreen.manifests.kinds.policy import DefaultFor
 
 
@@ -151,6 +152,7 @@ _POLICY: Final = {
     "gates": {**list_of("Gates from plugins.", _GATE), "type": ["array", "object"], "maxProperties": 0},
     "approvals": list_of("Approvals that a promotion needs, added to those of defaults. Controller only.", _APPROVAL),
     "notify": list_of("Webhooks or commands that are notified of events. A release never waits for them.", _NOTIFY),
+    "windows": WINDOWS,
     "hooks": object_of("Commands, webhooks or Jobs that run during a release.", _HOOKS),
     "metrics": map_of(
         'Extra settings for metrics. Each key is TEMPLATE/METRIC, METRIC, or "*" for all metrics.',

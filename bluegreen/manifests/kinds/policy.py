@@ -16,6 +16,7 @@ from bluegreen.manifests.analysis.metric_rules import SettingsByMetric, default_
 from bluegreen.manifests.kinds.approvals import approvals
 from bluegreen.manifests.kinds.hooks import hooks
 from bluegreen.manifests.kinds.notify import notify
+from bluegreen.manifests.kinds.windows import windows
 from bluegreen.manifests.schema.fields import (
     Field,
     Reader,
@@ -80,6 +81,8 @@ def policy(at: Field) -> DeclaredPolicy:
     spec = at.child("spec")
     is_default = spec.is_mapping and spec.child("defaultFor").value is not None
     elsewhere = dict.fromkeys(POLICY, "the policy of a single rollout, not in a default policy") if is_default else None
+    if elsewhere:
+        elsewhere["windows"] = "a ReleaseCalendar, which applies to many rollouts, not in a default policy"
     try:
         values = fields(spec, {**_FOR, **(DEFAULT if is_default else POLICY)}, elsewhere=elsewhere)
     except Unreadable:
@@ -212,6 +215,7 @@ POLICY: Mapping[str, Reader] = {
     "gates": _gates,
     "approvals": approvals,
     "notify": notify,
+    "windows": windows,
     "hooks": hooks,
     "metrics": metric_settings,
 }

@@ -208,8 +208,11 @@ class Harness:
 
     # Ending the faults.
 
-    async def run_without_faults(self, seconds: float) -> Trace:
-        """Clear all faults, run the engines undisturbed for `seconds`, stop them, and return the trace."""
+    async def run_without_faults(self, seconds: float, *, then: Callable[[], Awaitable[None]] | None = None) -> Trace:
+        """Clear all faults, run the engines undisturbed for `seconds`, await `then`, and return the trace.
+
+        The engines are stopped at the end.
+        """
         self.world.mend()
         await self.mend()
         self.trace.end_faults()
@@ -217,6 +220,8 @@ class Harness:
         for process in self.processes.values():
             process.trust_watches()
         await asyncio.sleep(max(seconds - MISSED_S, 0.0))
+        if then:
+            await then()
         self.trace.note("the end", "the simulation")
         await self.stop()
         return self.trace

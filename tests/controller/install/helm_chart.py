@@ -20,8 +20,8 @@ from bluegreen.backends.kubernetes.rbac_manifest import to_yaml
 from bluegreen.controller.install import (
     ARGO_SERVICE,
     LOOPBACK,
-    approval_objects,
     SELF_SERVICE,
+    approval_objects,
     bluegreen_crds,
     controller,
     service_monitor,

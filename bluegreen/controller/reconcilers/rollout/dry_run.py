@@ -91,7 +91,13 @@ class DryRun:
         while True:
             caches = self._shared.connection.caches
             from_cache = await decide_from_cache(
-                self._cache, caches, stored, clock.now(), clock.started_at, approvals=approvals
+                self._cache,
+                caches,
+                stored,
+                clock.now(),
+                clock.started_at,
+                approvals=approvals,
+                calendars=self._shared.calendars,
             )
             remaining -= 1
             if from_cache.settled or from_cache.decision.actions or not remaining:

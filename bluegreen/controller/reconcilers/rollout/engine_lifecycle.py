@@ -19,6 +19,7 @@ from bluegreen.backends.kubernetes.jobs import FindRun
 from bluegreen.backends.kubernetes.secrets import KubernetesSecrets
 from bluegreen.backends.kubernetes.workloads.deleted_revisions import RevisionMemory
 from bluegreen.backends.kubernetes.workloads.replicasets import ReplicaSets
+from bluegreen.controller.declaration.calendars import CalendarCache
 from bluegreen.controller.reconcilers.rollout.job_annotations import JobAnnotations
 from bluegreen.core.snapshot import ApprovalDecision
 from bluegreen.core.spec import JSON, Rollout
@@ -87,6 +88,8 @@ async def open_engine(
     find_run: FindRun,
     memory: RevisionMemory | None = None,
     approvals: Callable[[Rollout], Awaitable[tuple[ApprovalDecision, ...]]] | None = None,
+    *,
+    calendars: CalendarCache | None = None,
 ) -> AsyncGenerator[Engine]:
     """Yield the engine for one Rollout object. It has no loop of its own: the caller calls `step` on it.
 
@@ -110,7 +113,9 @@ async def open_engine(
         open_routers(rollout, api, caches, secrets) as routers,
     ):
         # Unlike `kubernetes.backend_for`, this backend creates no Services and takes no Lease.
-        backend = Backend(workloads, routers, records, providers, hook_runners, secrets, _approvals=approvals)
+        backend = Backend(
+            workloads, routers, records, providers, hook_runners, secrets, _approvals=approvals, _calendars=calendars
+        )
         engine = Engine(rollout, backend, observers=observers, clock=clock)
         engine._driver.detach_slow_actions()
         async with engine.tasks:

@@ -193,6 +193,7 @@ class Reconciler:
                 now,
                 since,
                 tasks,
+                calendars=self._shared.calendars,
                 trusted=trusted,
                 owner=self._owner(cached.body),
                 memory=self._revisions,
@@ -274,7 +275,16 @@ class Reconciler:
         find_run = self._runs.find_measuring
         read = self._approvals(body).read
         context = open_engine(
-            rollout, owner, shared.connection, self._records, self._clock, observers, find_run, self._revisions, read
+            rollout,
+            owner,
+            shared.connection,
+            self._records,
+            self._clock,
+            observers,
+            find_run,
+            self._revisions,
+            read,
+            calendars=shared.calendars,
         )
         engine = await self._engine.open(context, f"engine of {self._key}")
         self._engine_rollout = rollout
