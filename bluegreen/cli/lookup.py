@@ -47,7 +47,7 @@ async def calendar_store_of(common: CommonOptions) -> CalendarStore:
 
 def hold_line(declared: DeclaredCalendar) -> str:
     """Return why a calendar allows no promotion now, and until when. Return "" if it allows them."""
-    from bluegreen.core.windows import closure
+    from bluegreen.core.restrictions.windows import closure
 
     closed = closure((declared.calendar,), datetime.now(UTC))
     if closed is None:

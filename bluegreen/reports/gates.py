@@ -11,15 +11,15 @@ from attrs import evolve, frozen
 from bluegreen.core import stored_text
 from bluegreen.core.analysis import AnalysisGate
 from bluegreen.core.analysis.run import definition_of
-from bluegreen.core.approvals import ApprovalGate
 from bluegreen.core.check_gate import check_gate_named
 from bluegreen.core.commands import fast_track_reason
 from bluegreen.core.decide.gates import gates_of
 from bluegreen.core.gates import Gate, Stage
 from bluegreen.core.record import RECOVERING, Degraded, Healthy, Record, elapsed
+from bluegreen.core.restrictions.approvals import ApprovalGate
+from bluegreen.core.restrictions.windows import WindowGate
 from bluegreen.core.runs import AnalysisPhase, AnalysisRun, Measurement, MetricResult
 from bluegreen.core.spec import Metric
-from bluegreen.core.windows import WindowGate
 from bluegreen.reports.content import ReportContent
 from bluegreen.views.analysis import GateView, gates_in, measurement_counts
 from bluegreen.views.hooks import hook_name, hooks_in

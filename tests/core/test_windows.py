@@ -8,9 +8,9 @@ from hypothesis import strategies as st
 
 from bluegreen.codec import dump_rollout, load_rollout
 from bluegreen.core.gates import Release
+from bluegreen.core.restrictions.windows import WindowGate, closure, next_opening
 from bluegreen.core.spec import ApprovalRule, OnDeadline, Window, WindowKind
 from bluegreen.core.spec.windows import Calendar
-from bluegreen.core.windows import WindowGate, closure, next_opening
 from bluegreen.errors import SpecError
 from tests.support.worlds import V1, rollout
 

@@ -19,7 +19,7 @@ AREAS = {
     "analysis": ("bluegreen/core/analysis/", "bluegreen/core/runs.py"),
     "engine": ("bluegreen/engine/",),
     "commands": ("bluegreen/core/commands.py", "bluegreen/core/history.py"),
-    "gates": ("bluegreen/core/gates.py", "bluegreen/core/approvals.py", "bluegreen/core/windows.py"),
+    "gates": ("bluegreen/core/gates.py", "bluegreen/core/restrictions/"),
     "record": ("bluegreen/core/record.py", "bluegreen/codec.py"),
     "memory": ("bluegreen/backends/memory/",),
     "lint": ("bluegreen/lint/", "bluegreen/manifests/syntax/allowances.py"),

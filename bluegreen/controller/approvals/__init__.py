@@ -4,5 +4,5 @@ rules        which approvals the current attempt needs, also while a policy is i
 enforcement  whether the admission policies are in force, and since when
 decisions    which RolloutApproval objects count, and why the others do not
 
-`core.approvals` counts the decisions, and `controller.install.admission` defines the admission policies.
+`core.restrictions.approvals` counts the decisions, and `controller.install.admission` defines the admission policies.
 """

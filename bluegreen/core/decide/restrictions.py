@@ -9,14 +9,14 @@ from __future__ import annotations
 from attrs import evolve
 
 from bluegreen.core import stored_text
-from bluegreen.core.approvals import ApprovalGate
 from bluegreen.core.commands import fast_track_reason
 from bluegreen.core.decide.decision import Plan
 from bluegreen.core.gates import Gate
 from bluegreen.core.record import Approval
+from bluegreen.core.restrictions.approvals import ApprovalGate
+from bluegreen.core.restrictions.windows import WindowGate
 from bluegreen.core.spec import ApprovalRule, Rollout
 from bluegreen.core.spec.restriction_check import APPROVERS_MAX
-from bluegreen.core.windows import WindowGate
 
 
 def declared_restrictions(rollout: Rollout) -> tuple[Gate, ...]:

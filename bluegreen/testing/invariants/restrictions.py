@@ -7,10 +7,10 @@ from collections.abc import Iterator
 from bluegreen.core import stored_text
 from bluegreen.core.decide.restrictions import window_name
 from bluegreen.core.record import Record
+from bluegreen.core.restrictions.windows import closure
 from bluegreen.core.snapshot import Observed, Unobserved
 from bluegreen.core.spec import ApprovalRule
 from bluegreen.core.spec.windows import Calendar
-from bluegreen.core.windows import closure
 from bluegreen.testing.trace import Turn
 
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from datetime import UTC, datetime
 
+from bluegreen.core.restrictions.windows import closure, next_opening
 from bluegreen.core.spec import WindowKind
 from bluegreen.core.spec.windows import Calendar
-from bluegreen.core.windows import closure, next_opening
 from bluegreen.testing.verification.report import FROM_MANIFEST, Answer, AnswerBuilder, Evidence
 
 OPENS = AnswerBuilder("Does the release window open?", FROM_MANIFEST)

@@ -14,8 +14,8 @@ from zoneinfo import ZoneInfo
 from attrs import frozen
 
 from bluegreen.core import stored_text
-from bluegreen.core.approvals import ApprovalGate
 from bluegreen.core.gates import Answer, CannotSay, OnDeadline, Release, Stage, WaitUntil, Yes
+from bluegreen.core.restrictions.approvals import ApprovalGate
 from bluegreen.core.snapshot import Unobserved
 from bluegreen.core.spec.windows import Calendar, Window, WindowKind
 
