@@ -10,11 +10,16 @@ leaseName: ""
 leaseDuration: ""
 # The IP address for metrics and health checks. Empty means all addresses. A loopback address disables the pods' probes.
 metricsAddress: ""
+# The namespace of Argo's notification ConfigMap and Secret. Empty means the release's, or else argo-rollouts.
+notificationNamespace: ""
+# Also use the notification ConfigMap and Secret in each Rollout's namespace.
+selfServiceNotifications: false
 # Create the ClusterRoles rollout-viewer, rollout-promoter and rollout-editor. Disable if another release owns them.
 roles: true
 # Create a ServiceMonitor. This requires the Prometheus Operator.
 serviceMonitor: false
-# Optional features. Each one grants the controller additional RBAC permissions.
+# Optional features. Each one grants the controller additional RBAC permissions. `approvals` also installs a CRD, two
+# admission policies and the ClusterRole rollout-approver, unless they exist already.
 features:
   # Routers of kind `istio`
   istio: true
@@ -24,9 +29,13 @@ features:
   Deployment: true
   # `workloadRef` to a PodTemplate
   PodTemplate: true
-  # Values from a Secret in analyses, hooks and routers
+  # Values from a Secret in analyses, hooks, routers and `notify`
   Secret: true
+  # Argo's notifications
+  notifications: true
   # Routers of kind `gatewayApi`
   gatewayApi: false
   # Routers of kind `ingressWeights`
   ingressWeights: false
+  # `approvals` in a policy, on Kubernetes 1.30 or newer
+  approvals: false

@@ -33,7 +33,7 @@ spec:
                     nullable: true}
               defaultFor:
                 description: Makes the policy a default for all rollouts in this scope. A default policy can set only settleSeconds,
-                  drain, layerDeadlineSeconds, onFailure, and the onNoData and minSamples of metrics.
+                  drain, layerDeadlineSeconds, onFailure, approvals, and the onNoData and minSamples of metrics.
                 type: string
                 enum: [namespace, cluster]
               routers:
@@ -263,6 +263,126 @@ spec:
                   properties:
                     name: {description: 'The name for messages and for bluegreen approve. Default: the name of the plugin.',
                       x-kubernetes-preserve-unknown-fields: true, nullable: true}
+              approvals:
+                description: Approvals that a promotion needs, added to those of defaults. Controller only.
+                x-kubernetes-preserve-unknown-fields: true
+                items:
+                  description: A gate that waits for RolloutApproval objects.
+                  x-kubernetes-preserve-unknown-fields: true
+                  nullable: true
+                  properties:
+                    gate: {description: The name for bluegreen approve and for RBAC. window sets who may override a closed
+                        window., x-kubernetes-preserve-unknown-fields: true, nullable: true}
+                    minApprovals: {description: 'The number of different users who must approve. Default: 1.', x-kubernetes-preserve-unknown-fields: true,
+                      nullable: true}
+                    deadlineSeconds: {description: 'The time limit for the approvals. Default: no limit.', x-kubernetes-preserve-unknown-fields: true,
+                      nullable: true}
+                    onDeadline: {description: 'The action when the time limit expires. Default: hold.', x-kubernetes-preserve-unknown-fields: true,
+                      nullable: true}
+              notify:
+                description: Webhooks or commands that are notified of events. A release never waits for them.
+                x-kubernetes-preserve-unknown-fields: true
+                items:
+                  description: A receiver of notifications. Set exactly one of webhook and command.
+                  x-kubernetes-preserve-unknown-fields: true
+                  nullable: true
+                  properties:
+                    webhook:
+                      description: An HTTP POST request.
+                      x-kubernetes-preserve-unknown-fields: true
+                      nullable: true
+                      properties:
+                        url: {description: The HTTP or HTTPS URL to post to. Must not contain credentials. Set either url
+                            or urlFrom., x-kubernetes-preserve-unknown-fields: true, nullable: true}
+                        urlFrom:
+                          description: The URL from a Secret.
+                          x-kubernetes-preserve-unknown-fields: true
+                          nullable: true
+                          properties:
+                            secretKeyRef:
+                              description: One key of a Secret.
+                              x-kubernetes-preserve-unknown-fields: true
+                              nullable: true
+                              properties:
+                                name: {description: The name of the Secret., x-kubernetes-preserve-unknown-fields: true, nullable: true}
+                                key: {description: The key in the Secret., x-kubernetes-preserve-unknown-fields: true, nullable: true}
+                        headers:
+                          description: Extra request headers.
+                          x-kubernetes-preserve-unknown-fields: true
+                          nullable: true
+                          items:
+                            x-kubernetes-preserve-unknown-fields: true
+                            nullable: true
+                            properties:
+                              name: {description: The name of the header., x-kubernetes-preserve-unknown-fields: true, nullable: true}
+                              value: {description: A literal value. Set either value or valueFrom., x-kubernetes-preserve-unknown-fields: true,
+                                nullable: true}
+                              valueFrom:
+                                description: A value from a Secret.
+                                x-kubernetes-preserve-unknown-fields: true
+                                nullable: true
+                                properties:
+                                  secretKeyRef:
+                                    description: One key of a Secret.
+                                    x-kubernetes-preserve-unknown-fields: true
+                                    nullable: true
+                                    properties:
+                                      name: {description: The name of the Secret., x-kubernetes-preserve-unknown-fields: true,
+                                        nullable: true}
+                                      key: {description: The key in the Secret., x-kubernetes-preserve-unknown-fields: true,
+                                        nullable: true}
+                        format: {description: 'The body: text for a chat service, or event for the event''s fields. Default:
+                            text.', x-kubernetes-preserve-unknown-fields: true, nullable: true}
+                    command: {description: A program that gets the text on its standard input. Not in the controller., x-kubernetes-preserve-unknown-fields: true,
+                      nullable: true}
+                    env:
+                      description: Environment variables for the command.
+                      x-kubernetes-preserve-unknown-fields: true
+                      nullable: true
+                      items:
+                        x-kubernetes-preserve-unknown-fields: true
+                        nullable: true
+                        properties:
+                          name: {description: The name of the variable., x-kubernetes-preserve-unknown-fields: true, nullable: true}
+                          value: {description: A literal value. Set either value or valueFrom., x-kubernetes-preserve-unknown-fields: true,
+                            nullable: true}
+                          valueFrom:
+                            description: A value from a Secret.
+                            x-kubernetes-preserve-unknown-fields: true
+                            nullable: true
+                            properties:
+                              secretKeyRef:
+                                description: One key of a Secret.
+                                x-kubernetes-preserve-unknown-fields: true
+                                nullable: true
+                                properties:
+                                  name: {description: The name of the Secret., x-kubernetes-preserve-unknown-fields: true,
+                                    nullable: true}
+                                  key: {description: The key in the Secret., x-kubernetes-preserve-unknown-fields: true, nullable: true}
+                    events: {description: 'The events to send. Default: all.', x-kubernetes-preserve-unknown-fields: true,
+                      nullable: true}
+              windows:
+                description: Periods in which promotions are allowed or denied. Rollbacks are never held.
+                x-kubernetes-preserve-unknown-fields: true
+                items:
+                  description: A period. Set either schedule and duration, or from and to.
+                  x-kubernetes-preserve-unknown-fields: true
+                  nullable: true
+                  properties:
+                    kind: {description: 'Whether promotions are allowed only in this period, or denied in it. deny wins.',
+                      x-kubernetes-preserve-unknown-fields: true, nullable: true}
+                    schedule: {description: 'A cron expression with five fields, for the starts of a recurring window.', x-kubernetes-preserve-unknown-fields: true,
+                      nullable: true}
+                    duration: {description: 'How long a recurring window lasts, such as 30m or 8h.', x-kubernetes-preserve-unknown-fields: true,
+                      nullable: true}
+                    from: {description: 'The first date or time, such as 2030-12-24 or 2030-12-24T18:00.', x-kubernetes-preserve-unknown-fields: true,
+                      nullable: true}
+                    to: {description: 'The end. A date without a time includes that day. Default: no end.', x-kubernetes-preserve-unknown-fields: true,
+                      nullable: true}
+                    timeZone: {description: 'The IANA time zone of schedule, and of from and to without an offset. Default:
+                        UTC.', x-kubernetes-preserve-unknown-fields: true, nullable: true}
+                    description: {description: 'The reason for the window, which a waiting rollout shows.', x-kubernetes-preserve-unknown-fields: true,
+                      nullable: true}
               hooks:
                 description: Commands, webhooks or Jobs that run during a release.
                 x-kubernetes-preserve-unknown-fields: true

@@ -78,6 +78,12 @@ rules:
 - apiGroups: [argoproj.io]
   resources: [analysisruns]
   verbs: [list, watch, create, patch, delete]
+- apiGroups: [bluegreen.dev]
+  resources: [releasecalendars]
+  verbs: [list, watch]
+- apiGroups: ['']
+  resources: [namespaces]
+  verbs: [get, list, watch]
 - apiGroups: ['']
   resources: [pods/eviction]
   verbs: [create]
@@ -123,6 +129,16 @@ rules:
 - apiGroups: ['']
   resources: [secrets]
   verbs: [get]
+{{- end }}
+{{- if dig "notifications" true (.Values.features | default dict) }}
+- apiGroups: ['']
+  resources: [configmaps]
+  verbs: [list, watch]
+  resourceNames: [argo-rollouts-notification-configmap]
+- apiGroups: ['']
+  resources: [secrets]
+  verbs: [list, watch]
+  resourceNames: [argo-rollouts-notification-secret]
 {{- end }}
 {{- if dig "gatewayApi" false (.Values.features | default dict) }}
 - apiGroups: [gateway.networking.k8s.io]
@@ -187,6 +203,20 @@ rules:
 - apiGroups: ['']
   resources: [services]
   verbs: [create, delete]
+{{- end }}
+{{- if dig "approvals" false (.Values.features | default dict) }}
+- apiGroups: [bluegreen.dev]
+  resources: [rolloutapprovals]
+  verbs: [list, watch, patch, delete]
+- apiGroups: [bluegreen.dev]
+  resources: [rolloutapprovals/status]
+  verbs: [patch]
+- apiGroups: [admissionregistration.k8s.io]
+  resources: [validatingadmissionpolicies]
+  verbs: [get, list, watch]
+- apiGroups: [admissionregistration.k8s.io]
+  resources: [validatingadmissionpolicybindings]
+  verbs: [get, list, watch]
 {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -258,7 +288,13 @@ spec:
 {{- if .Values.metricsAddress }}
         - '--metrics-address={{ .Values.metricsAddress }}'
 {{- end }}
+{{- if .Values.notificationNamespace }}
+        - '--notification-namespace={{ .Values.notificationNamespace }}'
+{{- end }}
         - '--instance-id={{ .Values.instanceId }}'
+{{- if .Values.selfServiceNotifications }}
+        - '--self-service-notification-enabled'
+{{- end }}
         ports:
         - {name: metrics, containerPort: 8090}
 {{- if not (regexMatch "^(127[.]|::1$)" (.Values.metricsAddress | default "")) }}

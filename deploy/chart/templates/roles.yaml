@@ -36,6 +36,9 @@ rules:
 - apiGroups: [apps]
   resources: [deployments]
   verbs: [get, list, watch]
+- apiGroups: [bluegreen.dev]
+  resources: [releasecalendars]
+  verbs: [get, list, watch]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -72,6 +75,9 @@ rules:
   verbs: [get, list, watch]
 - apiGroups: [apps]
   resources: [deployments]
+  verbs: [get, list, watch]
+- apiGroups: [bluegreen.dev]
+  resources: [releasecalendars]
   verbs: [get, list, watch]
 - apiGroups: [argoproj.io]
   resources: [rollouts/status]
@@ -117,6 +123,9 @@ rules:
 - apiGroups: [apps]
   resources: [deployments]
   verbs: [get, list, watch, update, patch]
+- apiGroups: [bluegreen.dev]
+  resources: [releasecalendars]
+  verbs: [get, list, watch]
 - apiGroups: [argoproj.io]
   resources: [rollouts/status]
   verbs: [patch]
