@@ -61,6 +61,7 @@ COMMAND_ENDS: Final[Mapping[str, CommandEnd]] = {
     "history": _PRINTED,
     "lint": CommandEnd("there are no errors (with --strict, no warnings either)"),
     "report": CommandEnd("the report is written, whatever the result of the release"),
+    "dashboard": CommandEnd("it is stopped by SIGTERM or Ctrl-C"),
     "init": CommandEnd("the manifest is written"),
     "schema": _PRINTED,
     "rbac": _PRINTED,

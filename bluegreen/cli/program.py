@@ -39,6 +39,7 @@ COMMANDS: Final = {
     "logs": ("commands.logs", "Print the logs of a rollout's replicas or hooks."),
     "history": ("commands.get", "Show a rollout's events and analysis runs."),
     "report": ("commands.report", "Write the latest release as JUnit XML, Markdown or HTML."),
+    "dashboard": ("commands.dashboard", "Show all rollouts in a browser, with buttons to promote, approve and abort."),
     "schema": ("commands.schema", "Print a JSON Schema of the manifests, for completion in editors."),
     "lint": ("commands.lint", "Check a manifest without starting anything."),
     "rbac": ("commands.controller", "Print the ServiceAccount, Role and RoleBinding needed to release a manifest."),
@@ -55,7 +56,7 @@ COMMANDS: Final = {
 HELP_SECTIONS: Final = {
     "Release commands": ("run", "set", "undo", "restart", "serve", "delete"),
     "Commands for a release in progress": ("promote", "approve", "abort", "retry", "pause", "resume"),
-    "Inspection commands": ("get", "list", "status", "logs", "history", "report"),
+    "Inspection commands": ("get", "list", "status", "logs", "history", "report", "dashboard"),
     "Testing commands": ("lint", "verify", "simulate", "backtest", "create"),
     "Kubernetes commands": ("install", "controller", "rbac"),
     "Other commands": ("init", "schema", "version"),

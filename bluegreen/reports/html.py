@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import hashlib
+from collections.abc import Iterable
 from typing import Final
 from xml.etree.ElementTree import Element, tostring
 
@@ -33,6 +34,12 @@ def render(outline: Outline) -> str:
     """Return the report as an HTML document."""
     root, main = new_page(f"{outline.name}: {outline.headline}")
     _verdict(main, outline)
+    add_sections(main, outline)
+    return page_text(root)
+
+
+def add_sections(main: Element, outline: Outline) -> None:
+    """Append the revisions, the traffic, the gates with their charts, and the history. The dashboard shows them too."""
     if outline.revisions.rows or outline.routers.rows:
         add(main, "h2", "Revisions and traffic")
         for grid in (outline.revisions, outline.routers):
@@ -45,21 +52,31 @@ def render(outline: Outline) -> str:
     if outline.history.rows:
         add(main, "h2", "History")
         add_table(add(main, "section", css="card"), outline.history)
-    return page_text(root)
 
 
 def new_page(title: str) -> tuple[Element, Element]:
     """Return the root and the `main` element of an empty page, which has the style sheet and allows no script."""
+    policy = f"default-src 'none'; style-src {hash_source(STYLE)}; base-uri 'none'; form-action 'none'"
+    root, _, body = new_document(title, STYLE, policy)
+    return root, add(body, "main")
+
+
+def new_document(title: str, style: str, policy: str = "") -> tuple[Element, Element, Element]:
+    """Return the root, head and body of an empty document. `policy` is its Content Security Policy, if it has one."""
     root = Element("html", lang="en")
     head = add(root, "head")
-    digest = base64.b64encode(hashlib.sha256(STYLE.encode()).digest()).decode()
-    policy = f"default-src 'none'; style-src 'sha256-{digest}'; base-uri 'none'; form-action 'none'"
     add(head, "meta", charset="utf-8")
-    add(head, "meta", http_equiv="Content-Security-Policy", content=policy)
+    if policy:
+        add(head, "meta", http_equiv="Content-Security-Policy", content=policy)
     add(head, "meta", name="viewport", content="width=device-width, initial-scale=1")
     add(head, "title", title)
-    add(head, "style").text = STYLE
-    return root, add(add(root, "body"), "main")
+    add(head, "style").text = style
+    return root, head, add(root, "body")
+
+
+def hash_source(text: str) -> str:
+    """Return the expression with which a Content Security Policy allows exactly this style sheet or script."""
+    return f"'sha256-{base64.b64encode(hashlib.sha256(text.encode()).digest()).decode()}'"
 
 
 def page_text(root: Element) -> str:
@@ -73,15 +90,20 @@ def _verdict(main: Element, outline: Outline) -> None:
     add_icon(heading, outline.grade)
     add(heading, "span", f"{outline.name}: {outline.headline}")
     add(header, "p", outline.traffic, "traffic")
-    _message(header, outline.why)
-    facts = add(header, "dl")
-    for label, value in outline.facts:
-        fact = add(facts, "div")
+    add_message(header, outline.why)
+    add_facts(header, outline.facts)
+
+
+def add_facts(parent: Element, facts: Iterable[tuple[str, str]]) -> None:
+    """Append a row of labelled values."""
+    listing = add(parent, "dl")
+    for label, value in facts:
+        fact = add(listing, "div")
         add(fact, "dt", label)
         add(fact, "dd", value)
 
 
-def _message(parent: Element, text: str) -> None:
+def add_message(parent: Element, text: str) -> None:
     """Append a message. Lines after the first are usually a quoted log, so they keep their layout."""
     first, _, log = text.strip().partition("\n")
     if first:
@@ -102,7 +124,7 @@ def _gate(main: Element, gate: GateSection) -> None:
     duration = "" if gate.grade is Grade.SKIPPED else format_duration(round(gate.seconds))
     _heading(section, "h3", gate.name, gate.grade, " · ".join(filter(None, (gate.stage, duration))))
     if not (gate.metrics and gate.grade in (Grade.PASSED, Grade.FAILED) and gate.why.startswith("metric ")):
-        _message(section, gate.why)  # otherwise it only repeats the messages of the metrics
+        add_message(section, gate.why)  # otherwise it only repeats the messages of the metrics
     for metric in gate.metrics:
         _metric(add(section, "div", css="metric"), metric)
 
@@ -110,7 +132,7 @@ def _gate(main: Element, gate: GateSection) -> None:
 def _metric(section: Element, metric: MetricSection) -> None:
     _heading(section, "h4", metric.name, metric.grade, "")
     if metric.grade is not Grade.SKIPPED:
-        _message(section, metric.why)
+        add_message(section, metric.why)
     for label, condition in metric.conditions:
         add(add(section, "p", f"{label} ", "condition"), "code", condition)
     for data in charts_of(metric):

@@ -168,9 +168,15 @@ def _history(record: Record | None, status: RolloutView | None) -> Grid:
         return Grid(columns, ())
     runs = tuple(run for run in record.runs if run.attempt == record.attempt)
     record = evolve(record, history=attempt_entries(record), runs=runs)
+    return Grid(columns, tuple((at, event, by, why) for at, event, _, by, why in history_grid(record, status).rows))
+
+
+def history_grid(record: Record, status: RolloutView | None) -> Grid:
+    """Return the history of all attempts that the record keeps, oldest first."""
     times = (timestamp(datetime.fromisoformat(row["at"])).removesuffix(" UTC") for row in history_rows(record))
     table = history_table(record, status.revision_numbers if status else {})
-    return Grid(columns, tuple((at, row[1], row[3], row[4]) for at, row in zip(times, table, strict=True)))
+    rows = tuple((at, *row[1:]) for at, row in zip(times, table, strict=True))
+    return Grid(("Time (UTC)", "Event", "Revision", "By", "Reason"), rows)
 
 
 def measurement_grid(metric: MetricSection) -> Grid:

@@ -13,7 +13,7 @@ from tests.manual.markdown import table
 
 PAGE = Path(__file__).parents[2] / "docs" / "reference" / "cli.md"
 WIDTH = 120
-RUN_UNTIL_STOPPED = ("serve", "controller")
+RUN_UNTIL_STOPPED = ("serve", "controller", "dashboard")
 """The commands that never exit by themselves. The page starts their examples in the background."""
 
 INTRODUCTION = """\

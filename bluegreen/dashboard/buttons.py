@@ -1,0 +1,82 @@
+"""Selects the commands that the dashboard offers for a release."""
+
+from __future__ import annotations
+
+from typing import Final, Literal
+
+from attrs import frozen
+
+from bluegreen.core.gates import PROMOTION
+from bluegreen.core.record import RECOVERING, Degraded, Healthy, Paused, PauseReason, Promoting, Reason, Record
+from bluegreen.core.stored_text import APPROVAL_GATE_PREFIX, WINDOW_GATE
+
+
+@frozen
+class Button:
+    """One command for the current attempt.
+
+    `name` identifies what the button means. It differs from `command` where the effect of a command depends on the
+    phase. A button with a `question` needs a confirmation, which has a field for a reason.
+    """
+
+    name: str
+    label: str
+    command: Literal["promote", "approve", "reject", "abort", "retry"]
+    css: str = ""
+    gate: str = ""
+    question: str = ""
+
+    @property
+    def id(self) -> str:
+        """The value that the button's form submits."""
+        return f"{self.name}:{self.gate}" if self.gate else self.name
+
+
+PROMOTE: Final = Button("promote", "Promote", "promote", "primary")
+_MEASURE: Final = Button("measure", "Measure again", "promote")
+_RETRY: Final = Button("retry", "Retry", "retry", "primary")
+
+
+def buttons_for(record: Record | None) -> tuple[Button, ...]:
+    """Return the buttons that apply to the record's current attempt."""
+    if record is None or record.current is None:
+        return ()
+    phase = record.phase
+    if isinstance(phase, Healthy):
+        question = "Live traffic returns to the previous revision."
+        return (Button("rollback", "Roll back", "abort", "danger", "", question),) if record.previous else ()
+    question = "The release ends, and live traffic stays on or returns to the stable revision."
+    if record.stable is None:
+        question = "The release ends. There is no stable revision to take the traffic."
+    abort = Button("abort", "Abort", "abort", "danger", "", question)
+    if isinstance(phase, Degraded):
+        if record.request or phase.reason is Reason.FROZEN:
+            return (abort,)
+        return (_RETRY, abort) if phase.reason in RECOVERING else (_RETRY,)
+    if isinstance(phase, Paused | Promoting) and not record.approved(phase.gate):
+        return (*_gate_buttons(phase.gate, phase.reason), abort)
+    return (abort,)
+
+
+def _gate_buttons(gate: str, reason: PauseReason | None) -> tuple[Button, ...]:
+    if not gate or reason is PauseReason.SPEC:
+        return ()
+    if gate == PROMOTION:
+        return (PROMOTE,)
+    if gate.startswith(APPROVAL_GATE_PREFIX):
+        approve = f"Your approval of {gate} is recorded under your name."
+        reject = f"Your rejection of {gate} is recorded under your name, and aborts the release."
+        return (
+            Button("approve", "Approve", "approve", "primary", gate, approve),
+            Button("reject", "Reject", "reject", "danger", gate, reject),
+        )
+    if gate == WINDOW_GATE:
+        question = "The release may be promoted outside its windows, or during a freeze."
+        return (Button("override", "Override window", "approve", "danger", gate, question),)
+    if reason is PauseReason.INCONCLUSIVE:
+        question = f"The gate {gate} passes although its result is inconclusive."
+        return (Button("approve", "Approve", "approve", "primary", gate, question), _MEASURE)
+    if reason is PauseReason.PERSON:
+        return (Button("approve", "Approve", "approve", "primary", gate, f"The gate {gate} passes."),)
+    question = f"The gate {gate} passes without waiting for its result."
+    return (Button("skip", "Skip gate", "approve", "danger", gate, question),)

@@ -1,0 +1,235 @@
+"""Follows the rollouts of a cluster with four watches, however many rollouts there are.
+
+A row comes from the rollout's record, the status of its Rollout object if it has one, and its ReplicaSets. Routers are
+observed only for the rollout whose page is open.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections import defaultdict
+from collections.abc import AsyncGenerator, Mapping
+from contextlib import AsyncExitStack, asynccontextmanager, suppress
+from typing import Any, Final
+
+from attrs import evolve, frozen
+
+from bluegreen.backends.kubernetes.client.api import Api
+from bluegreen.backends.kubernetes.client.kinds import (
+    CONFIG_MAP,
+    HASH_LABEL,
+    REPLICA_SET,
+    ROLLOUT_LABEL,
+    ROLLOUTS,
+    Object,
+    labels_of,
+)
+from bluegreen.backends.kubernetes.configmap_records import RECORD_LABEL
+from bluegreen.codec import load_record
+from bluegreen.controller.status import RECORD
+from bluegreen.controller.status.parser import conditions_in, status_in
+from bluegreen.controller.status.record_condition import record_in
+from bluegreen.core.record import Promoting, Reason, Record
+from bluegreen.dashboard.rows import RolloutRow, RowGroup, row_of_record, unreadable_row
+from bluegreen.dashboard.source import READ_TIMEOUT_S, RolloutListing, RolloutSource
+from bluegreen.dashboard.watch import KindWatch
+from bluegreen.deployment.stores.base import RolloutHandle
+from bluegreen.deployment.stores.cluster import ClusterRollout, ClusterRolloutStore, ControlledRollout
+from bluegreen.errors import RecordDamaged
+from bluegreen.views.rollout import images_of
+from bluegreen.views.text import plural
+
+_NOT_MANAGED: Final = "not managed by the bluegreen controller"
+
+
+@frozen
+class _WatchedRollout:
+    """A rollout as its object describes it. The row's `images` are still the IDs of its stable and current revision."""
+
+    row: RolloutRow
+    stable: str = ""
+    is_foreign: bool = False
+
+
+@frozen
+class _WatchedRevision:
+    """The part of a ReplicaSet that a row needs."""
+
+    rollout: str
+    id: str
+    images: str
+    replicas: int
+    available: int
+
+
+@asynccontextmanager
+async def watch_cluster(context: str | None, namespace: str | None) -> AsyncGenerator[ClusterSource]:
+    """Connect to the cluster of a kubeconfig context, and follow its rollouts for the duration of the block.
+
+    Without a `namespace`, all namespaces are followed if the user may list them, or else the context's namespace.
+    """
+    async with AsyncExitStack() as closing:
+        store = ClusterRolloutStore(closing, context, namespace)
+        api = (await store.connection()).api
+        source = ClusterSource(store, api, context or api.server_url(), namespace)
+        tasks = [asyncio.create_task(watch.run()) for watch in source.watches]
+        try:
+            with suppress(TimeoutError):  # the page then reports that the API server has not responded
+                async with asyncio.timeout(READ_TIMEOUT_S):
+                    for watch in source.watches:
+                        await watch.tried.wait()
+            yield source
+        finally:
+            for task in tasks:
+                task.cancel()
+            await asyncio.wait(tasks)
+
+
+class ClusterSource(RolloutSource):
+    """The Rollout objects of both API groups, and the rollouts whose record is in a ConfigMap."""
+
+    def __init__(self, store: ClusterRolloutStore, api: Api, cluster: str, namespace: str | None) -> None:
+        self._store = store
+        self._api = api
+        self._cluster = cluster
+        scope = {"namespace": namespace or "", "fallback": namespace or api.namespace}
+        # If two of these have a rollout with the same name, the first one counts, as in `bluegreen get`.
+        self._rollouts = (
+            *(KindWatch(api, kind, _of_rollout_object, **scope) for kind in ROLLOUTS),
+            KindWatch(api, CONFIG_MAP, _of_configmap, labels=RECORD_LABEL, **scope),
+        )
+        self._revisions = KindWatch(api, REPLICA_SET, _of_replicaset, labels=ROLLOUT_LABEL, **scope)
+        self.watches: tuple[KindWatch[Any], ...] = (*self._rollouts, self._revisions)
+        self._changes = -1
+        self._rows: tuple[RolloutRow, ...] = ()
+
+    @property
+    def where(self) -> str:
+        namespace = min(watch.namespace for watch in self._rollouts)
+        return f"{self._cluster}, {f'namespace {namespace}' if namespace else 'all namespaces'}"
+
+    async def listing(self) -> RolloutListing:
+        if (changes := sum(watch.changes for watch in self.watches)) != self._changes:
+            self._rows = self._current_rows()
+            self._changes = changes
+        causes = [watch.problem for watch in self.watches if watch.problem]
+        problems = [f"Cannot follow the cluster, so this list may be out of date: {cause}" for cause in causes[:1]]
+        is_everywhere = not all(watch.namespace for watch in self._rollouts)
+        notes = list[str]()
+        for watch in self.watches:
+            resource = ".".join(filter(None, (watch.kind.plural, watch.kind.group)))
+            if watch.is_forbidden:
+                notes.append(f"You may not list and watch {resource} in namespace {watch.namespace}.")
+            elif is_everywhere and watch.namespace:
+                notes.append(f"You may list and watch {resource} only in namespace {watch.namespace}.")
+        if notes and not self._rows and all(watch.is_forbidden for watch in self._rollouts):
+            problems.append("You have no permission to list rollouts. Select another namespace with --namespace.")
+        return RolloutListing(self.where, self._rows, tuple(problems), tuple(notes))
+
+    async def find(self, namespace: str, name: str) -> RolloutHandle | None:
+        for watch in self._rollouts:
+            if watch.kind is not CONFIG_MAP and (namespace, name) in watch.items:
+                return ControlledRollout(self._store, watch.kind, name, namespace)
+            if any((item.row.namespace, item.row.name) == (namespace, name) for item in watch.items.values()):
+                return ClusterRollout(self._store, name, namespace)
+        return None
+
+    def foreign_row(self, handle: RolloutHandle) -> RolloutRow | None:
+        watches = (
+            watch for watch in self._rollouts if isinstance(handle, ControlledRollout) and watch.kind is handle.kind
+        )
+        item = next((watch.items.get((handle.namespace, handle.plain)) for watch in watches), None)
+        return item.row if item and item.is_foreign else None
+
+    async def with_measurements(self, handle: RolloutHandle, record: Record) -> Record:
+        from bluegreen.controller.analysis_runs.measurements import with_measurements  # slow to import
+
+        if not isinstance(handle, ControlledRollout):
+            return record
+        return await with_measurements(self._api, handle.namespace, handle.plain, record)
+
+    def _current_rows(self) -> tuple[RolloutRow, ...]:
+        revisions = defaultdict[tuple[str, str], dict[str, _WatchedRevision]](dict)
+        for (namespace, _), revision in self._revisions.items.items():
+            revisions[namespace, revision.rollout][revision.id] = revision
+        rollouts = {
+            (item.row.namespace, item.row.name): item
+            for watch in reversed(self._rollouts)
+            for item in watch.items.values()
+        }
+        return tuple(_with_revisions(item, revisions[key]) for key, item in rollouts.items())
+
+
+def _with_revisions(item: _WatchedRollout, revisions: Mapping[str, _WatchedRevision]) -> RolloutRow:
+    """Return the row with images in place of revision IDs, and with any shortage of the stable revision's replicas."""
+    row = evolve(item.row, images=tuple(revisions[id_].images if id_ in revisions else id_ for id_ in item.row.images))
+    stable = revisions.get(item.stable)
+    if stable is None or stable.available >= stable.replicas:
+        return row
+    shortage = f"the stable revision has {stable.available} of {plural(stable.replicas, 'replica')} available"
+    if row.group is RowGroup.HEALTHY and stable.available:
+        return row.observed_as("Progressing", shortage)
+    return row if stable.available else row.down("; ".join(filter(None, (shortage, row.message))))
+
+
+def _of_rollout_object(body: Object) -> _WatchedRollout:
+    namespace = body["metadata"]["namespace"]
+    name = body["metadata"]["name"]
+    try:
+        record = record_in(body)
+        status = status_in(body)
+        phase = status.get("phase") or "Unknown"
+        message = status.get("message", "")
+        if record is None or _is_taken_over(body):
+            row = RolloutRow(namespace, name, RowGroup.UNKNOWN, "")
+            row = row.observed_as(phase, "; ".join(filter(None, (message, _NOT_MANAGED))))
+            return _WatchedRollout(row, is_foreign=True)
+        row = row_of_record(namespace, name, record, {})
+        if phase == "Degraded" and row.group is not RowGroup.DEGRADED:  # such as an invalid spec
+            row = row.observed_as(phase, message)
+        elif row.group is RowGroup.HEALTHY and phase != "Healthy":
+            row = row.observed_as(phase, message)
+        elif row.group is RowGroup.HEALTHY and str(status.get("observedGeneration")) != str(
+            body["metadata"]["generation"]
+        ):
+            row = row.observed_as("Progressing", "the controller has not processed the latest change yet")
+        return _WatchedRollout(row, _serving(record))
+    except Exception as error:  # one rollout must not hide the others
+        return _WatchedRollout(unreadable_row(namespace, name, error))
+
+
+def _is_taken_over(body: Object) -> bool:
+    """Return True if Argo's controller has written the status since the record was saved."""
+    updated_at = {condition["type"]: str(condition.get("lastUpdateTime", "")) for condition in conditions_in(body)}
+    return updated_at.get("Progressing", "") > updated_at.get(RECORD, "")
+
+
+def _of_configmap(body: Object) -> _WatchedRollout:
+    namespace = body["metadata"]["namespace"]
+    name = labels_of(body).get(RECORD_LABEL, "")
+    try:
+        text = (body.get("data") or {}).get("record")
+        if text is None:
+            raise RecordDamaged(f"ConfigMap {body['metadata']['name']} lacks the data key `record`")
+        record = None if text == "null" else load_record(text)
+        return _WatchedRollout(row_of_record(namespace, name, record, {}), _serving(record) if record else "")
+    except Exception as error:
+        return _WatchedRollout(unreadable_row(namespace, name, error))
+
+
+def _serving(record: Record) -> str:
+    """Return the stable revision if it should have all live traffic, or else an empty string."""
+    has_moved = isinstance(record.phase, Promoting) or getattr(record.phase, "reason", None) is Reason.FROZEN
+    return "" if has_moved else record.stable or ""
+
+
+def _of_replicaset(body: Object) -> _WatchedRevision:
+    labels = labels_of(body)
+    spec = body.get("spec") or {}
+    return _WatchedRevision(
+        labels.get(ROLLOUT_LABEL, ""),
+        labels.get(HASH_LABEL, ""),
+        " ".join(images_of(spec.get("template"))),
+        spec.get("replicas", 1),
+        (body.get("status") or {}).get("availableReplicas", 0),
+    )

@@ -1,0 +1,44 @@
+"""Reads the rollouts of this machine for the dashboard."""
+
+from __future__ import annotations
+
+import asyncio
+from typing import Final
+
+from bluegreen.dashboard.rows import RolloutRow, error_message, row_of_view, unreadable_row
+from bluegreen.dashboard.source import READ_TIMEOUT_S, RolloutListing, RolloutSource
+from bluegreen.deployment.observe import read_state
+from bluegreen.deployment.stores.base import RolloutHandle, RolloutStore
+
+_CONCURRENT_READS: Final = 8
+
+
+class LocalSource(RolloutSource):
+    """Observes every rollout of a store on each request, as `bluegreen list` does."""
+
+    def __init__(self, store: RolloutStore) -> None:
+        self._store = store
+        self._slots = asyncio.Semaphore(_CONCURRENT_READS)
+
+    @property
+    def where(self) -> str:
+        return self._store.where
+
+    async def listing(self) -> RolloutListing:
+        try:
+            handles = await self._store.all()
+        except Exception as error:
+            return RolloutListing(self.where, (), (f"Cannot list the rollouts: {error_message(error)}",))
+        return RolloutListing(self.where, tuple(await asyncio.gather(*map(self._row, handles))))
+
+    async def find(self, namespace: str, name: str) -> RolloutHandle | None:
+        handles = await self._store.all()
+        return next((handle for handle in handles if (handle.namespace, handle.plain) == (namespace, name)), None)
+
+    async def _row(self, handle: RolloutHandle) -> RolloutRow:
+        try:
+            async with self._slots, asyncio.timeout(READ_TIMEOUT_S):
+                state = await read_state(handle)
+            return row_of_view(state.view(), state.observation.stored.record)
+        except Exception as error:  # one rollout must not hide the others
+            return unreadable_row(handle.namespace, handle.plain, error)

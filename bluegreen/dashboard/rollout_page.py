@@ -1,0 +1,159 @@
+"""The page of one rollout: a summary with buttons, followed by the sections of the HTML report."""
+
+from __future__ import annotations
+
+import asyncio
+import shlex
+from typing import Final
+from xml.etree.ElementTree import Element
+
+from attrs import evolve
+
+from bluegreen.core.record import Healthy, Record
+from bluegreen.dashboard.page import (
+    Fragment,
+    Layout,
+    add_buttons,
+    add_status,
+    add_time,
+    digest_of,
+    new_frame,
+    notice,
+    path_of,
+    sentence,
+    tone_of_row,
+)
+from bluegreen.dashboard.rows import RolloutRow, error_message, row_of_view, unreadable_row
+from bluegreen.dashboard.source import READ_TIMEOUT_S, RolloutSource
+from bluegreen.deployment.observe import read_state
+from bluegreen.deployment.stores.base import RolloutHandle
+from bluegreen.errors import BackendError
+from bluegreen.reports.html import add_message, add_sections, page_text
+from bluegreen.reports.latest import latest_attempt
+from bluegreen.reports.markup import add
+from bluegreen.reports.outline import history_grid, outline_of
+from bluegreen.views.availability import available_text
+from bluegreen.views.rollout import RolloutView
+
+_SENT: Final = {
+    "promote": "Promotion requested.",
+    "measure": "A new analysis run was requested.",
+    "approve": "Approval saved.",
+    "override": "Override saved.",
+    "skip": "Approval saved.",
+    "reject": "Rejection saved.",
+    "abort": "Abort requested.",
+    "rollback": "Rollback requested.",
+    "retry": "Retry requested.",
+}
+"""The confirmation for each button, by name."""
+
+
+class RolloutPage:
+    """Observes and renders one rollout. `flags` are the options that a suggested command needs to find it."""
+
+    def __init__(self, source: RolloutSource, namespace: str, name: str, base: str, flags: str) -> None:
+        self._source = source
+        self._namespace = namespace
+        self._name = name
+        self._base = base
+        self._flags = flags
+        self.is_missing = False
+        """True if the latest observation found no such rollout."""
+
+    async def layout(self) -> Layout:
+        """Observe the rollout and return the page's content. A failure is shown in place of the rollout's state."""
+        self.is_missing = False
+        try:
+            async with asyncio.timeout(READ_TIMEOUT_S):
+                return {"content": await self._observe()}
+        except Exception as error:
+            return {"content": [self._summary(unreadable_row(self._namespace, self._name, error))]}
+
+    def page(self, layout: Layout, sent: str) -> str:
+        """Return the complete page. `sent` is the name of the button that the user has just pressed, if any."""
+        events = f"{path_of(self._base, self._namespace, self._name)}/events"
+        root, main = new_frame(self._name, self._base, self._source.where, events=events, digest=digest_of(layout))
+        add(add(main, "nav", css="back", aria_label="Breadcrumb"), "a", "← All rollouts", href=self._base)
+        if sent in _SENT:
+            main.append(notice("sent", "info", _SENT[sent]).element)
+        add(main, "div", id="content").extend(fragment.element for fragment in layout["content"])
+        return page_text(root)
+
+    async def _observe(self) -> list[Fragment]:
+        handle = await self._source.find(self._namespace, self._name)
+        if handle is None:
+            self.is_missing = True
+            problems = (await self._source.listing()).problems
+            text = f"There is no rollout {self._namespace}/{self._name} in {self._source.where}."
+            return [notice("missing", "bad", problems[0] if problems else text)]
+        if foreign := self._source.foreign_row(handle):
+            return [self._summary(foreign)]
+        state = await read_state(handle)
+        view = state.view()
+        record = state.observation.stored.record
+        notices = [self._no_supervisor(handle, record)] if view.driver is None else []
+        if view.workloads_error:
+            notices.append(notice("workloads", "bad", f"Cannot observe the replicas: {view.workloads_error}"))
+        try:
+            record = record and await self._source.with_measurements(handle, record)
+        except BackendError as error:
+            notices.append(notice("measurements", "warn", f"Measurements are missing: {error_message(error)}"))
+        outline = outline_of(latest_attempt(state.observation.rollout, record, view))
+        if record is not None:
+            history = history_grid(record, view)
+            outline = evolve(outline, history=evolve(history, rows=history.rows[::-1]))
+        sections = Element("div", id="sections")
+        add_sections(sections, outline)
+        return [*notices, self._summary(row_of_view(view, record), view, outline.traffic), Fragment(sections)]
+
+    def _no_supervisor(self, handle: RolloutHandle, record: Record | None) -> Fragment:
+        is_idle = record is not None and isinstance(record.phase, Healthy)
+        text = "No supervisor is running. A button only saves its command: traffic does not move until you run "
+        fragment = notice("no-supervisor", "quiet" if is_idle else "warn", text)
+
+        add(fragment.element, "code", f"bluegreen serve {shlex.quote(handle.name)}{self._flags}")
+        return fragment
+
+    def _summary(self, row: RolloutRow, view: RolloutView | None = None, traffic: str = "") -> Fragment:
+        card = add(
+            Element("div"), "section", css=f"card verdict {tone_of_row(row)}", id="summary", aria_label="Summary"
+        )
+        heading = add(card, "div", css="heading")
+        add(heading, "h1", row.name)
+        add_status(add(heading, "span", role="status"), row)
+        note = add(
+            heading, "span", f"Namespace {row.namespace}" + (f" · attempt {row.attempt}" if row.attempt else ""), "note"
+        )
+        if row.since:
+            note.text = f"{note.text} · "
+            add_time(note, row.since)
+        if traffic:
+            add(card, "p", traffic, "traffic")
+        add_message(card, sentence(row.message))
+        if view is not None:
+            self._add_details(card, view)
+        if row.buttons:
+            add_buttons(card, row, row.buttons, self._base)
+        return Fragment(card)
+
+    def _add_details(self, card: Element, view: RolloutView) -> None:
+        if view.until is not None and view.phase != "Progressing":
+            add_time(add(card, "p", "This wait ends ", "why until"), view.until)
+        if view.paused:
+            add(
+                card,
+                "p",
+                "Promotions are blocked until the rollout is resumed, because spec.paused is set.",
+                "why paused",
+            )
+        if view.waived and view.phase != "Healthy":
+            add(card, "p", f"Gates are waived: {view.waived}", "why waived")
+        pair = add(card, "div", css="pair")
+        for revision in sorted(view.revisions, key=lambda revision: not revision.live_on):
+            if revision.live_on or revision.id == view.current:
+                role = "Live" if revision.live_on else "Preview" if revision.preview_on else "No traffic"
+                tile = add(pair, "div", css="tile good" if revision.live_on else "tile info")
+                add(tile, "span", f"{role} · revision {revision.ordinal}", "role")
+                add(tile, "strong", " ".join(revision.images) or revision.id)
+                add(tile, "span", f"{revision.id} · {available_text(revision)}", "sub")

@@ -1,0 +1,129 @@
+"""Summarizes a rollout as one row of the overview, and decides how urgent it is."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from datetime import datetime
+from enum import StrEnum
+from typing import Final
+
+from attrs import evolve, frozen
+
+from bluegreen.core.gates import PROMOTION
+from bluegreen.core.record import Degraded, Healthy, Paused, PauseReason, Promoting, Record
+from bluegreen.core.stored_text import APPROVAL_GATE_PREFIX, WINDOW_GATE
+from bluegreen.dashboard.buttons import Button, buttons_for
+from bluegreen.errors import BluegreenError
+from bluegreen.views.availability import outage_notice
+from bluegreen.views.rollout import RolloutView
+
+
+class RowGroup(StrEnum):
+    """The sections of the overview, most urgent first. The values are their headings."""
+
+    ACTION = "Needs action"
+    DEGRADED = "Degraded"
+    UNKNOWN = "Unknown"
+    PROGRESS = "In progress"
+    HEALTHY = "Healthy"
+
+
+_GROUPS: Final = {"Healthy": RowGroup.HEALTHY, "Degraded": RowGroup.DEGRADED, "Unknown": RowGroup.UNKNOWN}
+
+
+@frozen(cache_hash=True)
+class RolloutRow:
+    """One rollout in the overview. `status` is a word or two, and `message` explains it.
+
+    `revision` and `attempt` identify the release that `buttons` act on. `images` has the images of the stable
+    revision, and then those of the current revision if that is another one.
+    """
+
+    namespace: str
+    name: str
+    group: RowGroup
+    status: str
+    message: str = ""
+    since: datetime | None = None
+    revision: str = ""
+    attempt: int = 0
+    images: tuple[str, ...] = ()
+    buttons: tuple[Button, ...] = ()
+    lacks_supervisor: bool = False
+
+    def observed_as(self, phase: str, message: str) -> RolloutRow:
+        """Return the row with an observed phase in place of the recorded one."""
+        return evolve(self, group=_GROUPS.get(phase, RowGroup.PROGRESS), status=phase, message=message, since=None)
+
+    def down(self, message: str) -> RolloutRow:
+        """Return the row of a rollout whose live traffic reaches no replica. A wait for a user keeps it at the top."""
+        group = RowGroup.ACTION if self.group is RowGroup.ACTION else RowGroup.DEGRADED
+        return evolve(self, group=group, status="Down", message=message, since=None)
+
+
+def row_of_record(namespace: str, name: str, record: Record | None, images: Mapping[str, str]) -> RolloutRow:
+    """Return the row for the state in a record. `images` has the images of each revision, by ID."""
+    if record is None:
+        return RolloutRow(namespace, name, RowGroup.UNKNOWN, "Unknown", "no state has been saved for this rollout yet")
+    phase = record.phase
+    group, status = _status(record)
+    message = phase.message or (phase.why if isinstance(phase, Degraded) else "")
+    revisions = dict.fromkeys(revision for revision in (record.stable, record.current) if revision)
+    shown = tuple(images.get(revision) or revision for revision in revisions)
+    revision = record.current or ""
+    return RolloutRow(
+        namespace, name, group, status, message, phase.since, revision, record.attempt, shown, buttons_for(record)
+    )
+
+
+def row_of_view(view: RolloutView, record: Record | None) -> RolloutRow:
+    """Return the row for a complete observation, which can be worse than the record."""
+    images = {revision.id: " ".join(revision.images) for revision in view.revisions}
+    row = row_of_record(view.namespace, view.name, record, images)
+    row = evolve(row, message=view.numbered(view.activity) or view.message_text(), lacks_supervisor=view.driver is None)
+    if notice := outage_notice(view):
+        return row.down("; ".join(filter(None, (notice.removeprefix("Down: "), view.cause))))
+    if record is not None and view.phase != type(record.phase).__name__:
+        return row.observed_as(view.phase, row.message)
+    return row
+
+
+def unreadable_row(namespace: str, name: str, error: Exception) -> RolloutRow:
+    """Return the row of a rollout whose state cannot be read."""
+    return RolloutRow(namespace, name, RowGroup.UNKNOWN, "Unreadable", error_message(error))
+
+
+def error_message(error: Exception) -> str:
+    """Describe an error for a page. The text of an unexpected error is omitted, because it could contain a secret."""
+    if isinstance(error, BluegreenError):
+        return str(error)
+    if isinstance(error, TimeoutError):
+        return "the backend did not respond in time"
+    if isinstance(error, OSError) and error.filename and error.strerror:
+        return f"cannot use {error.filename}: {error.strerror}"
+    return f"internal error ({type(error).__name__}); for a traceback, run bluegreen get with --debug"
+
+
+def _status(record: Record) -> tuple[RowGroup, str]:
+    phase = record.phase
+    if isinstance(phase, Healthy):
+        return RowGroup.HEALTHY, "Healthy"
+    if isinstance(phase, Degraded):
+        return (RowGroup.PROGRESS, "Retrying") if record.request else (RowGroup.DEGRADED, "Degraded")
+    if isinstance(phase, Paused | Promoting) and phase.reason:
+        return _wait_status(record, phase)
+    return RowGroup.PROGRESS, type(phase).__name__
+
+
+def _wait_status(record: Record, phase: Paused | Promoting) -> tuple[RowGroup, str]:
+    if phase.reason is PauseReason.SPEC:
+        return RowGroup.ACTION, "Paused"
+    if record.approved(phase.gate):
+        return RowGroup.PROGRESS, "Promotion saved" if phase.gate == PROMOTION else "Approval saved"
+    if phase.gate == WINDOW_GATE:
+        return RowGroup.PROGRESS, "Window closed"
+    if phase.reason is PauseReason.INCONCLUSIVE:
+        return RowGroup.ACTION, "Inconclusive"
+    if phase.reason is PauseReason.PERSON or phase.gate.startswith(APPROVAL_GATE_PREFIX):
+        return RowGroup.ACTION, "Ready to promote" if phase.gate == PROMOTION else "Needs approval"
+    return RowGroup.PROGRESS, "Timed pause" if phase.reason is PauseReason.CLOCK else "Checking"

@@ -1,0 +1,224 @@
+"""The dashboard's web server. It listens on loopback only, and acts with the permissions of the user who runs it.
+
+Other users of the machine, and any web page in the user's browser, can reach a loopback port. Each request must
+therefore pass three checks:
+
+1. `Host` names this server (or 421). A DNS name that an attacker points at 127.0.0.1 does not.
+2. The path starts with the random key (or 404). A cookie would also be sent to every other port of 127.0.0.1.
+3. `Origin` is this server, for a POST and whenever it is sent (or 403).
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import logging
+import os
+import secrets
+import socket
+from collections.abc import AsyncGenerator, Awaitable, Callable
+from contextlib import asynccontextmanager, suppress
+from typing import Final
+
+from aiohttp import web
+from aiohttp.typedefs import Handler
+
+from bluegreen.backends.kubernetes.client.errors import Forbidden
+from bluegreen.core.spec import RevisionId
+from bluegreen.dashboard.buttons import Button, buttons_for
+from bluegreen.dashboard.overview import Overview
+from bluegreen.dashboard.page import POLICY, REASON_MAX, Layout, digest_of, message_page, path_of
+from bluegreen.dashboard.rollout_page import RolloutPage
+from bluegreen.dashboard.rows import error_message
+from bluegreen.dashboard.source import READ_TIMEOUT_S, RolloutSource
+from bluegreen.errors import CommandError, StaleCommand
+from bluegreen.reports.html import page_text
+from bluegreen.views.text import one_line
+
+UPDATE_S: Final = 1.0
+"""Seconds between two checks for changes, for each open page."""
+HEARTBEAT_S: Final = 5.0
+"""Seconds between two events of a stream without changes. The page reports a lost connection if they stop."""
+_BODY_BYTES_MAX: Final = 16 * 1024
+_HEADERS: Final = {
+    "Content-Security-Policy": POLICY,
+    "Cache-Control": "no-store",
+    "Cross-Origin-Resource-Policy": "same-origin",
+    "Referrer-Policy": "same-origin",  # with no-referrer, browsers send `Origin: null` for the page's own forms
+    "X-Content-Type-Options": "nosniff",
+    "Server": "bluegreen",
+}
+
+
+@asynccontextmanager
+async def serve(source: RolloutSource, *, port: int = 0, flags: str = "") -> AsyncGenerator[str]:
+    """Serve the dashboard for the duration of the block, and yield its URL, which contains the key.
+
+    `flags` are the options that a suggested command needs. Raises `CommandError` if the port cannot be used.
+    """
+    try:
+        listener = socket.create_server(("127.0.0.1", port))
+    except OSError as error:
+        cause = os.strerror(error.errno or 0)
+        raise CommandError(f"cannot listen on 127.0.0.1:{port}: {cause}; choose another --port, or omit it") from None
+    with listener:
+        port = listener.getsockname()[1]
+        server = _DashboardServer(source, port, flags)
+        silent = logging.Logger("dashboard", logging.CRITICAL)  # aiohttp's logs quote requests, and so the key
+        runner = web.AppRunner(
+            server.application(), access_log=None, logger=silent, shutdown_timeout=1, handler_cancellation=True
+        )
+        await runner.setup()
+        try:
+            await web.SockSite(runner, listener).start()
+            yield f"http://127.0.0.1:{port}{server.base}"
+        finally:
+            await runner.cleanup()
+
+
+class _DashboardServer:
+    def __init__(self, source: RolloutSource, port: int, flags: str) -> None:
+        self._source = source
+        self._flags = flags
+        self._key = secrets.token_urlsafe(24)
+        self.base = f"/{self._key}/"
+        self._hosts = {host + suffix for host in ("127.0.0.1", "localhost") for suffix in _port_suffixes(port)}
+        self._overview = Overview(self.base)
+
+    def application(self) -> web.Application:
+        application = web.Application(middlewares=[self._guard], client_max_size=_BODY_BYTES_MAX)
+        application.on_response_prepare.append(_add_headers)
+        rollout = "/{key}/rollouts/{namespace}/{name}"
+        application.add_routes(
+            [
+                web.get("/{key}", self._show_overview),
+                web.get("/{key}/", self._show_overview),
+                web.get("/{key}/events", self._stream_overview, allow_head=False),
+                web.get(rollout, self._show_rollout),
+                web.get(f"{rollout}/events", self._stream_rollout, allow_head=False),
+                web.post(rollout, self._press_button),
+            ]
+        )
+        return application
+
+    @web.middleware
+    async def _guard(self, request: web.Request, handler: Handler) -> web.StreamResponse:
+        host = request.headers.get("Host", "")
+        if host not in self._hosts:
+            return web.Response(
+                status=421, text="The dashboard answers only at 127.0.0.1 or localhost, on its own port.\n"
+            )
+        key = request.rel_url.raw_path.removeprefix("/").partition("/")[0]
+        if not secrets.compare_digest(key.encode(errors="replace"), self._key.encode()):
+            return web.Response(status=404, text="Not found. Use the address that bluegreen dashboard printed.\n")
+        origin = request.headers.get("Origin")
+        if origin != f"http://{host}" and (origin is not None or request.method not in ("GET", "HEAD")):
+            return web.Response(status=403, text="Refused: the request does not come from the dashboard's own page.\n")
+        return await handler(request)
+
+    async def _show_overview(self, request: web.Request) -> web.Response:
+        return _html(self._overview.page(await self._source.listing(), request.query.get("q", "")))
+
+    async def _stream_overview(self, request: web.Request) -> web.StreamResponse:
+        async def layout() -> Layout:
+            return self._overview.layout(await self._source.listing())
+
+        return await _stream(request, layout)
+
+    async def _show_rollout(self, request: web.Request) -> web.Response:
+        page = self._rollout_page(request)
+        layout = await page.layout()
+        return _html(page.page(layout, request.query.get("sent", "")), 404 if page.is_missing else 200)
+
+    async def _stream_rollout(self, request: web.Request) -> web.StreamResponse:
+        return await _stream(request, self._rollout_page(request).layout)
+
+    def _rollout_page(self, request: web.Request) -> RolloutPage:
+        names = request.match_info
+        return RolloutPage(self._source, names["namespace"], names["name"], self.base, self._flags)
+
+    async def _press_button(self, request: web.Request) -> web.Response:
+        namespace = request.match_info["namespace"]
+        name = request.match_info["name"]
+        path = path_of(self.base, namespace, name)
+
+        def refusal(status: int, heading: str, message: str) -> web.Response:
+            page = message_page(heading, message, self.base, self._source.where, ("Show the current state", path))
+            return _html(page_text(page), status)
+
+        try:
+            form = {field: value for field, value in (await request.post()).items() if isinstance(value, str)}
+            target = (form["button"], RevisionId(form["revision"]), int(form["attempt"]))
+        except (LookupError, ValueError):
+            return refusal(400, "Nothing was changed", "the request needs a button, a revision and an attempt")
+        reason = one_line(form.get("reason", "")).strip()[:REASON_MAX]
+        # A command must not be interrupted because the user has closed the tab.
+        sending = asyncio.ensure_future(self._send(namespace, name, *target, reason))
+        try:
+            button = await asyncio.shield(sending)
+        except StaleCommand as error:
+            return refusal(409, "The page was out of date, so nothing was changed", str(error))
+        except (CommandError, Forbidden) as error:
+            return refusal(403 if isinstance(error, Forbidden) else 409, "Nothing was changed", str(error))
+        except Exception as error:
+            return refusal(502, "The command may not have been saved", error_message(error))
+        return web.Response(status=303, headers={"Location": f"{path}?sent={button.name}"})
+
+    async def _send(
+        self, namespace: str, name: str, button_id: str, revision: RevisionId, attempt: int, reason: str
+    ) -> Button:
+        """Send the command of a button, and return the button. Raises `StaleCommand` if it no longer applies."""
+        from bluegreen.deployment.commands import send_command
+
+        async with asyncio.timeout(2 * READ_TIMEOUT_S):
+            handle = await self._source.find(namespace, name)
+            if handle is None or self._source.foreign_row(handle):
+                raise StaleCommand(f"rollout {namespace}/{name} does not exist, or bluegreen does not manage it")
+            record = (await handle.stored()).record
+            if record is not None and (record.current, record.attempt) != (revision, attempt):
+                raise StaleCommand(
+                    f"the page showed revision {revision}, attempt {attempt}, but {name} is now at revision "
+                    f"{record.current}, attempt {record.attempt}."
+                )
+            button = next((button for button in buttons_for(record) if button.id == button_id), None)
+            if button is None:
+                raise StaleCommand(f"the release of {name} has moved on, and this button no longer applies.")
+            await send_command(handle, button.command, revision, attempt=attempt, gate=button.gate, reason=reason)
+            return button
+
+
+def _port_suffixes(port: int) -> tuple[str, ...]:
+    return (":80", "") if port == 80 else (f":{port}",)
+
+
+async def _add_headers(_request: web.Request, response: web.StreamResponse) -> None:
+    response.headers.update(_HEADERS)
+
+
+def _html(text: str, status: int = 200) -> web.Response:
+    return web.Response(text=text, status=status, content_type="text/html")
+
+
+async def _stream(request: web.Request, current_layout: Callable[[], Awaitable[Layout]]) -> web.StreamResponse:
+    """Send server-sent events with the fragments that differ from those on the page, until the page disconnects."""
+    response = web.StreamResponse(headers={"Content-Type": "text/event-stream"})
+    now_s = asyncio.get_running_loop().time
+    digest = request.query.get("digest", "")
+    shown: dict[str, str] = {}
+    sent_at_s = -HEARTBEAT_S
+    with suppress(ConnectionError):  # the tab was closed
+        await response.prepare(request)
+        while True:
+            layout = await current_layout()
+            latest = {fragment.id: fragment.html for fragments in layout.values() for fragment in fragments}
+            update: dict[str, object] = {}
+            if (new_digest := digest_of(layout)) != digest:
+                update["digest"] = digest = new_digest
+                update["order"] = {name: [fragment.id for fragment in fragments] for name, fragments in layout.items()}
+                update["html"] = {id_: html for id_, html in latest.items() if shown.get(id_) != html}
+            shown = latest
+            if update or now_s() - sent_at_s >= HEARTBEAT_S:
+                await response.write(f"data: {json.dumps(update)}\n\n".encode())
+                sent_at_s = now_s()
+            await asyncio.sleep(UPDATE_S)
+    return response
