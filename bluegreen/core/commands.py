@@ -58,9 +58,12 @@ def promote(record: Record, revision: RevisionId, by: str, now: datetime) -> Rec
     return approve(record, revision, by, now, gate=PROMOTION)
 
 
-def approve(record: Record, revision: RevisionId, by: str, now: datetime, *, gate: str) -> Record:
-    """Approve the named gate for this revision in the current attempt."""
+def approve(record: Record, revision: RevisionId, by: str, now: datetime, *, gate: str, why: str = "") -> Record:
+    """Approve the named gate for this revision in the current attempt. The history notes `why`."""
     _must_be_current(record, revision, "promote" if gate == PROMOTION else f"approve {gate} for")
+    if gate.startswith((stored_text.APPROVAL_GATE_PREFIX, stored_text.APPROVER_PREFIX)):
+        rule = gate.partition("/")[2]
+        raise IllegalCommand(f"gate {gate} counts only RolloutApproval objects: use bluegreen approve --gate {rule}")
     if record.approved(gate):
         return record
     phase = record.phase
@@ -73,11 +76,14 @@ def approve(record: Record, revision: RevisionId, by: str, now: datetime, *, gat
         raise IllegalCommand(f"revision {revision} is {phase_name}: {hint}")
     approval = Approval(gate, revision, record.attempt, by, now)
     record = evolve(record, approvals=(*record.approvals, approval))
-    return noted(record, stored_text.PROMOTED if gate == PROMOTION else f"{stored_text.APPROVED} {gate}", now, by=by)
+    what = stored_text.PROMOTED if gate == PROMOTION else f"{stored_text.APPROVED} {gate}"
+    return noted(record, what, now, by=by, why=why)
 
 
 def promote_full(record: Record, revision: RevisionId, by: str, now: datetime) -> Record:
-    """Return the record with every gate of this attempt skipped. The history notes who requested it (`by`).
+    """Return the record with the gates of this attempt skipped, except approvals and windows.
+
+    The history notes who requested it (`by`).
 
     If the attempt has already failed (Degraded), this requests a new attempt without gates. In both cases, traffic
     moves to the revision only once its replicas are available.
@@ -95,7 +101,9 @@ def promote_full(record: Record, revision: RevisionId, by: str, now: datetime) -
             return record
         record = record.ended_runs(now, f"skipped by {by}")
         record = evolve(record, waiver=Waiver(revision, record.attempt, stored_text.PROMOTE_FULL, by, now))
-    return noted(record, stored_text.PROMOTED_FULLY, now, by=by, why="every gate of this attempt is skipped")
+    return noted(
+        record, stored_text.PROMOTED_FULLY, now, by=by, why="this attempt skips all gates but approvals and windows"
+    )
 
 
 def terminate(record: Record, revision: RevisionId, by: str, now: datetime, *, gate: str) -> Record:

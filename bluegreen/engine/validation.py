@@ -11,13 +11,17 @@ from contextlib import suppress
 from difflib import get_close_matches
 from typing import Any, Final
 
-from bluegreen.core.gates import Stage
+from bluegreen.core.decide.gates import gates_of
+from bluegreen.core.decide.restrictions import window_name
+from bluegreen.core.gates import PROMOTION, Stage
 from bluegreen.core.placeholders import filled, unfilled
 from bluegreen.core.python_gates import FunctionGate
+from bluegreen.core.record import Record
 from bluegreen.core.spec import Analysis, Metric, OnDeadline, Rollout
 from bluegreen.core.spec.check import POST_ANALYSIS, PRE_ANALYSIS
+from bluegreen.core.spec.identity import unverifiable_approvals
 from bluegreen.engine.providers import FUNCTION, ProviderMissing, find_provider
-from bluegreen.errors import Problem, SpecError, did_you_mean
+from bluegreen.errors import IllegalCommand, Problem, SpecError, StaleCommand, did_you_mean
 from bluegreen.plugins import METRICS, NoSuchPlugin, check_of, find, installed
 from bluegreen.ports import Backend
 from bluegreen.ports.functions import FunctionProvider, is_callable_with_one_argument_or_none
@@ -34,6 +38,8 @@ def validate(rollout: Rollout, backend: Backend, *, running: bool) -> None:
     A process that does not reconcile may lack a metric's provider, because the process that does may have it.
     """
     problems = [*_template_problems(rollout), *_policy_problems(rollout), *_gate_problems(rollout)]
+    if backend._approvals is None:
+        problems += unverifiable_approvals(rollout)
     strategy = rollout.strategy
     analyses = {PRE_ANALYSIS: strategy.pre_promotion_analysis, POST_ANALYSIS: strategy.post_promotion_analysis}
     for key, analysis in analyses.items():
@@ -179,3 +185,21 @@ def _condition_problems(metric: Metric, *, gives_list: bool) -> Iterator[Problem
         if gives_list and program.list_fault and not metric.both and not metric.dry_run:
             message = "the query returns a list, but the condition expects a single value"
             yield Problem((key,), message, "write result[0] instead of result")
+
+
+def must_be_in_attempt(record: Record, revision: str, attempt: int | None) -> None:
+    """Raise `StaleCommand` if `revision` is the current one, but `attempt` is given and is not its current attempt."""
+    if revision == record.current and attempt not in (None, record.attempt):
+        raise StaleCommand(
+            f"the command is for attempt {attempt} of revision {revision}, but the current attempt is "
+            f"{record.attempt}; check the status and try again"
+        )
+
+
+def must_have_gate(rollout: Rollout, gate: str) -> None:
+    """Raise `IllegalCommand` if the rollout has no gate with this name. A calendar gives any rollout `window`."""
+    known = [candidate.name for stage in Stage for candidate in gates_of(rollout, stage)]
+    if gate not in (*known, PROMOTION, window_name(rollout)):
+        near = get_close_matches(gate, known, 1)
+        hint = f"did you mean {near[0]}?" if near else f"available gates: {', '.join(known) or 'none'}"
+        raise IllegalCommand(f"the rollout has no gate {gate!r}; {hint}")

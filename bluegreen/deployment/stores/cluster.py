@@ -16,6 +16,7 @@ from attrs import evolve
 
 from bluegreen.backends import kubernetes
 from bluegreen.backends.kubernetes import Connection
+from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import AlreadyExists, Forbidden, NotFound
 from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, POD, ROLLOUTS, SERVICE, Kind, Object, labels_of
 from bluegreen.backends.kubernetes.preflight import object_warnings
@@ -24,13 +25,14 @@ from bluegreen.backends.kubernetes.services import creatable_fields, create_serv
 from bluegreen.backends.kubernetes.workloads.workload_ref import KINDS
 from bluegreen.core.snapshot import Key
 from bluegreen.core.spec import RevisionId, Rollout
+from bluegreen.core.spec.identity import unverifiable_approvals
 from bluegreen.deployment.hand_over import HandOver
 from bluegreen.deployment.observe import read_state
 from bluegreen.deployment.stores.base import ManifestObject, PrintedLine, RolloutHandle, RolloutStore
 from bluegreen.deployment.stores.secrets import check_secrets, required_secrets, secrets_in
 from bluegreen.engine.job.job import JobOptions
 from bluegreen.engine.job.state import RolloutState
-from bluegreen.errors import BackendError, CommandError
+from bluegreen.errors import BackendError, CommandError, SpecError
 from bluegreen.manifests import Check, CheckAround
 from bluegreen.ports import Backend, Records, Stored
 
@@ -132,6 +134,8 @@ class ClusterRolloutStore(RolloutStore):
     ) -> HandOver | None:
         client = RolloutClient((await self.connection()).api, rollout)
         if not await client.exists():
+            if problems := unverifiable_approvals(rollout):
+                raise SpecError(problems)
             return None
         managed = f"{rollout.name} is a Rollout object that a controller manages"
         if options.check is not None:
@@ -305,12 +309,18 @@ class ControlledRollout(ClusterRollout):
     CLI commands can read its state with the user's own permissions, but cannot reconcile it themselves.
     """
 
+    is_controlled = True
+
     def __init__(self, cluster: ClusterRolloutStore, kind: Kind, plain: str, namespace: str) -> None:
         super().__init__(cluster, plain, namespace)
         self.kind = kind
 
     async def driver(self) -> str:
         return "its controller"
+
+    async def api(self) -> Api:
+        """Return the client for the cluster, which has the user's own permissions."""
+        return (await self._cluster.connection()).api
 
     async def stored(self) -> Stored:
         return await (await self._records()).load()
