@@ -26,8 +26,8 @@ from bluegreen.backends.kubernetes.client.kinds import (
 )
 from bluegreen.backends.kubernetes.configmap_records import RECORD_LABEL
 from bluegreen.codec import load_record
-from bluegreen.controller.status import RECORD
-from bluegreen.controller.status.parser import conditions_in, status_in
+from bluegreen.controller.argo.takeover import is_written_by_argo
+from bluegreen.controller.status.parser import status_in
 from bluegreen.controller.status.record_condition import record_in
 from bluegreen.core.record import Promoting, Reason, Record
 from bluegreen.dashboard.rows import RolloutRow, RowGroup, row_of_record, unreadable_row
@@ -48,7 +48,6 @@ class _WatchedRollout:
 
     row: RolloutRow
     stable: str = ""
-    is_foreign: bool = False
 
 
 @frozen
@@ -109,9 +108,7 @@ class ClusterSource(RolloutSource):
         return f"{self._cluster}, {f'namespace {namespace}' if namespace else 'all namespaces'}"
 
     async def listing(self) -> RolloutListing:
-        if (changes := sum(watch.changes for watch in self.watches)) != self._changes:
-            self._rows = self._current_rows()
-            self._changes = changes
+        rows = self._latest_rows()
         causes = [watch.problem for watch in self.watches if watch.problem]
         problems = [f"Cannot follow the cluster, so this list may be out of date: {cause}" for cause in causes[:1]]
         is_everywhere = not all(watch.namespace for watch in self._rollouts)
@@ -122,9 +119,9 @@ class ClusterSource(RolloutSource):
                 notes.append(f"You may not list and watch {resource} in namespace {watch.namespace}.")
             elif is_everywhere and watch.namespace:
                 notes.append(f"You may list and watch {resource} only in namespace {watch.namespace}.")
-        if notes and not self._rows and all(watch.is_forbidden for watch in self._rollouts):
+        if all(watch.is_forbidden for watch in self._rollouts):
             problems.append("You have no permission to list rollouts. Select another namespace with --namespace.")
-        return RolloutListing(self.where, self._rows, tuple(problems), tuple(notes))
+        return RolloutListing(self.where, rows, tuple(problems), tuple(notes))
 
     async def find(self, namespace: str, name: str) -> RolloutHandle | None:
         for watch in self._rollouts:
@@ -134,12 +131,9 @@ class ClusterSource(RolloutSource):
                 return ClusterRollout(self._store, name, namespace)
         return None
 
-    def foreign_row(self, handle: RolloutHandle) -> RolloutRow | None:
-        watches = (
-            watch for watch in self._rollouts if isinstance(handle, ControlledRollout) and watch.kind is handle.kind
-        )
-        item = next((watch.items.get((handle.namespace, handle.plain)) for watch in watches), None)
-        return item.row if item and item.is_foreign else None
+    def watched_row(self, handle: RolloutHandle) -> RolloutRow | None:
+        key = (handle.namespace, handle.plain)
+        return next((row for row in self._latest_rows() if (row.namespace, row.name) == key), None)
 
     async def with_measurements(self, handle: RolloutHandle, record: Record) -> Record:
         from bluegreen.controller.analysis_runs.measurements import with_measurements  # slow to import
@@ -148,7 +142,13 @@ class ClusterSource(RolloutSource):
             return record
         return await with_measurements(self._api, handle.namespace, handle.plain, record)
 
-    def _current_rows(self) -> tuple[RolloutRow, ...]:
+    def _latest_rows(self) -> tuple[RolloutRow, ...]:
+        if (changes := sum(watch.changes for watch in self.watches)) != self._changes:
+            self._rows = self._build_rows()
+            self._changes = changes
+        return self._rows
+
+    def _build_rows(self) -> tuple[RolloutRow, ...]:
         revisions = defaultdict[tuple[str, str], dict[str, _WatchedRevision]](dict)
         for (namespace, _), revision in self._revisions.items.items():
             revisions[namespace, revision.rollout][revision.id] = revision
@@ -180,28 +180,20 @@ def _of_rollout_object(body: Object) -> _WatchedRollout:
         status = status_in(body)
         phase = status.get("phase") or "Unknown"
         message = status.get("message", "")
-        if record is None or _is_taken_over(body):
-            row = RolloutRow(namespace, name, RowGroup.UNKNOWN, "")
+        if record is None or is_written_by_argo(body):
+            row = RolloutRow(namespace, name, RowGroup.UNKNOWN, "", is_foreign=True)
             row = row.observed_as(phase, "; ".join(filter(None, (message, _NOT_MANAGED))))
-            return _WatchedRollout(row, is_foreign=True)
+            return _WatchedRollout(row)
         row = row_of_record(namespace, name, record, {})
-        if phase == "Degraded" and row.group is not RowGroup.DEGRADED:  # such as an invalid spec
+        is_healthy = row.group is RowGroup.HEALTHY
+        is_invalid = phase == "Degraded" and row.group is not RowGroup.DEGRADED  # such as an error in the spec
+        if is_invalid or (is_healthy and phase != "Healthy"):
             row = row.observed_as(phase, message)
-        elif row.group is RowGroup.HEALTHY and phase != "Healthy":
-            row = row.observed_as(phase, message)
-        elif row.group is RowGroup.HEALTHY and str(status.get("observedGeneration")) != str(
-            body["metadata"]["generation"]
-        ):
+        elif is_healthy and str(status.get("observedGeneration")) != str(body["metadata"]["generation"]):
             row = row.observed_as("Progressing", "the controller has not processed the latest change yet")
         return _WatchedRollout(row, _serving(record))
     except Exception as error:  # one rollout must not hide the others
         return _WatchedRollout(unreadable_row(namespace, name, error))
-
-
-def _is_taken_over(body: Object) -> bool:
-    """Return True if Argo's controller has written the status since the record was saved."""
-    updated_at = {condition["type"]: str(condition.get("lastUpdateTime", "")) for condition in conditions_in(body)}
-    return updated_at.get("Progressing", "") > updated_at.get(RECORD, "")
 
 
 def _of_configmap(body: Object) -> _WatchedRollout:

@@ -16,6 +16,7 @@ from xml.etree.ElementTree import Element, tostring
 
 from attrs import frozen
 
+from bluegreen.core.history import WHY_MAX
 from bluegreen.dashboard.buttons import Button
 from bluegreen.dashboard.rows import RolloutRow, RowGroup
 from bluegreen.reports.gates import Grade
@@ -24,7 +25,7 @@ from bluegreen.reports.markup import add
 from bluegreen.reports.style import STYLE
 from bluegreen.reports.text import timestamp
 
-REASON_MAX: Final = 500
+REASON_MAX: Final = WHY_MAX
 """Maximum length of a reason that a user types, in characters."""
 
 _STYLE: Final = STYLE + files(__package__).joinpath("dashboard.css").read_text(encoding="utf-8")

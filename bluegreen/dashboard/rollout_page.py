@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import shlex
-from typing import Final
 from xml.etree.ElementTree import Element
 
 from attrs import evolve
@@ -35,19 +34,6 @@ from bluegreen.reports.outline import history_grid, outline_of
 from bluegreen.views.availability import available_text
 from bluegreen.views.rollout import RolloutView
 
-_SENT: Final = {
-    "promote": "Promotion requested.",
-    "measure": "A new analysis run was requested.",
-    "approve": "Approval saved.",
-    "override": "Override saved.",
-    "skip": "Approval saved.",
-    "reject": "Rejection saved.",
-    "abort": "Abort requested.",
-    "rollback": "Rollback requested.",
-    "retry": "Retry requested.",
-}
-"""The confirmation for each button, by name."""
-
 
 class RolloutPage:
     """Observes and renders one rollout. `flags` are the options that a suggested command needs to find it."""
@@ -64,31 +50,38 @@ class RolloutPage:
     async def layout(self) -> Layout:
         """Observe the rollout and return the page's content. A failure is shown in place of the rollout's state."""
         self.is_missing = False
+        watched = None
         try:
             async with asyncio.timeout(READ_TIMEOUT_S):
-                return {"content": await self._observe()}
+                handle = await self._source.find(self._namespace, self._name)
+                if handle is None:
+                    return {"content": [await self._missing()]}
+                watched = self._source.watched_row(handle)
+                is_foreign = watched is not None and watched.is_foreign
+                return {"content": [self._summary(watched)] if watched and is_foreign else await self._observe(handle)}
         except Exception as error:
-            return {"content": [self._summary(unreadable_row(self._namespace, self._name, error))]}
+            if watched is None:
+                return {"content": [self._summary(unreadable_row(self._namespace, self._name, error))]}
+            text = f"Cannot observe this rollout, so only its last reported state is shown: {error_message(error)}"
+            return {"content": [notice("unobserved", "bad", text), self._summary(watched)]}
 
-    def page(self, layout: Layout, sent: str) -> str:
-        """Return the complete page. `sent` is the name of the button that the user has just pressed, if any."""
+    def page(self, layout: Layout, result: Fragment | None) -> str:
+        """Return the complete page. `result` is the notice about the command that the user has just sent, if any."""
         events = f"{path_of(self._base, self._namespace, self._name)}/events"
         root, main = new_frame(self._name, self._base, self._source.where, events=events, digest=digest_of(layout))
         add(add(main, "nav", css="back", aria_label="Breadcrumb"), "a", "← All rollouts", href=self._base)
-        if sent in _SENT:
-            main.append(notice("sent", "info", _SENT[sent]).element)
+        if result is not None:
+            main.append(result.element)
         add(main, "div", id="content").extend(fragment.element for fragment in layout["content"])
         return page_text(root)
 
-    async def _observe(self) -> list[Fragment]:
-        handle = await self._source.find(self._namespace, self._name)
-        if handle is None:
-            self.is_missing = True
-            problems = (await self._source.listing()).problems
-            text = f"There is no rollout {self._namespace}/{self._name} in {self._source.where}."
-            return [notice("missing", "bad", problems[0] if problems else text)]
-        if foreign := self._source.foreign_row(handle):
-            return [self._summary(foreign)]
+    async def _missing(self) -> Fragment:
+        self.is_missing = True
+        problems = (await self._source.listing()).problems
+        text = f"There is no rollout {self._namespace}/{self._name} in {self._source.where}."
+        return notice("missing", "bad", problems[0] if problems else text)
+
+    async def _observe(self, handle: RolloutHandle) -> list[Fragment]:
         state = await read_state(handle)
         view = state.view()
         record = state.observation.stored.record

@@ -50,6 +50,8 @@ class RolloutRow:
     images: tuple[str, ...] = ()
     buttons: tuple[Button, ...] = ()
     lacks_supervisor: bool = False
+    is_foreign: bool = False
+    """True for a Rollout object that the bluegreen controller does not manage. It accepts no command."""
 
     def observed_as(self, phase: str, message: str) -> RolloutRow:
         """Return the row with an observed phase in place of the recorded one."""

@@ -23,15 +23,14 @@ from typing import Final
 from aiohttp import web
 from aiohttp.typedefs import Handler
 
-from bluegreen.backends.kubernetes.client.errors import Forbidden
 from bluegreen.core.spec import RevisionId
-from bluegreen.dashboard.buttons import Button, buttons_for
+from bluegreen.dashboard.commands import press
 from bluegreen.dashboard.overview import Overview
-from bluegreen.dashboard.page import POLICY, REASON_MAX, Layout, digest_of, message_page, path_of
+from bluegreen.dashboard.page import POLICY, REASON_MAX, Fragment, Layout, digest_of, message_page, notice, path_of
 from bluegreen.dashboard.rollout_page import RolloutPage
 from bluegreen.dashboard.rows import error_message
-from bluegreen.dashboard.source import READ_TIMEOUT_S, RolloutSource
-from bluegreen.errors import CommandError, StaleCommand
+from bluegreen.dashboard.source import RolloutSource
+from bluegreen.errors import CommandError, PermanentBackendError, StaleCommand
 from bluegreen.reports.html import page_text
 from bluegreen.views.text import one_line
 
@@ -64,7 +63,8 @@ async def serve(source: RolloutSource, *, port: int = 0, flags: str = "") -> Asy
     with listener:
         port = listener.getsockname()[1]
         server = _DashboardServer(source, port, flags)
-        silent = logging.Logger("dashboard", logging.CRITICAL)  # aiohttp's logs quote requests, and so the key
+        silent = logging.getLogger(__name__)
+        silent.disabled = True  # aiohttp's logs quote requests, and so the key
         runner = web.AppRunner(
             server.application(), access_log=None, logger=silent, shutdown_timeout=1, handler_cancellation=True
         )
@@ -84,6 +84,8 @@ class _DashboardServer:
         self.base = f"/{self._key}/"
         self._hosts = {host + suffix for host in ("127.0.0.1", "localhost") for suffix in _port_suffixes(port)}
         self._overview = Overview(self.base)
+        self._results: dict[str, Fragment] = {}
+        """The result of each command, until the page that follows it is requested."""
 
     def application(self) -> web.Application:
         application = web.Application(middlewares=[self._guard], client_max_size=_BODY_BYTES_MAX)
@@ -128,7 +130,9 @@ class _DashboardServer:
     async def _show_rollout(self, request: web.Request) -> web.Response:
         page = self._rollout_page(request)
         layout = await page.layout()
-        return _html(page.page(layout, request.query.get("sent", "")), 404 if page.is_missing else 200)
+        return _html(
+            page.page(layout, self._results.pop(request.query.get("sent", ""), None)), 404 if page.is_missing else 200
+        )
 
     async def _stream_rollout(self, request: web.Request) -> web.StreamResponse:
         return await _stream(request, self._rollout_page(request).layout)
@@ -153,38 +157,20 @@ class _DashboardServer:
             return refusal(400, "Nothing was changed", "the request needs a button, a revision and an attempt")
         reason = one_line(form.get("reason", "")).strip()[:REASON_MAX]
         # A command must not be interrupted because the user has closed the tab.
-        sending = asyncio.ensure_future(self._send(namespace, name, *target, reason))
+        sending = asyncio.ensure_future(press(self._source, namespace, name, *target, reason))
         try:
-            button = await asyncio.shield(sending)
+            result = await asyncio.shield(sending)
         except StaleCommand as error:
             return refusal(409, "The page was out of date, so nothing was changed", str(error))
-        except (CommandError, Forbidden) as error:
-            return refusal(403 if isinstance(error, Forbidden) else 409, "Nothing was changed", str(error))
+        except CommandError as error:
+            return refusal(409, "Nothing was changed", str(error))
+        except PermanentBackendError as error:
+            return refusal(403, "The command was refused", str(error))
         except Exception as error:
             return refusal(502, "The command may not have been saved", error_message(error))
-        return web.Response(status=303, headers={"Location": f"{path}?sent={button.name}"})
-
-    async def _send(
-        self, namespace: str, name: str, button_id: str, revision: RevisionId, attempt: int, reason: str
-    ) -> Button:
-        """Send the command of a button, and return the button. Raises `StaleCommand` if it no longer applies."""
-        from bluegreen.deployment.commands import send_command
-
-        async with asyncio.timeout(2 * READ_TIMEOUT_S):
-            handle = await self._source.find(namespace, name)
-            if handle is None or self._source.foreign_row(handle):
-                raise StaleCommand(f"rollout {namespace}/{name} does not exist, or bluegreen does not manage it")
-            record = (await handle.stored()).record
-            if record is not None and (record.current, record.attempt) != (revision, attempt):
-                raise StaleCommand(
-                    f"the page showed revision {revision}, attempt {attempt}, but {name} is now at revision "
-                    f"{record.current}, attempt {record.attempt}."
-                )
-            button = next((button for button in buttons_for(record) if button.id == button_id), None)
-            if button is None:
-                raise StaleCommand(f"the release of {name} has moved on, and this button no longer applies.")
-            await send_command(handle, button.command, revision, attempt=attempt, gate=button.gate, reason=reason)
-            return button
+        token = secrets.token_hex(4)
+        self._results[token] = notice("sent", "warn" if result.is_delayed else "info", result.text)
+        return web.Response(status=303, headers={"Location": f"{path}?sent={token}"})
 
 
 def _port_suffixes(port: int) -> tuple[str, ...]:

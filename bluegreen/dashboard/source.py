@@ -41,8 +41,8 @@ class RolloutSource(Protocol):
     async def find(self, namespace: str, name: str) -> RolloutHandle | None:
         """Return a handle to the rollout, or None if there is no such rollout."""
 
-    def foreign_row(self, handle: RolloutHandle) -> RolloutRow | None:
-        """Return the rollout's row if bluegreen does not manage it, so that it has no details and accepts no command."""
+    def watched_row(self, handle: RolloutHandle) -> RolloutRow | None:
+        """Return the rollout's row if it is known without a request. It needs fewer permissions than an observation."""
         return None
 
     async def with_measurements(self, handle: RolloutHandle, record: Record) -> Record:

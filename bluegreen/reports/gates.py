@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from datetime import datetime
 from enum import StrEnum
 from typing import Final
@@ -93,7 +94,7 @@ def gate_sections(content: ReportContent, record: Record | None) -> tuple[GateSe
     declared = {gate.name: gate for stage in Stage for gate in gates_of(rollout, stage)} if rollout else {}
     evaluated = {gate.name: gate for gate in gates_in(record)}
     sections = list[GateSection]()
-    for name in {**declared, **evaluated}:
+    for name in _ordered_names(declared, evaluated):
         check = check_gate_named(name)
         if check and check.revision != content.revision:
             continue  # a hold that an earlier job left behind, which passes every other revision
@@ -105,6 +106,20 @@ def gate_sections(content: ReportContent, record: Record | None) -> tuple[GateSe
         # The check gate's own name differs in every release, and test viewers track a test case by its name.
         sections.append(evolve(section, name=name.partition("/")[0]) if check else section)
     return tuple(sections)
+
+
+def _ordered_names(declared: Mapping[str, Gate], evaluated: Mapping[str, GateView]) -> list[str]:
+    """Return the names of all gates. The window gate of a calendar is not declared, but has a place in the order."""
+    names = list({**declared, **evaluated})
+    if stored_text.WINDOW_GATE in evaluated and stored_text.WINDOW_GATE not in declared:
+        earlier = [
+            gate
+            for gate in declared.values()
+            if gate.stage is Stage.PRE_PREVIEW or (gate.stage is Stage.PRE_PROMOTION and not hook_name(gate.name))
+        ]
+        names.remove(stored_text.WINDOW_GATE)
+        names.insert(len(earlier), stored_text.WINDOW_GATE)
+    return names
 
 
 def _why_skipped(record: Record | None, gate: Gate | None) -> str:

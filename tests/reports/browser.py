@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import asyncio
+import base64
 import os
 import signal
 import subprocess
+import time
 from collections.abc import AsyncGenerator
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from pathlib import Path
 from typing import Any
 
@@ -48,14 +50,38 @@ class Tab:
         assert "exceptionDetails" not in reply, reply
         return reply["result"].get("value")
 
-    async def open(self, path: Path, *, width: int = 1000, scheme: str = "light") -> None:
-        """Load a file in a window of this width and colour scheme."""
+    async def open(self, path: Path | str, *, width: int = 1000, scheme: str = "light") -> None:
+        """Load a file or a URL in a window of this width and colour scheme."""
         await self.call("Emulation.setDeviceMetricsOverride", width=width, height=800, deviceScaleFactor=1, mobile=True)
         await self.call("Emulation.setEmulatedMedia", features=[{"name": "prefers-color-scheme", "value": scheme}])
         self.events.clear()
-        await self.call("Page.navigate", url=path.as_uri())
+        await self.call("Page.navigate", url=path if isinstance(path, str) else path.as_uri())
         while not any(event["method"] == "Page.loadEventFired" for event in self.events):
             self.events.append(await self._socket.receive_json())
+
+    async def until(self, expression: str) -> Any:
+        """Wait for up to a minute until JavaScript returns a true value, also across navigations, and return it."""
+        deadline = time.monotonic() + 60
+        while True:
+            with suppress(AssertionError):  # the page is being replaced
+                if result := await self.value(expression):
+                    return result
+            assert time.monotonic() < deadline, f"{expression}\n{await self.value('document.body.innerText')}"
+            await asyncio.sleep(0.05)
+
+    async def press(self, key: str) -> None:
+        """Press and release Tab, Enter or Escape."""
+        code = {"Tab": 9, "Enter": 13, "Escape": 27}[key]
+        text = "\r" if key == "Enter" else ""
+        await self.call("Input.dispatchKeyEvent", type="keyDown", key=key, windowsVirtualKeyCode=code, text=text)
+        await self.call("Input.dispatchKeyEvent", type="keyUp", key=key, windowsVirtualKeyCode=code)
+
+    async def screenshot(self, path: Path, *, height: int | None = None) -> None:
+        """Save a PNG of the whole page, or of its top `height` pixels."""
+        width, whole = await self.value("[innerWidth, document.documentElement.scrollHeight]")
+        clip = {"x": 0, "y": 0, "width": width, "height": height or whole, "scale": 1}
+        reply = await self.call("Page.captureScreenshot", clip=clip, captureBeyondViewport=True)
+        path.write_bytes(base64.b64decode(reply["data"]))
 
 
 @asynccontextmanager

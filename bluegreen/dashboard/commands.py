@@ -1,0 +1,99 @@
+"""Carries out what a button requests, unless the page that showed the button was out of date."""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import suppress
+from typing import TYPE_CHECKING, Final
+
+from attrs import frozen
+
+from bluegreen.core.record import Record
+from bluegreen.dashboard.buttons import buttons_for
+from bluegreen.dashboard.source import READ_TIMEOUT_S, RolloutSource
+from bluegreen.deployment.commands import send_command
+from bluegreen.deployment.stores.base import RolloutHandle
+from bluegreen.errors import BackendError, StaleCommand
+
+if TYPE_CHECKING:
+    from bluegreen.deployment.controlled.receipt import Receipt
+
+CONFIRM_S: Final = 5.0
+"""Seconds to wait for a controller to record a request."""
+_SENT: Final = {
+    "promote": "Promotion requested.",
+    "measure": "A new analysis run was requested.",
+    "approve": "Approval saved.",
+    "override": "Approval saved.",
+    "skip": "Approval saved.",
+    "reject": "Rejection saved.",
+    "abort": "Abort requested.",
+    "rollback": "Rollback requested.",
+    "retry": "Retry requested.",
+}
+"""The confirmation for each button, by name."""
+
+
+@frozen
+class PressResult:
+    """What to show after a command was saved. `is_delayed` is True if nothing seems to be running to carry it out."""
+
+    text: str
+    is_delayed: bool = False
+
+
+async def press(
+    source: RolloutSource, namespace: str, name: str, button_id: str, revision: str, attempt: int, reason: str
+) -> PressResult:
+    """Send the command of a button that a page showed for this revision and attempt.
+
+    Raises `StaleCommand` if the release has changed, or no longer has this button. The second check matters because
+    the effect of a command depends on the phase: `promote` repeats an inconclusive analysis, but ends a pause.
+    Otherwise raises the errors of `send_command`, or `TimeoutError`.
+    """
+    async with asyncio.timeout(2 * READ_TIMEOUT_S):
+        handle = await source.find(namespace, name)
+        row = source.watched_row(handle) if handle else None
+        if handle is None or (row and row.is_foreign):
+            raise StaleCommand(f"rollout {namespace}/{name} does not exist, or bluegreen does not manage it.")
+        record = await _current_record(handle)
+        if record is not None and (record.current, record.attempt) != (revision, attempt):
+            raise StaleCommand(
+                f"the page showed revision {revision}, attempt {attempt}, but {name} is now at revision "
+                f"{record.current}, attempt {record.attempt}."
+            )
+        button = next((button for button in buttons_for(record) if button.id == button_id), None)
+        if button is None:
+            raise StaleCommand(f"the release of {name} has moved on, and this button no longer applies.")
+        receipt = await send_command(handle, button.command, revision, attempt=attempt, gate=button.gate, reason=reason)
+    sent = _SENT[button.name]
+    with suppress(BackendError, TimeoutError):  # the command is saved in any case
+        async with asyncio.timeout(READ_TIMEOUT_S):
+            if receipt is not None:
+                return await _confirmation(handle, receipt, sent)
+            if await handle.driver() is None:
+                return PressResult(f"{sent} It has had no effect yet, because no supervisor was running.", True)
+    return PressResult(sent)
+
+
+async def _current_record(handle: RolloutHandle) -> Record | None:
+    """Read the record. For a Rollout object, this needs neither a valid spec nor permission to read its policy."""
+    if not handle.is_controlled:
+        return (await handle.stored()).record
+    from bluegreen.deployment.controlled.rollout_object import RolloutObject  # slow to import
+
+    return (await RolloutObject.read(handle)).record
+
+
+async def _confirmation(handle: RolloutHandle, receipt: Receipt, sent: str) -> PressResult:
+    from bluegreen.deployment.controlled.rollout_object import RolloutObject
+
+    now_s = asyncio.get_running_loop().time
+    deadline_s = now_s() + CONFIRM_S
+    while True:
+        current = await RolloutObject.read(handle)
+        if (confirmation := await receipt.confirmation(current)) is not None:
+            return PressResult(f"{sent} {confirmation}".strip())
+        if now_s() > deadline_s:
+            return PressResult(receipt.delay_notice(current), True)
+        await asyncio.sleep(0.2)
