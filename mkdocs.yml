@@ -85,6 +85,7 @@ nav:
           - how-to/require-approvals.md
           - how-to/monitor-controller.md
       - Operate:
+          - how-to/dashboard.md
           - how-to/runbook.md
           - how-to/backup-and-restore.md
           - how-to/troubleshooting.md

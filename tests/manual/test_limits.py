@@ -80,6 +80,7 @@ CONSTANTS = {
     ),
     "Time for one page of a list from the API server": "backends.kubernetes.client.api.LIST_TIMEOUT_S",
     "Silence after which a watch is replaced": "backends.kubernetes.client.api.SILENCE_S",
+    "Time for the dashboard to observe one rollout": "dashboard.source.READ_TIMEOUT_S",
     "Time for one request of a router probe": "backends.probed.TIMEOUT_S",
     "Time for one request of a webhook hook": "hooks.webhook.REQUEST_S",
     "Time for one request of a webhook router": "backends.gateways.webhook.REQUEST_S",

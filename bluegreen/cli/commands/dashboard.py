@@ -33,7 +33,7 @@ async def dashboard(common: CommonOptions, screen: Screen, port: int, no_open: b
 
     On a cluster without --namespace, it shows all namespaces if you may list them, or else that of the context.
 
-    Example: bluegreen dashboard --no-open
+    Example: bluegreen dashboard --port 8400
     """
     # Imported late, because --help does not need a web server.
     from bluegreen.dashboard.browser import open_browser

@@ -1,0 +1,116 @@
+"""`bluegreen dashboard` on a real cluster, with and without the controller, as an administrator and an approver."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import time
+from pathlib import Path
+
+import pytest
+
+from bluegreen.backends.kubernetes.client.kinds import ANALYSIS_TEMPLATE, CONFIG_MAP, ROLLOUT, ROLLOUT_POLICY
+from bluegreen.backends.kubernetes.configmap_records import RECORD_LABEL
+from bluegreen.controller.approvals import decisions, enforcement
+from bluegreen.controller.manager import ManagerOptions, run_manager
+from tests.backends.kubernetes.test_cli import bluegreen
+from tests.cli.dashboard.support import form_of, get, post, start_dashboard, text_of
+from tests.cli.support import Cli, Manifest
+from tests.controller.approvals.people import cluster_with_users, install, logged_in
+from tests.controller.installed import Kubectl
+from tests.controller.meter import meter
+from tests.controller.shop import Shop
+from tests.controller.waiting import WITHIN_S
+from tests.controller.world import World, beside
+
+pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.recent, pytest.mark.timeout(400)]
+
+
+async def page_with(url: str, *texts: str) -> str:
+    """Wait until the page has all these texts, and return it."""
+    deadline = time.monotonic() + WITHIN_S
+    while True:
+        page = await get(url)
+        if all(text in text_of(page) for text in texts):
+            return page
+        assert time.monotonic() < deadline, f"{texts} not in: {text_of(page)}"
+        await asyncio.sleep(0.2)
+
+
+async def start_as(user: str, kubectl: Kubectl, cli: Cli, monkeypatch: pytest.MonkeyPatch) -> str:
+    """Start a dashboard with the permissions of `user`, in a context whose namespace is `shop`."""
+    async with logged_in(kubectl, user):
+        kubeconfig = kubectl.cluster.folder / f"as-{user}.kubeconfig"
+    kubectl(f"--kubeconfig={kubeconfig}", "config", "set-context", "--current", "--namespace=shop")
+    monkeypatch.setenv("KUBECONFIG", str(kubeconfig))
+    return await asyncio.to_thread(start_dashboard, cli, "--backend", "kubernetes")
+
+
+async def promote_and_approve(world: World, admin: str, approver: str) -> Shop:
+    shop = await world.deploy()
+    await page_with(admin, "Healthy 1 shop shop Healthy")
+    async with meter(1) as service:
+        await world.make(ANALYSIS_TEMPLATE, "measured", spec={"metrics": [service.metric(count=2, interval="1s")]})
+        analysis = {"templates": [{"templateName": "measured"}]}
+        await shop.strategy(autoPromotionEnabled=False, prePromotionAnalysis=analysis)
+        await world.api.patch(ROLLOUT_POLICY, "shop", "shop", {"spec": {"approvals": [{"gate": "business"}]}})
+        await shop.release("v2")
+        overview = await page_with(admin, "Needs action 1 shop shop Ready to promote", "shop:v1 → shop:v2")
+    promote = form_of(overview, "promote")
+    page = await page_with(f"{approver}rollouts/shop/shop", "success threshold 1", "Ready to promote")
+    assert page.count('class="point good"') == 2
+    status, text = await post(f"{approver}rollouts/shop/shop", promote)
+    assert (status, "the role rollout-promoter has the permission" in text) == (403, True)
+    assert (await post(f"{admin}rollouts/shop/shop", {**promote, "attempt": "1"}))[0] == 409
+    assert (await post(f"{admin}rollouts/shop/shop", promote))[0] == 200
+    await page_with(approver, "Needs action 1 shop shop Needs approval")
+    approve = form_of(await get(f"{approver}rollouts/shop/shop"), "approve:approval/business")
+    assert await shop.live() == "v1"
+    assert (await post(f"{approver}rollouts/shop/shop", {**approve, "reason": "<b>checked</b>"}))[0] == 200
+    await shop.shows("v2")
+    await page_with(f"{admin}rollouts/shop/shop", "Approved business", "ann <b>checked</b>")
+    return shop
+
+
+async def abort_without_a_controller(kubectl: Kubectl, manifest: Manifest, admin: str) -> None:
+    strategy = {"autoPromotionEnabled": False}
+    for image in ("shop:v1", "shop:v2"):
+        words = (
+            "run",
+            "-f",
+            manifest.write(image, strategy=strategy, policy={"settleSeconds": 0}),
+            "--until",
+            "paused",
+        )
+        await asyncio.to_thread(bluegreen, kubectl.cluster.kubeconfig, "other", *words)
+    await page_with(admin, "Needs action 1 shop other Ready to promote", "shop:v1 → shop:v2")
+    url = f"{admin}rollouts/other/shop"
+    status, text = await post(url, form_of(await page_with(url, "No supervisor is running"), "abort"))
+    assert (status, "no supervisor was running" in text) == (200, True)
+    await page_with(admin, "Degraded 1 shop other Degraded")
+
+
+async def test_it_follows_the_cluster_and_acts_with_the_permissions_of_its_user(
+    cli: Cli, manifest: Manifest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(enforcement, "PROPAGATION_S", 2)
+    monkeypatch.setattr(decisions, "AGAIN_S", 0.5)
+    with cluster_with_users() as kubectl:
+        install(kubectl, "--with", "approvals")
+        options = ManagerOptions(str(kubectl.login(tmp_path)), instance="test", metrics_port=0, leader_elect=False)
+        admin = await start_as("admin", kubectl, cli, monkeypatch)
+        approver = await start_as("ann", kubectl, cli, monkeypatch)
+        assert ", all namespaces<" in await page_with(admin, "No rollouts yet")
+        assert ", namespace shop<" in await page_with(approver, "You may not list and watch configmaps")
+        async with logged_in(kubectl, "admin") as api:
+            with beside(run_manager(options)):
+                shop = await promote_and_approve(World(api, "shop", "test"), admin, approver)
+            await abort_without_a_controller(kubectl, manifest, admin)
+            metadata = {"name": "bluegreen-broken", "labels": {RECORD_LABEL: "broken"}}
+            await api.create(CONFIG_MAP, "other", {"metadata": metadata, "data": {"record": json.dumps([])}})
+            await api.create(ROLLOUT, "other", {"metadata": {"name": "argos"}, "spec": (await shop.get())["spec"]})
+        await page_with(admin, "broken other Unreadable", "Not managed by the bluegreen controller", "shop shop")
+        assert "other" not in text_of(await get(approver))
+        kubectl.cluster.kill_api_server()
+        await page_with(admin, "Cannot follow the cluster, so this list may be out of date", "shop other")
+        await page_with(f"{admin}rollouts/shop/shop", "only its last reported state is shown")
