@@ -126,8 +126,9 @@ function refresh() {
 }
 
 function showConnection(isLive) {
-  connection.textContent = isLive ? "Live" : "Disconnected";
-  connection.className = `connection ${isLive ? "good" : "bad"}`;
+  const isCurrent = isLive && !byId("problem-0") && !byId("unobserved");
+  connection.textContent = isCurrent ? "Live" : isLive ? "Out of date" : "Disconnected";
+  connection.className = `connection ${isCurrent ? "good" : "bad"}`;
   const offline = byId("offline");
   if (!isLive && offline.hidden) {
     offline.textContent = `Connection lost. This page shows the state at ${heardAt.toLocaleTimeString()}, and keeps ` +

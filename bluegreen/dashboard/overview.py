@@ -20,7 +20,7 @@ from bluegreen.dashboard.page import (
 )
 from bluegreen.dashboard.rows import RolloutRow, RowGroup
 from bluegreen.dashboard.source import RolloutListing
-from bluegreen.reports.html import page_text
+from bluegreen.reports.html import page_text, set_prose
 from bluegreen.reports.markup import add
 from bluegreen.reports.text import cleaned
 
@@ -61,7 +61,7 @@ class Overview:
         add(top, "h1", "Rollouts")
         search = add(top, "form", role="search", action=base)
         add(search, "label", "Filter rollouts", "unseen", **{"for": "filter"})
-        hint = "Filter by name, namespace, image or status"
+        hint = "Filter by name, image or status"
         add(search, "input", id="filter", type="search", name="q", value=query, placeholder=hint, autocomplete="off")
         _container(main, "div", "notices")
         for group in RowGroup:
@@ -93,9 +93,9 @@ class Overview:
             add_time(status, row.since).set("class", "sub")
         detail = add(item, "div", css="detail")
         add(detail, "span", " → ".join(row.images), "images")
-        message = sentence(cleaned(row.message.partition("\n")[0], _MESSAGE_MAX))
+        message = sentence(cleaned(row.message.partition("\n")[0].partition(". Use ")[0], _MESSAGE_MAX))  # no advice
         if message:
-            add(detail, "span", message, "sub")
+            set_prose(add(detail, "span", css="sub message"), message)
         if row.lacks_supervisor:
             add(detail, "span", "No supervisor is running", "sub unsupervised")
         if row.group is RowGroup.ACTION and PROMOTE in row.buttons:

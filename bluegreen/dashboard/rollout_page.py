@@ -27,6 +27,7 @@ from bluegreen.dashboard.source import READ_TIMEOUT_S, RolloutSource
 from bluegreen.deployment.observe import read_state
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.errors import BackendError
+from bluegreen.reports.gates import NOT_REACHED, GateSection, Grade
 from bluegreen.reports.html import add_message, add_sections, page_text
 from bluegreen.reports.latest import latest_attempt
 from bluegreen.reports.markup import add
@@ -93,6 +94,7 @@ class RolloutPage:
         except BackendError as error:
             notices.append(notice("measurements", "warn", f"Measurements are missing: {error_message(error)}"))
         outline = outline_of(latest_attempt(state.observation.rollout, record, view))
+        outline = evolve(outline, gates=tuple(map(_with_upcoming, outline.gates)))
         if record is not None:
             history = history_grid(record, view)
             outline = evolve(outline, history=evolve(history, rows=history.rows[::-1]))
@@ -123,7 +125,8 @@ class RolloutPage:
             add_time(note, row.since)
         if traffic:
             add(card, "p", traffic, "traffic")
-        add_message(card, sentence(row.message))
+        # The advice for an inconclusive analysis names commands, for which this page has buttons with other names.
+        add_message(card, sentence(row.message.partition(". Use promote to measure again")[0]))
         if view is not None:
             self._add_details(card, view)
         if row.buttons:
@@ -146,7 +149,16 @@ class RolloutPage:
         for revision in sorted(view.revisions, key=lambda revision: not revision.live_on):
             if revision.live_on or revision.id == view.current:
                 role = "Live" if revision.live_on else "Preview" if revision.preview_on else "No traffic"
-                tile = add(pair, "div", css="tile good" if revision.live_on else "tile info")
+                tone = "quiet" if not revision.live_on else "good" if revision.available else "bad"
+                tile = add(pair, "div", css=f"tile {tone}")
                 add(tile, "span", f"{role} · revision {revision.ordinal}", "role")
                 add(tile, "strong", " ".join(revision.images) or revision.id)
                 add(tile, "span", f"{revision.id} · {available_text(revision)}", "sub")
+
+
+def _with_upcoming(gate: GateSection) -> GateSection:
+    """Return the gate as upcoming if the release has not reached it yet."""
+    if gate.why != NOT_REACHED:
+        return gate
+    metrics = tuple(evolve(metric, grade=Grade.UPCOMING) for metric in gate.metrics)
+    return evolve(gate, grade=Grade.UPCOMING, why="", metrics=metrics)

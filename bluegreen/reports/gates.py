@@ -37,9 +37,11 @@ class Grade(StrEnum):
     PENDING = "Pending"
     STOPPED = "Stopped"  # It started, but the attempt or the analysis ended before it had a result.
     SKIPPED = "Skipped"
+    UPCOMING = "Upcoming"  # Only on the dashboard. A report is final, so it lists such a gate as skipped.
 
 
 PROBLEMS: Final = (Grade.FAILED, Grade.ERROR, Grade.INCONCLUSIVE)
+NOT_REACHED: Final = "the release has not reached this gate"
 _GRADES: Final = {
     AnalysisPhase.SUCCESSFUL: Grade.PASSED,
     AnalysisPhase.FAILED: Grade.FAILED,
@@ -135,7 +137,7 @@ def _why_skipped(record: Record | None, gate: Gate | None) -> str:
         return f"waived{f' by {waiver.by}' if waiver.by else ''}: {waiver.why}"
     if isinstance(record.phase, Healthy):
         return "not evaluated in this attempt"
-    return "the release ended before this gate" if _has_ended(record) else "the release has not reached this gate"
+    return "the release ended before this gate" if _has_ended(record) else NOT_REACHED
 
 
 def _has_ended(record: Record) -> bool:
@@ -177,9 +179,9 @@ def _gate_verdict(content: ReportContent, record: Record, view: GateView) -> tup
         return Grade.IGNORED if ignored else Grade.PASSED, view.why
     if hook_name(view.name) and view.name.startswith(Stage.ON_ABORT):
         return Grade.PENDING, "the hook has not finished"
-    if _has_ended(record) or record.waived() or content.reason == "superseded":
+    waits_here = getattr(record.phase, "gate", "") == view.name  # a waiver does not end the wait for an approval
+    if _has_ended(record) or (record.waived() and not waits_here) or content.reason == "superseded":
         return Grade.STOPPED, "the release moved on or ended before this gate had a result"
-    waits_here = getattr(record.phase, "gate", "") == view.name
     why = record.phase.message.removeprefix(f"{view.name}: ") if waits_here else "no result yet"
     return Grade.INCONCLUSIVE if view.run and view.run.phase is AnalysisPhase.INCONCLUSIVE else Grade.PENDING, why
 

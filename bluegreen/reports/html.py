@@ -26,8 +26,10 @@ _ICONS: Final = {
     Grade.PENDING: "M4.5 2.5h7l-7 11h7z",
     Grade.STOPPED: "M5 5h6v6H5z",
     Grade.SKIPPED: "M4 8h8",
+    Grade.UPCOMING: "M3.5 8a4.5 4.5 0 1 0 9 0a4.5 4.5 0 1 0-9 0",
 }
 """An SVG path for each verdict. Symbol characters would depend on the fonts of the reader's machine."""
+_NOT_RUN: Final = (Grade.SKIPPED, Grade.UPCOMING)
 
 
 def render(outline: Outline) -> str:
@@ -107,12 +109,12 @@ def add_message(parent: Element, text: str) -> None:
     """Append a message. Lines after the first are usually a quoted log, so they keep their layout."""
     first, _, log = text.strip().partition("\n")
     if first:
-        _prose(add(parent, "p", css="why"), first)
+        set_prose(add(parent, "p", css="why"), first)
     if log:
         add(parent, "pre", log)
 
 
-def _prose(element: Element, text: str) -> None:
+def set_prose(element: Element, text: str) -> None:
     """Set the text of an element, with the conditions that it quotes as code."""
     element.text, *parts = split_conditions(cleaned(text))
     for condition, following in zip(parts[::2], parts[1::2], strict=True):
@@ -121,7 +123,7 @@ def _prose(element: Element, text: str) -> None:
 
 def _gate(main: Element, gate: GateSection) -> None:
     section = add(main, "section", css="card gate")
-    duration = "" if gate.grade is Grade.SKIPPED else format_duration(round(gate.seconds))
+    duration = "" if gate.grade in _NOT_RUN else format_duration(round(gate.seconds))
     _heading(section, "h3", gate.name, gate.grade, " · ".join(filter(None, (gate.stage, duration))))
     if not (gate.metrics and gate.grade in (Grade.PASSED, Grade.FAILED) and gate.why.startswith("metric ")):
         add_message(section, gate.why)  # otherwise it only repeats the messages of the metrics
@@ -131,7 +133,7 @@ def _gate(main: Element, gate: GateSection) -> None:
 
 def _metric(section: Element, metric: MetricSection) -> None:
     _heading(section, "h4", metric.name, metric.grade, "")
-    if metric.grade is not Grade.SKIPPED:
+    if metric.grade not in _NOT_RUN:
         add_message(section, metric.why)
     for label, condition in metric.conditions:
         add(add(section, "p", f"{label} ", "condition"), "code", condition)
@@ -170,4 +172,4 @@ def add_table(parent: Element, grid: Grid) -> None:
     for cells in grid.rows:
         row = add(body, "tr")
         for column, cell in zip(grid.columns, cells, strict=True):
-            _prose(add(row, "td", data_label=column), cell)
+            set_prose(add(row, "td", data_label=column), cell)

@@ -55,6 +55,14 @@ def test_the_window_of_a_calendar_is_listed_before_the_gates_that_follow_the_pro
     assert [gate.name for gate in gate_sections(content_of(play), play.record)] == ["window", "postPromotionAnalysis"]
 
 
+def test_promote_full_is_not_shown_as_skipping_an_approval() -> None:
+    play = restricted("approval", auto_promotion_enabled=False)
+    play.command(commands.promote_full, V2)
+    play.go(5)
+    assert shown(play)[:2] == ("Needs action", "Needs approval")
+    assert gate_sections(content_of(play), play.record)[-1].grade == "Pending"
+
+
 def test_an_inconclusive_analysis_can_be_approved_or_repeated() -> None:
     play = Release(pre_promotion_analysis=analysis(metric(count=1, failure_condition="result[0] < 0.5"))).release("v2")
     assert shown(play) == ("In progress", "Checking", ["skip:prePromotionAnalysis", "abort"])

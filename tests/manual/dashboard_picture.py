@@ -36,19 +36,23 @@ def _analysis(**conditions: str) -> dict[str, Any]:
 def _release_all(cli: Cli, folder: Path) -> None:
     releases: dict[str, tuple[str, str, dict[str, Any]]] = {
         "shop": ("2.3.1", "2.4.0", _analysis(successCondition="result.p99 < 250")),
-        "checkout": ("5.0.2", "5.1.0", _analysis(successCondition="result.p99 < 0.01", failureCondition="false")),
-        "search": ("1.8.0", "1.9.0", _analysis(successCondition="result.p99 < 0.01")),
+        "checkout": (
+            "5.0.2",
+            "5.1.0",
+            _analysis(successCondition="result.p99 < 0.5", failureCondition="result.p99 > 500"),
+        ),
+        "search": ("1.8.0", "1.9.0", _analysis(successCondition="result.p99 < 0.5")),
         "catalog": ("3.2.0", "3.2.1", {"strategy": {"autoPromotionSeconds": 900}}),
         "accounts": ("7.0.4", "", {}),
     }
+    cli.start("serve")
     for name, (stable, new, fields) in releases.items():
         manifest = Manifest(folder / f"{name}.yaml", free_port(), free_port())
         for version, more in ((stable, {}), (new, fields)) if new else ((stable, {}),):
             manifest.write(f"shop:{version}", **more)
             manifest.path.write_text(manifest.path.read_text().replace(": shop", f": {name}"))
             cli("run", "-f", str(manifest.path), "--until", "paused", "--timeout", "60", code=None)
-    cli.start("serve")
-    eventually(lambda: all(row["driver"] for row in json.loads(cli("list", "-o", "json").stdout)))
+    eventually(lambda: json.loads(cli("get", "shop", "-o", "json").stdout)["gate"] == "promotion")
 
 
 async def _shoot(tab: Tab, url: str, path: Path, *, width: int = 1100, scheme: str = "light") -> None:
@@ -72,7 +76,8 @@ async def _review(tab: Tab, cli: Cli, url: str, folder: Path) -> None:
     local.place(cli.state_dir, "broken").folder.mkdir()
     local.place(cli.state_dir, "broken").database.write_text("not a database" * 100)
     await _shoot(tab, f"{url}rollouts/default/broken", folder / "error-rollout.png")
-    await _shoot(tab, url, folder / "error-list.png")
+    await tab.open(url, width=1100)
+    await tab.until(LIVE)
     cli.started[0].terminate()
     await tab.until("!document.getElementById('offline').hidden")
     await tab.screenshot(folder / "error-list.png")

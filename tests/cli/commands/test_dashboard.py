@@ -110,7 +110,7 @@ async def test_it_follows_the_cluster_and_acts_with_the_permissions_of_its_user(
             await api.create(CONFIG_MAP, "other", {"metadata": metadata, "data": {"record": json.dumps([])}})
             await api.create(ROLLOUT, "other", {"metadata": {"name": "argos"}, "spec": (await shop.get())["spec"]})
         await page_with(admin, "broken other Unreadable", "Not managed by the bluegreen controller", "shop shop")
-        assert "other" not in text_of(await get(approver))
+        assert "broken" not in text_of(await get(approver))
         kubectl.cluster.kill_api_server()
         await page_with(admin, "Cannot follow the cluster, so this list may be out of date", "shop other")
         await page_with(f"{admin}rollouts/shop/shop", "only its last reported state is shown")

@@ -4,13 +4,17 @@ from __future__ import annotations
 
 import asyncio
 import json
+import os
+import queue
 from pathlib import Path
+from unittest.mock import patch
 
 import pytest
 from aiohttp import web
 from aiohttp.test_utils import TestServer
 
 from bluegreen.backends import local
+from bluegreen.dashboard.browser import open_browser
 from tests.cli.dashboard.support import LIVE, form_of, get, post, start_dashboard, text_of
 from tests.cli.support import PATIENCE_S, Cli, Manifest
 from tests.reports.browser import Tab, chromium
@@ -44,13 +48,24 @@ async def tab_to(tab: Tab, label: str) -> None:
     raise AssertionError(f"the keyboard does not reach {label}")
 
 
+async def submit(tab: Tab) -> None:
+    """Press Enter, and press it again as a user would if an update has just moved the button."""
+    while True:
+        await tab.until(SETTLED)
+        await tab.press("Enter")
+        if await tab.until(f"[{shows('Nothing was sent')}]") == [False]:
+            return
+
+
 async def release(cli: Cli, manifest: Manifest, image: str) -> None:
     await asyncio.to_thread(cli, "run", "-f", manifest.write(image, strategy=MANUAL), "--until", "paused")
 
 
 async def promote_by_keyboard(tab: Tab, cli: Cli, manifest: Manifest, url: str) -> None:
-    await tab.open(url)
-    await tab.until(shows("No rollouts yet"))
+    opened = queue.Queue[str]()
+    with patch.dict(os.environ, DISPLAY=":0"), patch("webbrowser.open", opened.put), open_browser(url):
+        await tab.open(opened.get(timeout=PATIENCE_S))  # the file that redirects to the dashboard
+        await tab.until(f"{LIVE} && {shows('No rollouts yet')}")
     await tab.value("document.getElementById('filter').focus()")
     await tab.call("Input.insertText", text="sho")
     await release(cli, manifest, "shop:v1")
@@ -58,8 +73,7 @@ async def promote_by_keyboard(tab: Tab, cli: Cli, manifest: Manifest, url: str) 
     await tab.until("document.querySelector('#group-action li')?.innerText.includes('shop:v1 → shop:v2')")
     assert await tab.value("[document.activeElement.value, document.title]") == ["sho", "(1) Rollouts · bluegreen"]
     await tab_to(tab, "Promote")
-    await tab.until(SETTLED)
-    await tab.press("Enter")
+    await submit(tab)
     await tab.until(shows("It has had no effect yet, because no supervisor was running"))
     assert manifest.live() == "shop:v1"
     cli.start("serve")
@@ -124,8 +138,7 @@ async def abort_with_a_hostile_reason(tab: Tab, cli: Cli, url: str) -> None:
     await asyncio.to_thread(cli, "pause", "shop")
     await tab.until(shows("spec.paused is set"))
     assert await tab.value("document.activeElement.value") == HOSTILE, "an update keeps the focus and the text"
-    await tab.until(SETTLED)
-    await tab.press("Enter")
+    await submit(tab)
     await tab.until("document.querySelector('#summary .badge').innerText == 'Degraded'")
     assert ("Aborted", HOSTILE) in history(cli)
     assert HOSTILE in await tab.value("all('[data-label=Reason]').map(cell => cell.textContent)")
