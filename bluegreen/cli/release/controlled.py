@@ -14,7 +14,7 @@ from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.next_steps import continuation_hints, retry_hint
 from bluegreen.cli.release.release_command import BEGIN_S
-from bluegreen.core.record import RECOVERING, Degraded, Paused, PauseReason, Promoting, Reason
+from bluegreen.core.record import RECOVERING, Degraded, Healthy, Paused, PauseReason, Promoting, Reason
 from bluegreen.core.spec import RevisionId
 from bluegreen.core.stored_text import WINDOW_GATE
 from bluegreen.deployment.commands import OperatorCommand, send_command
@@ -28,19 +28,25 @@ from bluegreen.engine.job.signals import StopSignal
 from bluegreen.errors import BluegreenError, IllegalCommand
 
 
-async def released_revision(handle: RolloutHandle) -> RevisionId:
-    """Return the revision that the controller is releasing. Wait briefly if it has not seen the latest spec yet."""
+async def released_revision(handle: RolloutHandle, goal: Goal) -> RevisionId:
+    """Return the revision that the controller is releasing. Wait briefly if it has not seen the latest template.
+
+    Raises `IllegalCommand` if it still has not, except for the abort of an unfinished release, which is always safe.
+    """
     clock = asyncio.get_running_loop().time
     deadline_s = clock() + BEGIN_S
     while True:
         current = await RolloutObject.read(handle)
-        if current.record.current and current.status.seen:
-            return current.record.current
-        if clock() > deadline_s:
-            known = f", or select its current revision with --revision {current.record.current}"
+        revision = current.record.current
+        is_late = clock() > deadline_s
+        is_safe = is_late and goal.rollback and not isinstance(current.record.phase, Healthy)
+        if revision and (current.is_template_recorded or is_safe):
+            return revision
+        if is_late:
+            known = f", or select its current revision with --revision {revision}"
             raise IllegalCommand(
                 f"the controller has not acted on the latest spec of {handle.name}: check that the controller is "
-                f"running{known if current.record.current else ''}"
+                f"running{known if revision else ''}"
             )
         await asyncio.sleep(0.1)
 
@@ -63,7 +69,7 @@ async def request_and_follow(
         screen.echo(f"Created RolloutApproval {receipt.name}: {receipt.approver} {verb} gate {receipt.gate}.")
         goal = evolve(goal, rollback=not receipt.approved and receipt.gate != WINDOW_GATE)
     else:
-        screen.echo(f"Sent the request to {order.name} revision {order.revision}.")
+        screen.echo(f"Sent the {order.name} request for revision {order.revision}.")
     with StopSignal(timeout_s) as stop:
         follower = Follower(handle, await RolloutObject.read(handle), screen, stop)
         if unrecorded := await follower.until_recorded(receipt):
@@ -120,10 +126,12 @@ async def _print_data(screen: Screen, handle: RolloutHandle, current: RolloutObj
     """With `-o json` or `-o yaml`, print what `get` does. If the spec cannot be read, print what the status has."""
     if screen.output is OutputFormat.TEXT:
         return
+    status = current.status
     try:
-        screen.result((await read_state(handle)).view())
+        view = (await read_state(handle)).view()
+        is_unknown = view.phase == "Unknown"  # the user may be unable to read a router that the controller can
+        screen.result(evolve(view, phase=status.phase, message=status.message) if is_unknown else view)
     except BluegreenError:
-        status = current.status
         names = {"name": handle.plain, "namespace": handle.namespace}
         revisions = {"current": current.record.current, "stable": current.record.stable}
         screen.data({**names, "phase": status.phase, "message": status.message, **revisions})
