@@ -88,7 +88,7 @@ async def _dashboard(cluster: ControlPlane) -> AsyncGenerator[str]:
 
 
 async def _show_s(tab: Tab, url: str) -> float:
-    """Return the seconds from the navigation until the complete page has been painted."""
+    """Return the seconds from the navigation until all rows are loaded and the window has been painted."""
     await tab.open("about:blank")
     began = time.monotonic()
     await tab.open(url)
