@@ -156,7 +156,7 @@ async def show_failures(tab: Tab, cli: Cli, url: str) -> None:
     broken.folder.mkdir()
     broken.database.write_text("not a database" * 100)
     try:
-        await tab.until("document.querySelector('#group-unknown li')?.innerText.includes('Unreadable')")
+        await tab.until("document.querySelector('#group-unknown li')?.textContent.includes('Unreadable')")
         assert await tab.value("all('#group-degraded li').length") == 1
         assert "Unreadable" in text_of(await get(f"{url}rollouts/default/broken"))
     finally:
