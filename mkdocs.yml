@@ -86,6 +86,7 @@ nav:
           - how-to/monitor-controller.md
           - how-to/argo-notifications.md
       - Operate:
+          - how-to/dashboard.md
           - how-to/runbook.md
           - how-to/release-windows.md
           - how-to/backup-and-restore.md

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from datetime import datetime
 from enum import StrEnum
 from typing import Final
@@ -36,9 +37,11 @@ class Grade(StrEnum):
     PENDING = "Pending"
     STOPPED = "Stopped"  # It started, but the attempt or the analysis ended before it had a result.
     SKIPPED = "Skipped"
+    UPCOMING = "Upcoming"  # Only on the dashboard. A report is final, so it lists such a gate as skipped.
 
 
 PROBLEMS: Final = (Grade.FAILED, Grade.ERROR, Grade.INCONCLUSIVE)
+NOT_REACHED: Final = "the release has not reached this gate"
 _GRADES: Final = {
     AnalysisPhase.SUCCESSFUL: Grade.PASSED,
     AnalysisPhase.FAILED: Grade.FAILED,
@@ -96,7 +99,7 @@ def gate_sections(content: ReportContent, record: Record | None) -> tuple[GateSe
     declared = {gate.name: gate for stage in Stage for gate in gates_of(rollout, stage)} if rollout else {}
     evaluated = {gate.name: gate for gate in gates_in(record)}
     sections = list[GateSection]()
-    for name in {**declared, **evaluated}:
+    for name in _ordered_names(declared, evaluated):
         check = check_gate_named(name)
         if check and check.revision != content.revision:
             continue  # a hold that an earlier job left behind, which passes every other revision
@@ -110,6 +113,20 @@ def gate_sections(content: ReportContent, record: Record | None) -> tuple[GateSe
     return tuple(sections)
 
 
+def _ordered_names(declared: Mapping[str, Gate], evaluated: Mapping[str, GateView]) -> list[str]:
+    """Return the names of all gates. The window gate of a calendar is not declared, but has a place in the order."""
+    names = list({**declared, **evaluated})
+    if stored_text.WINDOW_GATE in evaluated and stored_text.WINDOW_GATE not in declared:
+        earlier = [
+            gate
+            for gate in declared.values()
+            if gate.stage is Stage.PRE_PREVIEW or (gate.stage is Stage.PRE_PROMOTION and not hook_name(gate.name))
+        ]
+        names.remove(stored_text.WINDOW_GATE)
+        names.insert(len(earlier), stored_text.WINDOW_GATE)
+    return names
+
+
 def _why_skipped(record: Record | None, gate: Gate | None) -> str:
     if record is None:
         return "the release has not started"
@@ -120,7 +137,7 @@ def _why_skipped(record: Record | None, gate: Gate | None) -> str:
         return f"waived{f' by {waiver.by}' if waiver.by else ''}: {waiver.why}"
     if isinstance(record.phase, Healthy):
         return "not evaluated in this attempt"
-    return "the release ended before this gate" if _has_ended(record) else "the release has not reached this gate"
+    return "the release ended before this gate" if _has_ended(record) else NOT_REACHED
 
 
 def _has_ended(record: Record) -> bool:
@@ -162,9 +179,9 @@ def _gate_verdict(content: ReportContent, record: Record, view: GateView) -> tup
         return Grade.IGNORED if ignored else Grade.PASSED, view.why
     if hook_name(view.name) and view.name.startswith(Stage.ON_ABORT):
         return Grade.PENDING, "the hook has not finished"
-    if _has_ended(record) or record.waived() or content.reason == "superseded":
+    waits_here = getattr(record.phase, "gate", "") == view.name  # a waiver does not end the wait for an approval
+    if _has_ended(record) or (record.waived() and not waits_here) or content.reason == "superseded":
         return Grade.STOPPED, "the release moved on or ended before this gate had a result"
-    waits_here = getattr(record.phase, "gate", "") == view.name
     why = record.phase.message.removeprefix(f"{view.name}: ") if waits_here else "no result yet"
     return Grade.INCONCLUSIVE if view.run and view.run.phase is AnalysisPhase.INCONCLUSIVE else Grade.PENDING, why
 
