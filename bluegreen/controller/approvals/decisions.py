@@ -3,27 +3,27 @@
 from __future__ import annotations
 
 import logging
+from collections.abc import Callable
 from contextlib import suppress
 from datetime import datetime
 from typing import Final
 
 from attrs import frozen
 
-from bluegreen.backends.kubernetes.cache.informer import CacheLags
+from bluegreen.backends.kubernetes.cache.informer import CacheLags, Informers
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import Forbidden, NotFound, NotInstalled
 from bluegreen.backends.kubernetes.client.kinds import ROLLOUT_APPROVAL, ROLLOUT_LABEL, Object
+from bluegreen.controller.approvals.admission import ADMISSION_BINDING, ADMISSION_POLICY
 from bluegreen.controller.approvals.enforcement import INSTALL, created_at, enforced_since
 from bluegreen.controller.approvals.rules import UNKNOWN
-from bluegreen.controller.install.admission import ADMISSION_BINDING, ADMISSION_POLICY
-from bluegreen.controller.observability.rollout_events import ApprovalIgnored
-from bluegreen.controller.reconcilers.context import Dependencies
 from bluegreen.controller.runtime.cached_client import CachedClient
 from bluegreen.controller.status.parser import format_time
 from bluegreen.core.json_values import printable
 from bluegreen.core.record import Healthy, Record
 from bluegreen.core.snapshot import ApprovalDecision, Unobserved
 from bluegreen.core.spec import RevisionId, Rollout
+from bluegreen.engine.clock import Clock
 from bluegreen.engine.events import Failed
 from bluegreen.errors import BackendError, PermanentBackendError
 
@@ -35,6 +35,10 @@ _WATCHED: Final = (ROLLOUT_APPROVAL, ADMISSION_POLICY, ADMISSION_BINDING)
 log = logging.getLogger("bluegreen")
 
 
+class ApprovalIgnored(PermanentBackendError):
+    """A RolloutApproval does not count. This is reported as an Event, and is never raised."""
+
+
 @frozen
 class RolloutApprovals:
     """The RolloutApproval objects of the Rollout `owner`, which has `apiVersion`, `kind` and `metadata`.
@@ -43,13 +47,16 @@ class RolloutApprovals:
     make a change to an approval or an admission policy trigger a reconcile.
     """
 
-    shared: Dependencies
+    api: Api
+    informers: Informers
     cache: CachedClient
+    clock: Clock
+    on_event: Callable[[Object, Failed], None]
     owner: Object
 
     async def read(self, rollout: Rollout) -> tuple[ApprovalDecision, ...]:
         """Return the verified decisions, from uncached reads. Raises `BackendError` if none can be trusted."""
-        return await self._decisions(self.shared.connection.api, rollout)
+        return await self._decisions(self.api, rollout)
 
     async def read_cached(self, rollout: Rollout) -> tuple[ApprovalDecision, ...] | Unobserved | None:
         """Return the value for `Snapshot.approvals`, from the cache if possible. Raises `CacheLags`."""
@@ -60,7 +67,7 @@ class RolloutApprovals:
         except CacheLags:
             raise
         except BackendError as error:
-            return Unobserved(self.shared.clock.now(), str(error), permanent=error.permanent)
+            return Unobserved(self.clock.now(), str(error), permanent=error.permanent)
 
     async def sync(self, rollout: Rollout, record: Record | None) -> float | None:
         """Set the owner and the status of each approval. Return the seconds until the next reconcile, or None.
@@ -88,8 +95,8 @@ class RolloutApprovals:
 
     def _client(self) -> Api:
         namespace = self.owner["metadata"]["namespace"]
-        is_cached = all(self.shared.informers.synced(kind, namespace) for kind in _WATCHED)
-        return self.cache if is_cached else self.shared.connection.api
+        is_cached = all(self.informers.synced(kind, namespace) for kind in _WATCHED)
+        return self.cache if is_cached else self.api
 
     async def _decisions(self, api: Api, rollout: Rollout) -> tuple[ApprovalDecision, ...]:
         approvals, since = await self._verified(api, rollout)
@@ -107,7 +114,7 @@ class RolloutApprovals:
         except (Forbidden, NotInstalled):
             raise PermanentBackendError("approvals are not installed for this controller", remedy=INSTALL) from None
         for kind in _WATCHED:
-            self.shared.informers.of(kind)
+            self.informers.of(kind)
         approvals = (body for body in listed if body["spec"]["rollout"] == rollout.name)
         return sorted(approvals, key=lambda body: (created_at(body), body["metadata"]["name"])), since
 
@@ -136,18 +143,17 @@ class RolloutApprovals:
         return {"phase": "Ignored", "message": why} if why else {"phase": "Accepted"}
 
     async def _report(self, body: Object, status: Object) -> None:
-        api = self.shared.connection.api
         metadata = body["metadata"]
         place = (ROLLOUT_APPROVAL, metadata["namespace"], metadata["name"])
         if not metadata.get("ownerReferences"):
             owner = {key: self.owner[key] for key in ("apiVersion", "kind")}
             owner |= {key: self.owner["metadata"][key] for key in ("name", "uid")}
-            await api.patch(*place, {"metadata": {"ownerReferences": [owner]}})
-        await api.patch(*place, {"status": {"message": None, **status}}, part="status")
+            await self.api.patch(*place, {"metadata": {"ownerReferences": [owner]}})
+        await self.api.patch(*place, {"status": {"message": None, **status}}, part="status")
         if why := status.get("message"):
             error = ApprovalIgnored(why, remedy="create a new approval if it is still needed")
             what = f"ignored RolloutApproval {metadata['name']} of {body['spec']['approver']}"
-            self.shared.on_event(self.owner, Failed(what, error, 0.0))
+            self.on_event(self.owner, Failed(what, error, 0.0))
 
 
 def _decision(spec: Object) -> ApprovalDecision:

@@ -8,7 +8,7 @@ from typing import Any, Final
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import NotFound
 from bluegreen.backends.kubernetes.client.kinds import Object
-from bluegreen.controller.install.admission import ADMISSION_BINDING, ADMISSION_POLICY, admission_objects
+from bluegreen.controller.approvals.admission import ADMISSION_BINDING, ADMISSION_POLICY, admission_objects
 from bluegreen.errors import PermanentBackendError
 
 PROPAGATION_S = 10

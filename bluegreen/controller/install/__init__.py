@@ -4,7 +4,7 @@ installation(image, namespace)                    everything except Argo's CRDs
 installation(image, namespace, namespaced=True)   for one namespace, for a user who can only write to that namespace
 argo_crds()                                       Argo's CRDs, for clusters that never had Argo Rollouts
 
-The module `crds` builds the CustomResourceDefinitions, `rbac` the roles, and `admission` the admission policies.
+The module `crds` builds the CustomResourceDefinitions, and `rbac` builds the roles.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, Final
 from bluegreen import deprecated_names
 from bluegreen.backends.kubernetes.client.kinds import LEASE, Object
 from bluegreen.backends.kubernetes.rbac_manifest import rules_of
-from bluegreen.controller.install.admission import admission_objects
+from bluegreen.controller.approvals.admission import admission_objects
 from bluegreen.controller.install.crds import approval_crd, argo_crds, bluegreen_crds
 from bluegreen.controller.install.rbac import (
     ADMISSION_RIGHTS,

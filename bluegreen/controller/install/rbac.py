@@ -26,7 +26,7 @@ from bluegreen.backends.kubernetes.client.kinds import (
     Object,
 )
 from bluegreen.backends.kubernetes.rbac_manifest import POD_TEMPLATE, RIGHTS, Rights, rules_of
-from bluegreen.controller.install.admission import ADMISSION_BINDING, ADMISSION_POLICY
+from bluegreen.controller.approvals.admission import ADMISSION_BINDING, ADMISSION_POLICY
 from bluegreen.controller.install.crds import CLUSTER_WIDE
 from bluegreen.notifications.argo.names import CONFIG_MAP_NAME, SECRET_NAME
 

@@ -11,6 +11,7 @@ from collections.abc import Iterator, Mapping
 
 from attrs import field, frozen
 
+from bluegreen.controller.approvals.decisions import ApprovalIgnored
 from bluegreen.core import stored_text
 from bluegreen.core.actions import Action, Ensure, Point, Prepare, Retire, reworded
 from bluegreen.core.json_values import printable
@@ -19,17 +20,13 @@ from bluegreen.core.runs import AnalysisPhase, AnalysisRun
 from bluegreen.core.snapshot import Observed, RevisionState, Shown, Slot
 from bluegreen.core.spec import RevisionId
 from bluegreen.engine.events import Acted, Event, Failed, Saved, SnapshotTaken
-from bluegreen.errors import BackendError, PermanentBackendError, error_text, is_permanent
+from bluegreen.errors import BackendError, error_text, is_permanent
 from bluegreen.views.attempts import adopts, pause_of
 
 PERSISTENT_S = 2.0
 """A transient failure is reported once its retry delay has reached this many seconds."""
 LIMIT_S = 10.0
 """The time limit that the message of a timeout error states, in seconds."""
-
-
-class ApprovalIgnored(PermanentBackendError):
-    """A RolloutApproval does not count. This is reported as an Event, and is never raised."""
 
 
 @frozen

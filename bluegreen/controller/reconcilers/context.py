@@ -10,9 +10,11 @@ from attrs import field, frozen
 from bluegreen.backends.kubernetes import Connection
 from bluegreen.backends.kubernetes.cache.informer import Informers
 from bluegreen.backends.kubernetes.client.kinds import Kind, Object
+from bluegreen.controller.approvals.decisions import RolloutApprovals
 from bluegreen.controller.declaration.calendars import CalendarCache
 from bluegreen.controller.declaration.spec_reader import SpecReader
 from bluegreen.controller.reconcilers.shared_listing import SharedListing
+from bluegreen.controller.runtime.cached_client import CachedClient
 from bluegreen.controller.status.writer import StatusWriter
 from bluegreen.engine.clock import Clock
 from bluegreen.engine.events import Event
@@ -52,3 +54,7 @@ class Dependencies:
     listing: SharedListing = field(factory=SharedListing)
     on_status: Callable[[ObjectKey, Object], None] = lambda _key, _body: None
     """Called with each version of a Rollout whose status a reconcile has written or confirmed."""
+
+    def approvals_of(self, owner: Object, cache: CachedClient) -> RolloutApprovals:
+        """Return the reader for the approvals of the Rollout object `owner`."""
+        return RolloutApprovals(self.connection.api, self.informers, cache, self.clock, self.on_event, owner)

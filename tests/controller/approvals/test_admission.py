@@ -12,10 +12,10 @@ import pytest
 
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.kinds import ROLLOUT_APPROVAL, ROLLOUTS, Kind, Object
+from bluegreen.controller.approvals.admission import RECORD_POLICY
 from bluegreen.controller.approvals.enforcement import enforced_since
 from bluegreen.controller.approvals.rules import APPROVALS
 from bluegreen.controller.declaration.policy_defaults import DEFAULTS
-from bluegreen.controller.install.admission import RECORD_POLICY
 from bluegreen.controller.status import RECORD
 from bluegreen.errors import BackendError
 from tests.controller.approvals.people import cluster_with_users, create_approval, install, logged_in

@@ -17,8 +17,8 @@ import bluegreen
 from bluegreen.backends import kubernetes
 from bluegreen.backends.kubernetes.client.kinds import REPLICA_SET, ROLLOUT_APPROVAL, ROLLOUT_POLICY, SERVICE, Object
 from bluegreen.controller.approvals import decisions, enforcement
+from bluegreen.controller.approvals.admission import ADMISSION_BINDING, APPROVER_POLICY, RECORD_POLICY
 from bluegreen.controller.approvals.rules import APPROVALS
-from bluegreen.controller.install.admission import ADMISSION_BINDING, APPROVER_POLICY, RECORD_POLICY
 from bluegreen.controller.manager import ManagerOptions, run_manager
 from bluegreen.controller.status.parser import conditions_in
 from bluegreen.controller.status.record_condition import record_in

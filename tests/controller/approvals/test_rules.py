@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 from datetime import UTC, datetime
 from hashlib import sha256
-from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -14,10 +13,10 @@ from attrs import evolve
 from bluegreen.backends.kubernetes.cache.informer import Informer
 from bluegreen.backends.kubernetes.client.errors import Forbidden
 from bluegreen.backends.kubernetes.client.kinds import ROLLOUT_POLICY, Kind, Object
+from bluegreen.controller.approvals.admission import admission_objects
 from bluegreen.controller.approvals.decisions import RolloutApprovals
 from bluegreen.controller.approvals.enforcement import enforced_since
 from bluegreen.controller.approvals.rules import UNKNOWN, AttemptRules, attempt_rules, remembered_rules
-from bluegreen.controller.install.admission import admission_objects
 from bluegreen.core.record import Healthy, Progressing, Record
 from bluegreen.core.spec import ApprovalRule, BlueGreen, OnDeadline, RevisionId, Rollout
 from bluegreen.errors import PermanentBackendError
@@ -114,11 +113,12 @@ async def test_an_admission_policy_that_was_created_with_an_exception_is_not_tru
 async def test_an_approval_must_be_younger_than_the_admission_policies_and_the_rollout(
     installed_at: str, created_at: str, owner: str, counts: bool
 ) -> None:
-    objects = Objects()
+    objects: Any = Objects()
     objects.admission[2]["metadata"]["creationTimestamp"] = f"2026-01-01T00:{installed_at}Z"
     owners = [{"kind": "Rollout", "uid": owner}]
     metadata = {"name": "a", "creationTimestamp": f"2026-01-01T00:{created_at}Z", "ownerReferences": owners}
     spec = {"rollout": "shop", "revision": "new", "attempt": 2, "gate": "qa", "decision": "approve", "approver": "ann"}
     objects.approvals = [{"metadata": metadata, "spec": spec}]
-    shared: Any = SimpleNamespace(connection=SimpleNamespace(api=objects), informers=objects)
-    assert bool(await RolloutApprovals(shared, shared, BODY).read(Rollout("shop", BlueGreen("shop")))) is counts
+    unused: Any = None
+    reader = RolloutApprovals(objects, objects, unused, unused, unused, BODY)
+    assert bool(await reader.read(Rollout("shop", BlueGreen("shop")))) is counts

@@ -9,7 +9,6 @@ from attrs import evolve
 
 from bluegreen.backends.kubernetes.cache.informer import Mark
 from bluegreen.backends.kubernetes.client.kinds import Object
-from bluegreen.controller.approvals.decisions import RolloutApprovals
 from bluegreen.controller.approvals.rules import attempt_rules
 from bluegreen.controller.declaration.policy_defaults import AttemptDefaults
 from bluegreen.controller.reconcilers.context import Dependencies, ObjectKey
@@ -86,7 +85,7 @@ class DryRun:
         if not is_cached(stored.rollout):
             return None
         body = await self._cache.get(self._key.kind, self._key.namespace, self._key.name)
-        approvals = await RolloutApprovals(self._shared, self._cache, body).read_cached(stored.rollout)
+        approvals = await self._shared.approvals_of(body, self._cache).read_cached(stored.rollout)
         remaining = DECISIONS_MAX
         while True:
             caches = self._shared.connection.caches

@@ -295,7 +295,7 @@ class Reconciler:
         return {"apiVersion": self._key.kind.version, "kind": self._key.kind.name, "metadata": body["metadata"]}
 
     def _approvals(self, body: Object) -> RolloutApprovals:
-        return RolloutApprovals(self._shared, self._cache, self._owner(body))
+        return self._shared.approvals_of(self._owner(body), self._cache)
 
     def _on_event(self, event: Event) -> None:
         """Queue the Rollout for a reconcile if this engine event says that a measurement or a hook has finished.
