@@ -70,7 +70,7 @@ class History:
         self.wake()
 
     async def list(
-        self, _kind: Kind, _namespace: str, *, labels: str, keep: Callable[[Object], Any]
+        self, _kind: Kind, _namespace: str, *, labels: str, fields: str, keep: Callable[[Object], Any]
     ) -> tuple[list[Any], str]:
         """All that is there."""
         assert not labels, "a cache wants all"
@@ -79,7 +79,7 @@ class History:
         return [keep(deepcopy(one)) for one in self.there.values()], str(self.version)
 
     async def watch(
-        self, _kind: Kind, _namespace: str, version: str, *, labels: str
+        self, _kind: Kind, _namespace: str, version: str, *, labels: str, fields: str
     ) -> AsyncGenerator[tuple[str, Object]]:
         """What happens after a version."""
         assert not labels, "a cache wants all"
