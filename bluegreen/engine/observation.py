@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterable
 from datetime import datetime
 from functools import partial
 from typing import TypeVar
@@ -11,7 +11,7 @@ from typing import TypeVar
 from attrs import evolve, frozen
 
 from bluegreen.core.python_gates import with_code_of
-from bluegreen.core.record import RECOVERING, Degraded, Healthy, Record
+from bluegreen.core.record import RECOVERING, Degraded, Healthy, Promoting, Record
 from bluegreen.core.snapshot import (
     ActionFailure,
     LayerSeen,
@@ -23,6 +23,7 @@ from bluegreen.core.snapshot import (
     check_types,
 )
 from bluegreen.core.spec import RevisionId, Rollout
+from bluegreen.core.spec.windows import Calendar
 from bluegreen.engine.clock import Clock
 from bluegreen.engine.tasks import Tasks
 from bluegreen.engine.unexpected_errors import UnexpectedErrors
@@ -44,14 +45,20 @@ def call_timeout_s(adapter: object, default_s: float) -> float:
     return max(default_s, getattr(adapter, "call_timeout_s", 0.0))
 
 
-def needs_calendars(record: Record | None, template: RevisionId | None) -> bool:
-    """Return False if no promotion can follow, because the last attempt has ended and `template` starts no other.
+def needs_calendars(record: Record | None, template: RevisionId | None, layers: Iterable[LayerSeen]) -> bool:
+    """Return True if a calendar could hold a promotion in the next decision. `template` is None if it is unknown.
 
-    An idle rollout therefore never reads the calendars, and neither does a rollback.
+    That is not the case for an idle rollout, a rollback, an undo, or a promotion that has moved a router.
     """
-    if record is None or record.request or template not in (None, record.current):
+    if record is None or record.request:
+        return True
+    if (revision := template or record.current) and revision in (record.stable, *record.proven):
+        return False
+    if revision != record.current:
         return True
     phase = record.phase
+    if isinstance(phase, Promoting) and record.stable:
+        return not any(isinstance(layer.seen, Observed) and layer.seen.value.active == revision for layer in layers)
     return not (isinstance(phase, Healthy) or (isinstance(phase, Degraded) and phase.reason not in RECOVERING))
 
 
@@ -125,13 +132,21 @@ class WorldReader:
                 for router in routers
             ]
             read_calendars = partial(self._start_read, group, "the calendars", self._backend._calendars, rollout)
-            calendars = read_calendars() if needs_calendars(stored.record, None) else None
+            record = stored.record
+            is_promoting = record is not None and isinstance(record.phase, Promoting)  # the routers decide
+            reading = read_calendars() if not is_promoting and needs_calendars(record, None, ()) else None
             read_approvals = self._backend._approvals if rollout.policy.approvals else None
             approvals = self._start_read(group, "the approvals", read_approvals, rollout)
+            began_s = self._clock.uptime_s()
             workloads = await read_part("the workloads", adapter, lambda: adapter.observe(rollout), WorkloadsState)
-            if not calendars and isinstance(workloads, Observed):  # a new template may start an attempt
-                calendars = read_calendars() if needs_calendars(stored.record, workloads.value.template) else None
-        layers = tuple(LayerSeen(router.name, part.result()) for router, part in zip(routers, parts, strict=True))
+            limit_s = LOOK_TIMEOUT_S + 3 * (self._clock.uptime_s() - began_s)  # a slow backend gets more time
+            layers = tuple([LayerSeen(router.name, await part) for router, part in zip(routers, parts, strict=True)])
+            calendars: tuple[Calendar, ...] | Unobserved = ()
+            if needs_calendars(record, workloads.value.template if isinstance(workloads, Observed) else None, layers):
+                reading = reading or read_calendars()
+                calendars = await self._result_within(reading, limit_s) if reading else ()
+            if reading:
+                reading.cancel()
         snapshot = Snapshot(
             workloads,
             layers,
@@ -139,10 +154,17 @@ class WorldReader:
             outcomes=outcomes,
             running=running,
             troubles=troubles,
-            calendars=calendars.result() if calendars else (),
+            calendars=calendars,
             approvals=approvals.result() if approvals else None,
         )
         return Observation(stored, rollout, snapshot)
+
+    async def _result_within(self, reading: asyncio.Task[T], limit_s: float) -> T | Unobserved:
+        """Return the result of a read that only a promotion needs. Scaling must not wait for its whole timeout."""
+        since = self._clock.now()
+        if not reading.done():
+            await asyncio.wait([reading], timeout=limit_s)
+        return reading.result() if reading.done() else Unobserved(since, "no answer in time")
 
     def _start_read(
         self,

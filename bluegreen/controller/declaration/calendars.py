@@ -57,19 +57,20 @@ class CalendarCache:
         """The number of the last read that succeeded."""
         self._available = asyncio.Event()
         self._unread = set[str]()
-        """The namespaces whose labels could not be read. The cache must not contradict that."""
+        """The namespaces for which the last read failed. The cache must not contradict that."""
 
     async def __call__(self, rollout: Rollout) -> tuple[Calendar, ...]:
         """Return the rollout's calendars, from uncached reads. Raises `BackendError` if any is unknown."""
-        listed = await self._refresh()
-        if error := self._error(listed):
-            raise error
         try:
-            calendars = await _selected(listed, self._api, rollout.namespace)
-        except BackendError:
+            listed = await self._refresh()
+            error = self._error(listed)
+            calendars = () if error else await _selected(listed, self._api, rollout.namespace)
+        except BaseException:  # the engine cancels a slow read
             self._unread.add(rollout.namespace)
             raise
         self._unread.discard(rollout.namespace)
+        if error:
+            raise error
         return calendars
 
     async def cached(self, cache: Api, rollout: Rollout, now: datetime) -> tuple[Calendar, ...] | Unobserved:

@@ -136,7 +136,7 @@ async def decide_from_cache(
         LayerSeen(router.name, Observed(await router.observe(), now, live=trusted))
         for router in routers_of(rollout, cache, caches)
     ]
-    calendars = calendars if needs_calendars(stored.record, state.template) else None
+    calendars = calendars if needs_calendars(stored.record, state.template, routers) else None
     snapshot = Snapshot(
         Observed(state, now, live=trusted),
         tuple(routers),
