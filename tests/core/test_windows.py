@@ -74,6 +74,12 @@ def test_the_gate_says_why_it_is_closed_and_until_when(window, message):
     assert message in WindowGate((window,)).answer(Release(rollout(), V1, None, 1, now), now).reason
 
 
+def test_the_gate_looks_less_far_ahead_if_there_are_many_schedules():
+    now = at("2026-06-06")
+    gate = WindowGate((Window(DENY, "* * * * *", 60),) * 100)
+    assert gate.answer(Release(rollout(), V1, None, 1, now), now).reason.endswith("until Sat 2026-06-06 00:02 UTC")
+
+
 @pytest.mark.property
 @given(st.integers(0, 23), st.integers(1, 30), st.integers(0, 23), st.integers(1, 12), st.integers(0, 24 * 60))
 def test_the_next_opening_is_the_first_open_hour(allow_at, allow_hours, deny_at, deny_hours, start):

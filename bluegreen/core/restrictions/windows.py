@@ -22,7 +22,10 @@ from bluegreen.core.spec.windows import Calendar, Window, WindowKind
 HORIZON: Final = timedelta(days=5 * 366)
 """How far a search follows recurring windows. It includes a leap day."""
 GATE_STEPS: Final = 100
-"""Maximum number of closed periods that one decision steps over. A later decision continues from there."""
+"""Maximum number of closed periods that one decision steps over. A later decision continues from there.
+
+Each step evaluates every schedule, so this is divided by their number: a slow decision delays a controller's others.
+"""
 SEARCH_STEPS: Final = 20_000
 """Maximum number of closed periods that `next_opening` steps over."""
 
@@ -160,7 +163,8 @@ class WindowGate:
         closed = closure(calendars, now)
         if closed is None:
             return None
-        moment, is_open = _search(calendars, now, GATE_STEPS)
+        schedules = sum(bool(window.schedule) for calendar in calendars for window in calendar.windows)
+        moment, is_open = _search(calendars, now, max(GATE_STEPS // max(schedules, 1), 2))
         message = f"promotion is {closed.reason}"
         if moment is None:
             return CannotSay(f"{message}; no opening is scheduled")
