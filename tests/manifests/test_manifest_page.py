@@ -28,6 +28,7 @@ SECTIONS: Mapping[str, FieldPath] = {
     "Routers": ("RolloutPolicy", "routers", ITEM),
     "Windows": ("RolloutPolicy", "windows", ITEM),
     "Hooks": ("RolloutPolicy", "hooks"),
+    "Approvals": ("RolloutPolicy", "approvals", ITEM),
     "Gates": ("RolloutPolicy", "gates", ITEM),
     "Metric settings": ("RolloutPolicy", "metrics", ANY),
     "Local backend settings": ("RolloutPolicy", "local"),
@@ -35,7 +36,7 @@ SECTIONS: Mapping[str, FieldPath] = {
 """The headings that have a field table, and the path that the table's fields are relative to."""
 DOCUMENTED_ELSEWHERE = {
     *("template", "selector", "policy", "prePromotionAnalysis", "postPromotionAnalysis"),
-    *("beforePreview", "beforePromotion", "afterPromotion", "onAbort"),
+    *("beforePreview", "beforePromotion", "afterPromotion", "onAbort", "notify"),
 }
 """Fields whose nested fields are described in another place."""
 

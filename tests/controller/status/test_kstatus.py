@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from typing import Any
 from uuid import uuid4
 
@@ -17,6 +17,7 @@ from bluegreen.controller.status import invalid
 from bluegreen.controller.status.kstatus import status_for_kind
 from bluegreen.controller.status.writer import StatusWriter
 from bluegreen.core import commands
+from bluegreen.core.spec import Window, WindowKind
 from tests.backends.kubernetes.shop import eventually
 from tests.controller.objects import declared, status_now
 from tests.support.worlds import Play, healthy
@@ -54,6 +55,17 @@ def test_a_release_that_goes_on_one_that_failed_and_one_that_is_done_have_a_verd
         assert written(play, one) == one
         verdicts.append(verdict(one))
     assert verdicts == ["InProgress", "Failed", "InProgress", "Current"]
+
+
+def test_a_release_that_a_window_holds_past_its_progress_deadline_is_in_progress_and_then_completes() -> None:
+    play = healthy(progress_deadline_seconds=60, preview_replica_count=1)
+    play.apply("v2", windows=(Window(WindowKind.DENY, end=play.now + timedelta(seconds=200)),))
+    play.go(190)
+    one = written(play, declared(play.rollout))
+    assert (verdict(one), one["status"]["phase"]) == ("InProgress", "Progressing")
+    assert "the window opens" in one["status"]["message"]
+    play.go(30)
+    assert verdict(written(play, one)) == "Current"
 
 
 def test_a_rollout_that_is_paused_is_done_once_its_template_is_live() -> None:

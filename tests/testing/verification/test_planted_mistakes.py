@@ -1,9 +1,12 @@
 """`verify` finds a planted mistake for each kind of finding, and reports it once."""
 
+from datetime import UTC, datetime
+
 import pytest
 from attrs import evolve
 
 from bluegreen.core.spec import Hook, HookPoint, OnDeadline, OnFailure, OnHookFailure, OnNoData, RouterSpec
+from bluegreen.core.spec.windows import Window, WindowKind
 from bluegreen.testing.verification import Assumptions, Verdict
 from tests.testing.verification.analyses import (
     COUNTS,
@@ -23,6 +26,7 @@ LONG = evolve(ERRORS, count=5)
 BLIND = evolve(ERRORS, on_no_data=OnNoData.PASS)
 LOAD = metric("load", "result.success > 0.99", query={"rate": 80, "duration": "10s"})
 SMALL_PREVIEW = rollout_with([LOAD], preview_replica_count=1)
+LAST_DAY = datetime(8000, 1, 1, tzinfo=UTC)
 
 
 def with_policy(**fields):
@@ -43,6 +47,7 @@ FAULTS = {
     "never-promoted": case(rollout_with([metric("prometheus", "result[0] < 0.01 && result[0] > 0.05")])),
     "gate-without-deadline": case(with_hook(on_deadline=OnDeadline.HOLD)),
     "no-progress-deadline": case(evolve(GATED, progress_deadline_seconds=900), "never-ready", assume="patience=1m"),
+    "window-never-opens": case(with_policy(windows=(Window(WindowKind.DENY),))),
     "no-data": case(
         rollout_with([evolve(BLIND, success_condition="isNaN(result[0]) || result[0] < 0.05")]), "no-data", "nan"
     ),
@@ -61,6 +66,7 @@ WARNINGS = {
     "held-not-aborted": case(evolve(rollout_with(), progress_deadline_abort=False), "never-ready"),
     "no-verdict": case(rollout_with([ERRORS]), "no-data"),
     "freezes": case(with_policy(on_failure=OnFailure.FREEZE)),
+    "window-closes-for-good": case(with_policy(windows=(Window(WindowKind.ALLOW, end=LAST_DAY),))),
     "nothing-measured-before": case(rollout_with([evolve(JOB, dry_run=True)], [ERRORS])),
     "live-with-no-data": case(rollout_with([], [ERRORS]), "no-data"),
     "blind-metric": case(rollout_with([JOB, BLIND])),

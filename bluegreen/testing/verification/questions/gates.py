@@ -9,7 +9,6 @@ from bluegreen.core.decide.restrictions import declared_restrictions
 from bluegreen.core.gates import HookGate, OnDeadline, Stage
 from bluegreen.core.spec import OnNoData
 from bluegreen.core.spec.check import POST_ANALYSIS, PRE_ANALYSIS
-from bluegreen.core.stored_text import APPROVAL_GATE_PREFIX
 from bluegreen.testing.simulator import Silence
 from bluegreen.testing.verification.declaration import DeclaredMetric
 from bluegreen.testing.verification.families import SILENCES
@@ -146,18 +145,10 @@ def check_skippable_gates(evidence: Evidence) -> Iterator[Answer]:
         message = "The rollout has no gates. A new revision gets live traffic as soon as its replicas are available."
         yield SKIPPED.warning("no-gate", message, "add an analysis, or set autoPromotionEnabled: false")
         return
-    if approvals := [name for name in names if name.startswith(APPROVAL_GATE_PREFIX)]:
-        message = (
-            f"Neither promote --full nor a first deployment skips an approval ({listed(approvals)}). "
-            "A return to a revision that was stable does."
-        )
-        yield SKIPPED.fine(message)
-    if others := [name for name in names if name not in approvals]:
-        yield _skipped_by_operators(evidence, others)
+    yield _skipped_by_operators(evidence, names)
     yield from _skipped_by_time(evidence)
     yield from _skipped_by_declaration(evidence)
-    if others:
-        yield _skipped_by_rollback(evidence)
+    yield _skipped_by_rollback(evidence)
 
 
 _STAGES = (Stage.PRE_PREVIEW, Stage.PRE_PROMOTION, Stage.POST_PROMOTION)

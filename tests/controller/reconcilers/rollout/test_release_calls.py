@@ -8,7 +8,7 @@ from random import Random
 
 import pytest
 
-from bluegreen.backends.kubernetes.client.kinds import REPLICA_SET, ROLLOUT, SERVICE
+from bluegreen.backends.kubernetes.client.kinds import RELEASE_CALENDAR, REPLICA_SET, ROLLOUT, SERVICE
 from bluegreen.backends.kubernetes.client.request_info import ApiRequest
 from bluegreen.controller.reconcilers.rollout.reconciler import Reconciler
 from bluegreen.testing import virtual_time
@@ -70,7 +70,7 @@ def asked() -> list[ApiRequest]:
 
 def test_a_release_takes_few_calls(asked: list[ApiRequest]) -> None:
     count = Counter("reads" if one.verb in READS else "writes" for one in asked)
-    assert count["reads"] <= 4, [f"{one.verb} {one.what}" for one in asked]
+    assert count["reads"] <= 5, [f"{one.verb} {one.what}" for one in asked]
     assert count["writes"] <= 11, [f"{one.verb} {one.what}" for one in asked]
 
 
@@ -78,8 +78,9 @@ def test_traffic_moves_and_revisions_retire_on_a_live_look_and_after_a_save(aske
     last, moved = 0, list[str]()
     for number, one in enumerate(asked):
         if one.verb == "patch" and (one.kind is SERVICE or (one.kind is REPLICA_SET and "spec" in one.body)):
-            *look, save = sorted(asked[last:number][-3:], key=lambda before: before.verb not in READS)
-            assert {(before.verb, before.kind) for before in look} == LOOK
+            reads = LOOK | {("list", RELEASE_CALENDAR)} if one.kind is SERVICE else LOOK
+            *look, save = sorted(asked[last:number][-len(reads) - 1 :], key=lambda before: before.verb not in READS)
+            assert {(before.verb, before.kind) for before in look} == reads
             assert (save.verb, save.kind, save.part) == ("update", ROLLOUT, "status")
             assert all(write.body["metadata"]["resourceVersion"] for write in (save, one))
             moved.append(one.kind.name)
