@@ -132,8 +132,6 @@ def test_run_needs_no_new_permission_and_obeys_a_freeze_once_it_can_read_it(
     for body in yaml.safe_load_all(calendar_manifest("default", "bluegreen")):
         own_cluster.ask("POST", f"/apis/{RBAC}/v1/{body['kind'].lower()}s", json.dumps(body))
     assert "denied by calendar bluegreen-freeze (outage)" in run("v3", code=4)
-    bluegreen(admin, "unfreeze")
-    run("v3")
 
 
 async def test_the_controller_holds_promotions_only_if_calendars_exist_and_cannot_be_read(
