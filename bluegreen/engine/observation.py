@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Awaitable, Callable, Iterable
 from datetime import datetime
 from functools import partial
-from typing import TypeVar
+from typing import Any, TypeAlias, TypeVar
 
 from attrs import evolve, frozen
 
@@ -23,7 +23,6 @@ from bluegreen.core.snapshot import (
     check_types,
 )
 from bluegreen.core.spec import RevisionId, Rollout
-from bluegreen.core.spec.windows import Calendar
 from bluegreen.engine.clock import Clock
 from bluegreen.engine.tasks import Tasks
 from bluegreen.engine.unexpected_errors import UnexpectedErrors
@@ -31,6 +30,8 @@ from bluegreen.errors import error_text, is_permanent, is_unexpected
 from bluegreen.ports import Backend, Router, Stored
 
 T = TypeVar("T")
+_Reads: TypeAlias = dict[str, asyncio.Task[object]]
+"""Running reads, by the name of the `Snapshot` field that each is for."""
 
 LOOK_TIMEOUT_S = 5.0
 """Timeout for reading the workloads or one router, in seconds. A part that times out is `Unobserved`."""
@@ -45,8 +46,8 @@ def call_timeout_s(adapter: object, default_s: float) -> float:
     return max(default_s, getattr(adapter, "call_timeout_s", 0.0))
 
 
-def needs_calendars(record: Record | None, template: RevisionId | None, layers: Iterable[LayerSeen]) -> bool:
-    """Return True if a calendar could hold a promotion in the next decision. `template` is None if it is unknown.
+def may_be_restricted(record: Record | None, template: RevisionId | None, layers: Iterable[LayerSeen]) -> bool:
+    """Return True if a calendar or an approval could hold the next decision. `template` is None if it is unknown.
 
     That is not the case for an idle rollout, a rollback, an undo, or a promotion that has moved a router.
     """
@@ -131,22 +132,21 @@ class WorldReader:
                 group.create_task(read_part(f"router {router.name}", router, _observer(router, rollout), RouterState))
                 for router in routers
             ]
-            read_calendars = partial(self._start_read, group, "the calendars", self._backend._calendars, rollout)
+            start_reads = partial(self._start_restriction_reads, group, rollout)
             record = stored.record
             is_promoting = record is not None and isinstance(record.phase, Promoting)  # the routers decide
-            reading = read_calendars() if not is_promoting and needs_calendars(record, None, ()) else None
-            read_approvals = self._backend._approvals if rollout.policy.approvals else None
-            approvals = self._start_read(group, "the approvals", read_approvals, rollout)
+            reads = start_reads() if not is_promoting and may_be_restricted(record, None, ()) else None
             began_s = self._clock.uptime_s()
             workloads = await read_part("the workloads", adapter, lambda: adapter.observe(rollout), WorkloadsState)
             limit_s = LOOK_TIMEOUT_S + 3 * (self._clock.uptime_s() - began_s)  # a slow backend gets more time
             layers = tuple([LayerSeen(router.name, await part) for router, part in zip(routers, parts, strict=True)])
-            calendars: tuple[Calendar, ...] | Unobserved = ()
-            if needs_calendars(record, workloads.value.template if isinstance(workloads, Observed) else None, layers):
-                reading = reading or read_calendars()
-                calendars = await self._result_within(reading, limit_s) if reading else ()
-            if reading:
-                reading.cancel()
+            template = workloads.value.template if isinstance(workloads, Observed) else None
+            restrictions: dict[str, Any] = {}
+            if may_be_restricted(record, template, layers):
+                reads = reads or start_reads()
+                restrictions = await self._results_within(reads, limit_s)
+            for read in (reads or {}).values():
+                read.cancel()
         snapshot = Snapshot(
             workloads,
             layers,
@@ -154,34 +154,27 @@ class WorldReader:
             outcomes=outcomes,
             running=running,
             troubles=troubles,
-            calendars=calendars,
-            approvals=approvals.result() if approvals else None,
+            **restrictions,
         )
         return Observation(stored, rollout, snapshot)
 
-    async def _result_within(self, reading: asyncio.Task[T], limit_s: float) -> T | Unobserved:
-        """Return the result of a read that only a promotion needs. Scaling must not wait for its whole timeout."""
-        since = self._clock.now()
-        if not reading.done():
-            await asyncio.wait([reading], timeout=limit_s)
-        return reading.result() if reading.done() else Unobserved(since, "no answer in time")
+    def _start_restriction_reads(self, group: asyncio.TaskGroup, rollout: Rollout) -> _Reads:
+        """Start reading the calendars and the approvals, if the backend has them."""
 
-    def _start_read(
-        self,
-        group: asyncio.TaskGroup,
-        what: str,
-        read: Callable[[Rollout], Awaitable[tuple[T, ...]]] | None,
-        rollout: Rollout,
-    ) -> asyncio.Task[tuple[T, ...] | Unobserved] | None:
-        """Start reading a list that only some backends have. Return None if this one does not."""
-        if read is None:
-            return None
-
-        async def items() -> tuple[T, ...] | Unobserved:
-            part = await self._read_part(what, read, lambda: read(rollout), tuple)
+        async def items(name: str, read: Callable[[Rollout], Awaitable[tuple[object, ...]]]) -> object:
+            part = await self._read_part(f"the {name}", read, lambda: read(rollout), tuple)
             return part.value if isinstance(part, Observed) else part
 
-        return group.create_task(items())
+        approvals = self._backend._approvals if rollout.policy.approvals else None
+        readers = {"calendars": self._backend._calendars, "approvals": approvals}
+        return {name: group.create_task(items(name, read)) for name, read in readers.items() if read is not None}
+
+    async def _results_within(self, reads: _Reads, limit_s: float) -> dict[str, object]:
+        """Return the results of reads that only a promotion needs. Scaling must not wait for their whole timeout."""
+        late = Unobserved(self._clock.now(), "no response in time")
+        if pending := [read for read in reads.values() if not read.done()]:
+            await asyncio.wait(pending, timeout=limit_s)
+        return {name: read.result() if read.done() else late for name, read in reads.items()}
 
     async def _read_part(
         self, what: str, adapter: object, read: Callable[[], Awaitable[T]], expected_type: type[T]

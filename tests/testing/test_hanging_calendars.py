@@ -1,4 +1,4 @@
-"""Calendars that do not respond hold promotions, and never a rollback. In virtual time."""
+"""Calendars and approvals that do not respond hold promotions, and never a rollback. In virtual time."""
 
 import asyncio
 from collections.abc import AsyncGenerator, Callable
@@ -10,7 +10,8 @@ from attrs import evolve
 
 from bluegreen import Degraded, Engine, Healthy, Paused, Promoting, Rollout
 from bluegreen.backends.memory import World, backend_for
-from bluegreen.core.spec import Analysis, Metric
+from bluegreen.core.snapshot import ApprovalDecision
+from bluegreen.core.spec import Analysis, ApprovalRule, Metric
 from bluegreen.core.spec.windows import Calendar
 from bluegreen.engine.clock import Clock
 from bluegreen.engine.observation import LOOK_TIMEOUT_S
@@ -94,3 +95,25 @@ async def test_a_held_release_still_scales_and_continues_when_the_calendars_resp
         calendars.delay_s = LOOK_TIMEOUT_S - 1
         await engine.wait_for(Healthy, timeout_s=100)
         assert world.live() == {"edge": V2}
+
+
+@virtual
+async def test_an_abort_does_not_wait_for_the_approvals() -> None:
+    delay_s = 0
+
+    async def approvals(declared: Rollout) -> tuple[ApprovalDecision, ...]:
+        await asyncio.sleep(delay_s)
+        return (ApprovalDecision("business", V2, 2, "ann", approved=True),)
+
+    world = World(rollout())
+    clock = Clock(wall=lambda: START + timedelta(seconds=world.time()))
+    async with Engine(rollout(), evolve(backend_for(world), _approvals=approvals), clock=clock) as engine:
+        await engine.wait_for(Healthy, timeout_s=100)
+        await engine.apply(rollout("v2", approvals=(ApprovalRule("business"),)))
+        await asyncio.sleep(10)
+        assert world.live() == {"edge": V2}
+        delay_s = 1000
+        async with asyncio.timeout(2):
+            await engine.abort(V2, by="ann")
+            await asyncio.sleep(1)
+        assert world.live() == {"edge": V1}

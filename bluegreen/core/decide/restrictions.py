@@ -61,8 +61,10 @@ def note_decisions(plan: Plan) -> None:
     """Add each new approval to the record and its history. Add a rejection to the history: it ends the attempt."""
     record = plan.record
     assert record.current is not None  # every attempt has a revision
-    for rule in plan.rollout.policy.approvals if restrictions(plan) else ():
+    for rule in plan.rollout.policy.approvals:
         gate = _approval_gate(plan, rule)
+        if gate.exemption:
+            return
         known = _recorded_approvers(plan, rule)
         new = [approval for approval in gate.approvals if approval.approver not in known]
         for approval in new[: max(APPROVERS_MAX - len(known), 0)]:

@@ -33,7 +33,7 @@ from bluegreen.core.snapshot import ApprovalDecision, LayerSeen, Observed, Snaps
 from bluegreen.core.spec import Rollout
 from bluegreen.engine import Engine, Step
 from bluegreen.engine.draft import Draft
-from bluegreen.engine.observation import Observation, needs_calendars
+from bluegreen.engine.observation import Observation, may_be_restricted
 from bluegreen.engine.tasks import Tasks
 from bluegreen.ports import Stored
 
@@ -136,7 +136,7 @@ async def decide_from_cache(
         LayerSeen(router.name, Observed(await router.observe(), now, live=trusted))
         for router in routers_of(rollout, cache, caches)
     ]
-    calendars = calendars if needs_calendars(stored.record, state.template, routers) else None
+    calendars = calendars if may_be_restricted(stored.record, state.template, routers) else None
     snapshot = Snapshot(
         Observed(state, now, live=trusted),
         tuple(routers),
