@@ -17,6 +17,7 @@ from bluegreen.core.record import Reason
 from bluegreen.engine.events import Failed
 from bluegreen.errors import BluegreenError, PermanentBackendError, Problem
 from bluegreen.manifests import ManifestError, read_text
+from bluegreen.notifications.templates import TemplateError
 from bluegreen.testing.simulator import simulate
 from bluegreen.testing.verification import verify
 from tests.manual.api_reference import documented
@@ -31,6 +32,7 @@ ARGUMENTS = {
     "place": place(Path("state"), "shop"),
     "line": 1,
     "column": 2,
+    "offset": 3,
 }
 """Constructor arguments by name. Any other parameter gets a string."""
 MANIFEST = """
@@ -79,7 +81,7 @@ def described(error: BaseException) -> tuple[object, ...]:
 def test_every_public_exception_keeps_its_type_message_and_attributes() -> None:
     kinds = exception_classes()
     assert {"PermanentBackendError", "Forbidden", "Violation", "ScriptError"} <= {kind.__name__ for kind in kinds}
-    for kind in kinds:
+    for kind in kinds | {TemplateError}:
         error = example(kind)
         error.add_note("a note")
         assert described(copied(error)) == described(error)
