@@ -57,6 +57,12 @@ def lost_revision_text(rollout: Rollout, record: Record, snapshot: Snapshot) -> 
     )
 
 
+def reports_outage(record: Record) -> bool:
+    """Return True if there is a stable revision, and the status message says that a revision has nothing available."""
+    message = record.phase.message.removeprefix(getattr(record.phase, "why", ""))
+    return record.stable is not None and stored_text.NOTHING_AVAILABLE in message
+
+
 def reason_text(revision: str, reason: str) -> str:
     """Return the part of a status message that gives one reason why a revision's replicas are not available."""
     return f"revision {revision}: {reason}"

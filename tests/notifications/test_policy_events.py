@@ -6,12 +6,15 @@ from contextlib import asynccontextmanager
 from types import SimpleNamespace
 
 import pytest
+from attrs import evolve
 
-from bluegreen import Degraded, Healthy, Paused, Rollout
-from bluegreen.backends.memory import World
+from bluegreen import Degraded, Engine, Healthy, Paused, Rollout
+from bluegreen.backends.memory import World, backend_for
+from bluegreen.controller.status.record_condition import needs_write
 from bluegreen.core.check_gate import with_hold
 from bluegreen.core.gates import CannotSay, No, Stage
 from bluegreen.core.record import PauseReason
+from bluegreen.core.snapshot import ApprovalDecision
 from bluegreen.core.spec import ApprovalRule, OnFailure
 from bluegreen.notifications.policy.events import RecordChange, events_in, text_of
 from bluegreen.testing.virtual_time import run
@@ -39,7 +42,10 @@ class Scene:
             yield
 
     def _on_saved(self, *saved) -> None:
-        self.sent += [event.data() for event in events_in(RecordChange(*saved, selector=["shop"]))]
+        change = RecordChange(*saved, selector=["shop"])
+        # The controller keeps any other change in memory, without running the engine.
+        if change.before is None or needs_write(change.before, change.after):
+            self.sent += [event.data() for event in events_in(change)]
 
     async def take(self, seconds: float = 100) -> list[str]:
         """Let time pass, and return the names of the new events. `last` has their fields."""
@@ -187,3 +193,34 @@ async def test_an_outage_is_announced_but_a_scale_up_from_zero_and_a_lost_record
         scene.world.fail(V1)
         assert await scene.take() == ["unhealthy"]
         assert f"revision {V1} (v1) has the live traffic, but no available replica" in text_of(scene.last[0])
+
+
+@virtual
+async def test_an_outage_is_announced_while_another_revision_is_starting() -> None:
+    async with deployed() as scene:
+        scene.world.set_ready_after("v2", 10_000)
+        await scene.release()
+        assert await scene.take() == []
+        scene.world.fail(V1)
+        assert await scene.take() == ["unhealthy"]
+        assert scene.last[0]["revision"] == V1
+
+
+@virtual
+async def test_a_rejection_is_announced_once_with_its_author_and_reason() -> None:
+    scene = Scene(rollout(approvals=(ApprovalRule("business"),)))
+    decisions = []
+
+    async def read_approvals(_: Rollout) -> tuple[ApprovalDecision, ...]:
+        return tuple(decisions)
+
+    engine = Engine(
+        scene.declared, evolve(backend_for(scene.world), _approvals=read_approvals), clock=scene.operator.clock
+    )
+    engine._driver.notifier = SimpleNamespace(on_saved=scene._on_saved)
+    async with engine:
+        assert await scene.take() == ["approvalNeeded"]
+        decisions.append(ApprovalDecision("business", V1, scene.world.record.attempt, "ann", False, "wrong prices"))
+        assert await scene.take(1000) == ["aborted"]
+    assert "ann" in scene.last[0]["why"]
+    assert "wrong prices" in scene.last[0]["why"]

@@ -12,6 +12,7 @@ from bluegreen.backends.kubernetes.client.kinds import Object
 from bluegreen.codec import dump_record, load_record
 from bluegreen.controller.status import RECORD
 from bluegreen.controller.status.parser import conditions_in, format_time
+from bluegreen.core.outages import reports_outage
 from bluegreen.core.record import Phase, Progressing, Record, Retained
 from bluegreen.core.runs import AnalysisRun
 from bluegreen.core.spec import RevisionId
@@ -84,12 +85,14 @@ def needs_write(before: Record, after: Record) -> bool:
     - the removal of an old revision
     - the scale-down timer of an old revision, if its delay is short
 
-    A decision to move traffic or scale down always needs a write, because it adds an action in progress.
+    A decision to move traffic or scale down always needs a write, because it adds an action in progress. So do
+    the start and the end of an outage, because only a saved change causes a notification.
     """
     still_retained = {entry.revision for entry in after.retained}
     return not (
         set(after.outstanding) <= set(before.outstanding)
         and set(after.may_show) <= set(before.may_show)
+        and reports_outage(before) == reports_outage(after)
         and _durable_part(before, still_retained) == _durable_part(after, still_retained)
     )
 

@@ -13,7 +13,7 @@ from bluegreen.core import stored_text
 from bluegreen.core.check_gate import check_gate_named
 from bluegreen.core.gates import PROMOTION
 from bluegreen.core.json_values import printable
-from bluegreen.core.outages import unserved_routers, with_unready_reasons
+from bluegreen.core.outages import reports_outage, unserved_routers, with_unready_reasons
 from bluegreen.core.record import RECOVERING, Degraded, Entry, Healthy, Paused, PauseReason, Promoting, Reason, Record
 from bluegreen.core.release_variables import container_images, main_image
 from bluegreen.core.snapshot import Observed, RevisionState, Snapshot
@@ -208,16 +208,10 @@ def _stalled(change: RecordChange) -> ReleaseEvent | None:
     return ReleaseEvent("unhealthy", change, change.after, "is not making progress", phase.why)
 
 
-def _reports_outage(record: Record | None) -> bool:
-    if record is None or record.stable is None:
-        return False
-    return stored_text.NOTHING_AVAILABLE in record.phase.message.removeprefix(getattr(record.phase, "why", ""))
-
-
 def _outage(change: RecordChange) -> ReleaseEvent | None:
     """Return the event for a stable revision that has lost its last available replica."""
     after = change.after
-    if not _reports_outage(after) or _reports_outage(change.before):
+    if not reports_outage(after) or (change.before and reports_outage(change.before)):
         return None
     state = _state(change, after.stable)
     is_scaling_up = state is not None and not state.replicas
