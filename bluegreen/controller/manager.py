@@ -20,7 +20,7 @@ from bluegreen.controller.observability.http_server import PORT, serve
 from bluegreen.controller.observability.log import RolloutLogger
 from bluegreen.controller.observability.metrics import ControllerMetrics
 from bluegreen.controller.observability.notification_configs import ConfigLocation
-from bluegreen.controller.observability.notifications import ArgoNotifications
+from bluegreen.controller.observability.notifications import STOP_S, ArgoNotifications
 from bluegreen.controller.observability.release_durations import DurationTracker
 from bluegreen.controller.observability.rollout_events import RolloutTracker
 from bluegreen.controller.reconcilers.context import ObjectKey
@@ -29,6 +29,7 @@ from bluegreen.controller.runtime.workqueue import WorkTiming
 from bluegreen.core.conditions import compiled
 from bluegreen.engine.events import Event
 from bluegreen.errors import BackendError
+from bluegreen.notifications.policy.notifier import shared_notify_queue
 
 READS: Final = frozenset({"get", "list", "watch"})
 log = logging.getLogger("bluegreen")
@@ -169,7 +170,8 @@ async def run_manager(options: ManagerOptions) -> None:
             alive=controller.alive,
             metrics=lambda: metrics.page(controller),
         )
-        async with controller.watching(), server as port, argo.running():
+        notify_queue = shared_notify_queue(STOP_S, metrics.on_notify)
+        async with controller.watching(), server as port, argo.running(), notify_queue:
             log.info("serving metrics and health checks on port %d", port)
             # The first condition takes half a second, to build the evaluator's tables. Do that before any release.
             asyncio.get_running_loop().run_in_executor(None, compiled("result == 0").evaluate, {"result": 0})

@@ -36,6 +36,8 @@ RETRY_PERIOD_S: Final = 600.0
 """No retry starts later than this many seconds after a message was submitted."""
 LOG_INTERVAL_S: Final = 600.0
 """Minimum time between two warnings about one receiver, in seconds."""
+SECRETS_MAX: Final = 16 * 1024
+"""Maximum total length of the secrets to mask, in characters. Masking more would block the event loop for too long."""
 _ERROR_MAX: Final = 500
 
 
@@ -167,6 +169,8 @@ class DeliveryQueue:
     def _describe(self, error: Exception, message: Message) -> str:
         """Return the error as one masked line."""
         if isinstance(error, BluegreenError) and str(error):
+            if sum(map(len, message.secrets.values())) > SECRETS_MAX:
+                return "the error is not shown, because the receiver's secrets are too long to mask"
             text = str(redacted(str(error), message.secrets))
             return "".join(char if char.isprintable() else " " for char in text[:_ERROR_MAX])
         if isinstance(error, TimeoutError):

@@ -55,6 +55,7 @@ CONSTANTS = {
     "Time between two `unhealthy` events for outages of one revision, in one process": (
         "notifications.policy.notifier.OUTAGE_INTERVAL_S"
     ),
+    "Total length of the secrets of one `notify` webhook": "notifications.delivery.SECRETS_MAX",
     "Length of a notification's text, without the command to type": "notifications.policy.events.TEXT_MAX",
     "Size of a default policy's `spec`, as JSON": "manifests.effective_policy.BYTES_MAX",
     "Metrics in one analysis": "manifests.analysis.resolution.METRICS_MAX",
@@ -100,7 +101,12 @@ CONSTANTS = {
     "Values in one key of the notification ConfigMap, after YAML aliases are expanded": (
         "notifications.argo.values.VALUES_MAX"
     ),
-    "Sent messages that a Rollout's annotation lists": "notifications.argo.triggers.NOTIFIED_MAX",
+    "Subscriptions of one Rollout, as pairs of a trigger and a recipient, after which the rest are ignored": (
+        "notifications.argo.values.SUBSCRIPTIONS_MAX"
+    ),
+    "Sent messages that a Rollout's annotation lists, unless more conditions are true": (
+        "notifications.argo.triggers.NOTIFIED_MAX"
+    ),
     "Events or statuses of one Rollout that wait to be checked against the triggers": (
         "controller.observability.notifications.PENDING_MAX"
     ),

@@ -31,7 +31,7 @@ def receiver() -> Iterator[Receiver]:
 @pytest.fixture
 def secrets(tmp_path: Path, receiver: Receiver, monkeypatch) -> DirectorySecrets:
     monkeypatch.setattr(notifier, "FLUSH_S", 60.0)  # for a busy machine
-    (tmp_path / "chat.env").write_text(f"url={receiver.url}/chat\ntoken={TOKEN}\n")
+    (tmp_path / "chat.env").write_text(f"url={receiver.url}/chat\ntoken={TOKEN}\nlong={'x' * 20_000}\n")
     (tmp_path / "chat.env").chmod(0o600)
     return DirectorySecrets(tmp_path)
 
@@ -91,6 +91,7 @@ async def test_each_failure_is_a_warning_without_secrets_and_the_release_complet
         NotifyRule(url_from=SecretKeyRef("chat", "missing")),
         NotifyRule(command=["/no/such/program"]),
         NotifyRule(command=["sh", "-c", "echo bad $T >&2; exit 3"], env_from={"T": SecretKeyRef("chat", "token")}),
+        NotifyRule(url_from=SecretKeyRef("chat", "long")),
     )
     await deploy(declared, secrets)
     errors = [message.partition(" of default/shop: ")[2].partition(" (")[0] for message in sorted(caplog.messages)]
@@ -100,6 +101,7 @@ async def test_each_failure_is_a_warning_without_secrets_and_the_release_complet
         "secret chat/missing not found",
         "cannot start /no/such/program: No such file or directory",
         "sh exited with code 3: bad ***",
+        "with chat/long, the webhook's secrets are longer than 16,384 characters",
     ]
 
 

@@ -91,6 +91,14 @@ async def test_a_slack_thread_continues_after_the_configuration_is_reloaded(rece
     ]
 
 
+async def test_services_with_different_tokens_do_not_share_a_slack_thread(receiver) -> None:
+    receiver.responses.append((200, {}, json.dumps({"ok": True, "channel": "C1", "ts": "1.5"})))
+    for token in ("first", "second"):
+        slack = make_notifier("slack", "slack", {"apiURL": f"{receiver.url}/", "token": token})
+        await slack.send({"slack": {"groupingKey": "shared"}}, "releases")
+    assert [request.form.get("thread_ts") for request in receiver.requests] == [None, None]
+
+
 async def test_a_refusal_by_slack_and_invalid_attachments_are_permanent_errors(receiver) -> None:
     slack = make_notifier("slack", "slack", {"apiURL": f"{receiver.url}/"})
     receiver.responses.append((200, {}, '{"ok": false, "error": "channel_not_found"}'))

@@ -136,6 +136,11 @@ class ControllerMetrics:
         """Count one of Argo's notifications for the rollout `name`. `event` is the Event that caused it, if any."""
         self._rollouts.counters(name).add_notification(event, result.duration_s, failed=bool(result.error))
 
+    def on_notify(self, name: Name, event: str, result: DeliveryResult) -> None:
+        """Count a message of the policy's `notify` for the rollout `name`. The reason is the name of its event."""
+        is_warning = event not in ("approvalNeeded", "completed")
+        self.on_notification(name, RolloutEvent(event, "", warning=is_warning), result)
+
     def on_duration(self, duration: Duration) -> None:
         """Add a measured duration, such as that of a release or a traffic switch, to its Prometheus histogram."""
         histogram = self._durations[duration.what]

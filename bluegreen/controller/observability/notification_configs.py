@@ -140,6 +140,7 @@ class NotificationConfigs:
         return {name: obj for store in self._stores if store.kind is kind for name, obj in store.objects.items()}
 
     async def _load(self) -> None:
+        loop = asyncio.get_running_loop()
         config_maps = self._objects(CONFIG_MAP)
         secrets = self._objects(SECRET)
         central = next((namespace for namespace in self._location.central if namespace in config_maps), "")
@@ -151,10 +152,11 @@ class NotificationConfigs:
             if namespace in self._configs and self._configs[namespace][0] == source:
                 configs[namespace] = self._configs[namespace]
                 continue
-            config = await asyncio.get_running_loop().run_in_executor(self._executor, read_config, *source)
+            config = await loop.run_in_executor(self._executor, read_config, *source)
+            unknown = await loop.run_in_executor(self._executor, default_subscription_problems, config)
             configs[namespace] = source, config
             log.info("loaded the notification configuration %s/%s", namespace, CONFIG_MAP_NAME)
-            for problem in (*config.problems, *default_subscription_problems(config)):
+            for problem in (*config.problems, *unknown):
                 log.warning("%s/%s: %s", namespace, CONFIG_MAP_NAME, printable(str(problem)))
         self._central = central
         self._configs = configs

@@ -33,10 +33,15 @@ from bluegreen.core.caches import LruDict
 from bluegreen.core.json_values import printable
 from bluegreen.core.spec import JSON
 from bluegreen.errors import BackendError
-from bluegreen.notifications.argo.config import NotificationConfig
+from bluegreen.notifications.argo.config import ConfigProblem, NotificationConfig
 from bluegreen.notifications.argo.messages import build_notification
 from bluegreen.notifications.argo.names import NOTIFIED
-from bluegreen.notifications.argo.subscriptions import annotated_subscriptions, subscriptions_of, unknown_names
+from bluegreen.notifications.argo.subscriptions import (
+    Subscription,
+    annotated_subscriptions,
+    subscriptions_of,
+    unknown_names,
+)
 from bluegreen.notifications.argo.triggers import DueMessage, due_messages, format_notified, parse_notified
 from bluegreen.notifications.delivery import DeliveryQueue, DeliveryResult, Message
 
@@ -205,10 +210,9 @@ class ArgoNotifications:
         configs = self._configs.of(key.namespace)
         if not configs:
             return
-        annotated, problems = await self._in_thread(annotated_subscriptions, annotations_of(body))
-        for problem in (*problems, *unknown_names(annotated, configs)):
+        subscribed, problems = await self._in_thread(_subscribed, configs, body)
+        for problem in problems:
             self._warn(key, str(problem))
-        subscribed = [(config, subscriptions_of(config, labels_of(body), annotated)) for config in configs]
         if not any(subscriptions for _, subscriptions in subscribed):
             return
         values = await template_values(self._informers, key.kind, body)
@@ -216,10 +220,13 @@ class ArgoNotifications:
         notified = parse_notified(before)
         now = datetime.now(UTC)
         due = list[DueMessage]()
+        in_use = set[str]()
         for config, subscriptions in subscribed:
-            due += await self._in_thread(due_messages, config, subscriptions, values, version.events, notified, now)
+            find_due = partial(due_messages, config, subscriptions, in_use=in_use)
+            due += await self._in_thread(find_due, values, version.events, notified, now)
         is_unsaved = key in self._written and self._written[key].version is None
-        if (notified != parse_notified(before) or is_unsaved) and not await self._write(key, body, notified):
+        must_write = notified != parse_notified(before) or is_unsaved
+        if must_write and not await self._write(key, body, format_notified(notified, in_use)):
             due = [message for message in due if not message.by_state]  # the next leader sends the others
         for message in due:
             await self._send(key, message, values, now)
@@ -234,13 +241,12 @@ class ArgoNotifications:
         self._written.pop(key, None)
         return annotations_of(body).get(NOTIFIED, "")
 
-    async def _write(self, key: ObjectKey, body: Object, notified: Mapping[str, int]) -> bool:
+    async def _write(self, key: ObjectKey, body: Object, annotation: str) -> bool:
         """Write the annotation. Return False if this process is no longer the leader, or the Rollout is gone.
 
         If the API server refuses the write, the value is kept in memory, and the messages are sent all the same.
         """
         uid = body["metadata"]["uid"]
-        annotation = format_notified(notified)
         patch = {"metadata": {"uid": uid, "annotations": {NOTIFIED: annotation or None}}}
         delays_s = iter(WRITE_DELAYS_S)
         while self._leads():
@@ -297,6 +303,15 @@ class ArgoNotifications:
         if line not in self._logged:
             log.warning("%s", line)
         self._logged.keep(line, None)
+
+
+def _subscribed(
+    configs: Sequence[NotificationConfig], body: Object
+) -> tuple[list[tuple[NotificationConfig, list[Subscription]]], list[ConfigProblem]]:
+    """Return a Rollout's subscriptions in each configuration, and the mistakes in its annotations."""
+    annotated, problems = annotated_subscriptions(annotations_of(body))
+    subscribed = [(config, subscriptions_of(config, labels_of(body), annotated)) for config in configs]
+    return subscribed, [*problems, *unknown_names(annotated, configs)]
 
 
 def _receiver(config: NotificationConfig, service: str, recipient: str) -> str:

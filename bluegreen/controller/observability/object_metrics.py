@@ -74,7 +74,7 @@ class ObjectCounters:
     releases: ReleaseCounter | None = None
     """The number of releases by outcome, if the object is a Rollout."""
     notifications: dict[tuple[bool, str, str], int] = field(factory=dict[tuple[bool, str, str], int])
-    """The number of Argo's notifications, by whether they failed, and by the type and reason of their Event."""
+    """The number of notifications, by whether they failed, and by the type and reason of their Event."""
     sends: ReconcileHistogram | None = None
 
     def add_reconcile(self, seconds: float, *, failed: bool) -> None:

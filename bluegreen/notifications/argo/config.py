@@ -16,7 +16,15 @@ from bluegreen.errors import SpecError, did_you_mean
 from bluegreen.notifications.argo.expressions import TriggerExpression
 from bluegreen.notifications.argo.messages import MessageTemplate, dotted
 from bluegreen.notifications.argo.names import SECRET_NAME
-from bluegreen.notifications.argo.values import InvalidEntry, load_yaml, map_strings, mappings, names, names_at
+from bluegreen.notifications.argo.values import (
+    SUBSCRIPTIONS_MAX,
+    InvalidEntry,
+    load_yaml,
+    map_strings,
+    mappings,
+    names,
+    names_at,
+)
 from bluegreen.notifications.services import Notifier, make_notifier, service_types
 from bluegreen.notifications.services.fields import text_of
 
@@ -74,7 +82,8 @@ class NotificationConfig:
     default_triggers: dict[str, tuple[str, ...]] = field(factory=dict)
     """The triggers of a subscription that names none, by service. Those under "" apply to all other services."""
     problems: list[ConfigProblem] = field(factory=list)
-    secrets: Mapping[str, str] = field(factory=dict, repr=False)
+    secrets: dict[str, str] = field(factory=dict, repr=False)
+    """The values of the Secret that the services use."""
     self_service_namespace: str = ""
     """The namespace of a self-service configuration. It is empty for the central one."""
 
@@ -86,12 +95,16 @@ def read_config(
 
     `secrets` is the decoded content of the Secret. If it is None, references to it are neither replaced nor checked.
     """
-    config = NotificationConfig(secrets=secrets or {}, self_service_namespace=self_service_namespace)
+    config = NotificationConfig(self_service_namespace=self_service_namespace)
     for key, text in data.items():
         try:
             _read_key(config, key, text, secrets)
         except InvalidEntry as error:
             config.problems.append(ConfigProblem(key, str(error), error.remedy, invalid=True))
+    defaults = config.default_triggers.get("", ())
+    if any(len(item.recipients) * len(item.triggers or defaults) > SUBSCRIPTIONS_MAX for item in config.subscriptions):
+        message = f"only the first {SUBSCRIPTIONS_MAX} subscriptions of a Rollout are used"
+        config.problems.append(ConfigProblem("subscriptions", message, "use fewer triggers or recipients"))
     for name, conditions in config.triggers.items():
         for template in dict.fromkeys(template for condition in conditions or () for template in condition.send):
             if template not in config.templates:
@@ -143,7 +156,7 @@ def _read_service(config: NotificationConfig, key: str, text: str, secrets: Mapp
     options = load_yaml(text) or {}
     if not isinstance(options, dict):
         raise InvalidEntry("expected a mapping of options", "write one option on each line, as NAME: VALUE")
-    options = map_strings(options, lambda value: _with_secrets(value, secrets, key, config.problems))
+    options = map_strings(options, lambda value: _with_secrets(value, secrets, key, config))
     try:
         config.services[name] = NotificationService(service_type, make_notifier(service_type, name, options))
     except SpecError as error:
@@ -154,16 +167,19 @@ def _read_service(config: NotificationConfig, key: str, text: str, secrets: Mapp
             config.problems.append(ConfigProblem(key, message, problem.remedy, invalid))
 
 
-def _with_secrets(value: str, secrets: Mapping[str, str] | None, key: str, problems: list[ConfigProblem]) -> str:
+def _with_secrets(value: str, secrets: Mapping[str, str] | None, key: str, config: NotificationConfig) -> str:
     """Replace each `$name` by its secret. As in Argo, a name that the Secret lacks is left as it is."""
 
     def replacement(reference: re.Match[str]) -> str:
-        if secrets is None or reference[1] in secrets:
-            return (secrets or {}).get(reference[1], reference[0])
+        if secrets is None:
+            return reference[0]
+        if reference[1] in secrets:
+            return config.secrets.setdefault(reference[1], secrets[reference[1]])
         # A dollar sign inside a word may be part of a password.
         is_word = value[: reference.start()][-1:] in ("", " ", "/", "=")
         name = f"the key {reference[1]}" if is_word else "a key that a $ refers to"
-        problems.append(ConfigProblem(key, f"the Secret {SECRET_NAME} lacks {name}", "add the key to the Secret"))
+        message = f"the Secret {SECRET_NAME} lacks {name}"
+        config.problems.append(ConfigProblem(key, message, "add the key to the Secret"))
         return reference[0]
 
     return _SECRET_REFERENCE.sub(replacement, value)

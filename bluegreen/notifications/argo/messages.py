@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-import html
 import json
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from datetime import datetime
 from typing import TypeAlias
 
 from bluegreen.core.spec import JSON
 from bluegreen.notifications.argo.values import InvalidEntry, map_strings
-from bluegreen.notifications.templates import TemplateError, parse
+from bluegreen.notifications.markup import chat_text
+from bluegreen.notifications.templates import Template, TemplateError, parse
 
 FieldPath: TypeAlias = tuple[str | int, ...]
 
@@ -65,18 +65,34 @@ class MessageTemplate:
         template = self._parsed[path]
         try:
             text = template.render(values, now, missing)
-            looks_like_json = path != ("message",) and text.lstrip().startswith(("{", "["))
-            if not text.strip() or not (must_be_json or looks_like_json) or _is_json(text):
-                return text
-            # A quote or a line break in a value, such as the reason for an abort, must not break the JSON around it.
-            escaped = template.render(map_strings(values, lambda value: json.dumps(value)[1:-1]), now)
         except TemplateError as error:
             raise InvalidEntry(f"{dotted(path)}: {error}") from None
-        if _is_json(escaped):
-            return escaped
-        if must_be_json:
+        looks_like_json = path != ("message",) and text.lstrip().startswith(("{", "["))
+        if not text.strip() or not (must_be_json or looks_like_json):
+            return text
+        if (valid := _rendered_json(template, values, now, text)) is None and must_be_json:
             raise InvalidEntry(f"{dotted(path)}: the result is not valid JSON")
+        return valid or text
+
+
+def _rendered_json(template: Template, values: Mapping[str, JSON], now: datetime, text: str) -> str | None:
+    """Return the template's result as valid JSON in which the values are only text, or None. `text` is the raw result.
+
+    A quote or a backslash in a value, such as the reason for an abort, must neither break the JSON nor add to it.
+    """
+
+    def rendered(change: Callable[[str], str]) -> str:
+        try:
+            return template.render(map_strings(values, change), now)
+        except TemplateError:
+            return ""
+
+    is_valid = _is_json(text)
+    # A backspace is invalid in JSON unless it is escaped, so this shows whether the template escapes these values.
+    if is_valid and _is_json(rendered(lambda value: value.replace('"', "\b").replace("\\", "\b"))):
         return text
+    escaped = rendered(lambda value: json.dumps(value, ensure_ascii=False)[1:-1])
+    return escaped if _is_json(escaped) else text if is_valid else None
 
 
 def dotted(path: FieldPath) -> str:
@@ -100,7 +116,7 @@ def build_notification(
     path = ("webhook", service) if service_type == "webhook" else (service_type.lower(),)
     if service_type == "slack":
         values = _with_plain_status(values)
-        sentence = html.escape(sentence, quote=False)
+        sentence = chat_text(sentence)
     notification: dict[str, JSON] = {"message": ""}
     for name, template in templates:
         try:
@@ -136,7 +152,7 @@ def _with_plain_status(values: Mapping[str, JSON]) -> dict[str, JSON]:
     """Escape each status for Slack. A status quotes users and programs, and `<!channel>` would mention everyone."""
 
     def escaped(obj: JSON) -> JSON:
-        return {**obj, "status": map_strings(obj.get("status"), lambda text: html.escape(text, quote=False))}
+        return {**obj, "status": map_strings(obj.get("status"), chat_text)}
 
     runs = values.get("analysisRuns")
     return {**values, "rollout": escaped(values["rollout"]), "analysisRuns": runs and list(map(escaped, runs))}

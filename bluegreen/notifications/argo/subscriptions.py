@@ -3,13 +3,21 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from itertools import chain, islice
 
 from attrs import field, frozen
 
 from bluegreen.errors import did_you_mean
 from bluegreen.notifications.argo.config import ConfigProblem, DefaultSubscription, NotificationConfig
 from bluegreen.notifications.argo.names import SUBSCRIBE, SUBSCRIPTIONS
-from bluegreen.notifications.argo.values import InvalidEntry, load_yaml, mappings, names_at
+from bluegreen.notifications.argo.values import (
+    SUBSCRIPTIONS_MAX,
+    VALUES_MAX,
+    InvalidEntry,
+    load_yaml,
+    mappings,
+    names_at,
+)
 from bluegreen.notifications.services.fields import field_of, text_of
 
 
@@ -38,31 +46,39 @@ def annotated_subscriptions(annotations: Mapping[str, str]) -> tuple[list[Subscr
             subscriptions += [Subscription(trigger, service, recipient, key) for recipient in recipients]
         elif key.startswith(SUBSCRIPTIONS):
             try:
-                subscriptions += list(_listed(key, value))
+                subscriptions += list(islice(_listed(key, value), SUBSCRIPTIONS_MAX + 1))
             except InvalidEntry as error:
                 problems.append(ConfigProblem(key, str(error), error.remedy, invalid=True))
-    return subscriptions, problems
+        if len(subscriptions) > SUBSCRIPTIONS_MAX:
+            message = f"only the first {SUBSCRIPTIONS_MAX} subscriptions of a Rollout are used"
+            problems.append(ConfigProblem(key, message, "use fewer triggers or recipients"))
+            break
+    return subscriptions[:SUBSCRIPTIONS_MAX], problems
 
 
 def _listed(key: str, text: str) -> Iterator[Subscription]:
     example = "- {trigger: [TRIGGER], destinations: [{service: slack, recipients: [CHANNEL]}]}"
     for item in mappings(load_yaml(text), example):
+        triggers = names_at(item, "trigger") or ("",)
         for destination in mappings(field_of(item, "destinations"), example):
-            for trigger in names_at(item, "trigger") or ("",):
-                for recipient in names_at(destination, "recipients"):
+            recipients = names_at(destination, "recipients")
+            for trigger in triggers if recipients else ():
+                for recipient in recipients:
                     yield Subscription(trigger, text_of(destination, "service"), recipient, key)
 
 
 def subscriptions_of(
     config: NotificationConfig, labels: Mapping[str, str], annotated: Iterable[Subscription]
 ) -> list[Subscription]:
-    """Return each subscription of a Rollout once: those of the ConfigMap, then the annotated ones."""
+    """Return each subscription of a Rollout once, up to the limit: those of the ConfigMap, then the annotated ones."""
     matching = (item for item in config.subscriptions if all(term.holds(labels) for term in item.selector))
-    subscriptions = [subscription for item in matching for subscription in expanded(config, item)]
-    for given in annotated:
-        triggers = (given.trigger,) if given.trigger else _default_triggers(config, given.service)
-        subscriptions += [Subscription(trigger, given.service, given.recipient, given.key) for trigger in triggers]
-    return list(dict.fromkeys(subscriptions))
+    configured = (subscription for item in matching for subscription in expanded(config, item))
+    own = (
+        Subscription(trigger, given.service, given.recipient, given.key)
+        for given in annotated
+        for trigger in ((given.trigger,) if given.trigger else _default_triggers(config, given.service))
+    )
+    return list(dict.fromkeys(islice(chain(configured, own), SUBSCRIPTIONS_MAX)))
 
 
 def expanded(config: NotificationConfig, item: DefaultSubscription) -> Iterator[Subscription]:
@@ -99,8 +115,8 @@ def unknown_names(subscriptions: Iterable[Subscription], configs: Sequence[Notif
 
 def default_subscription_problems(config: NotificationConfig) -> list[ConfigProblem]:
     """Return the unknown triggers and services in the keys `subscriptions` and `defaultTriggers`."""
-    subscriptions = [subscription for item in config.subscriptions for subscription in expanded(config, item)]
-    problems = unknown_names(subscriptions, [config])
+    subscriptions = (subscription for item in config.subscriptions for subscription in expanded(config, item))
+    problems = unknown_names(islice(subscriptions, VALUES_MAX), [config])
     if any(not item.triggers for item in config.subscriptions) and not _default_triggers(config, ""):
         remedy = "add triggers to it, or add the key defaultTriggers"
         problems.append(ConfigProblem("subscriptions", "a subscription has no trigger", remedy))

@@ -15,7 +15,7 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from datetime import UTC, datetime
 from typing import Final, Protocol
 
@@ -27,7 +27,7 @@ from bluegreen.notifications.argo.subscriptions import Subscription
 from bluegreen.notifications.templates import parse
 
 NOTIFIED_MAX: Final = 100
-"""Maximum number of entries in the annotation that lists the sent messages. It is the same in Argo."""
+"""Maximum number of entries in the annotation that lists the sent messages, as in Argo, unless more are in use."""
 EVENT_REASONS: Final = (
     *("RolloutAddedToInformer", "RolloutUpdated", "RolloutNotCompleted", "RolloutCompleted", "RolloutPaused"),
     *("RolloutResumed", "RolloutAborted", "RolloutRetry", "RolloutFrozen", "ProgressDeadlineExceeded"),
@@ -84,17 +84,22 @@ def due_messages(
     events: Sequence[TriggeringEvent],
     notified: dict[str, int],
     now: datetime,
+    *,
+    in_use: set[str] | None = None,
 ) -> list[DueMessage]:
     """Return the messages that are due, in the order of their Events, and update `notified` in place.
 
-    `values` has `rollout` and `analysisRuns`. `events` are those since the previous call for this Rollout.
+    `values` has `rollout` and `analysisRuns`. `events` are those since the previous call for this Rollout. The keys of
+    the conditions that hold are added to `in_use`.
     """
     due = list[DueMessage]()
+    now_s = int(now.timestamp())
+    in_use = set() if in_use is None else in_use
     for trigger in dict.fromkeys(subscription.trigger for subscription in subscriptions):
         own_events = [event for event in events if trigger_name(event.reason) == trigger]
         recipients = [item for item in subscriptions if item.trigger == trigger and config.services.get(item.service)]
         for condition in config.triggers.get(trigger) or ():
-            due += _due(config, condition, recipients, values, own_events, notified, int(now.timestamp()))
+            due += _due(config, condition, recipients, values, own_events, notified, now_s=now_s, in_use=in_use)
     return sorted(due, key=lambda message: events.index(message.event) if message.event else len(events))
 
 
@@ -105,7 +110,9 @@ def _due(
     values: Mapping[str, JSON],
     events: Sequence[TriggeringEvent],
     notified: dict[str, int],
+    *,
     now_s: int,
+    in_use: set[str],
 ) -> Iterator[DueMessage]:
     when = condition.when
     if when is None and not events:
@@ -118,6 +125,7 @@ def _due(
         if not holds:
             notified.pop(key, None)
             continue
+        in_use.add(key)
         by_state = when is not None and (when.reads_status or subscription.trigger not in EVENT_TRIGGERS)
         causes: Sequence[TriggeringEvent | None] = events or ([None] if by_state and key not in notified else [])
         if once_per:
@@ -148,7 +156,12 @@ def parse_notified(annotation: str) -> dict[str, int]:
     return entries if isinstance(entries, dict) and all(type(at) is int for at in entries.values()) else {}
 
 
-def format_notified(notified: Mapping[str, int]) -> str:
-    """Return the annotation for the newest `NOTIFIED_MAX` entries, or "" if there are none."""
-    newest = dict(sorted(notified.items(), key=lambda entry: entry[1])[-NOTIFIED_MAX:])
+def format_notified(notified: Mapping[str, int], in_use: Container[str] = ()) -> str:
+    """Return the annotation for `NOTIFIED_MAX` entries, or "" if there are none.
+
+    The oldest are dropped, but never one that is `in_use`: its message would be sent again at the next reconcile.
+    """
+    unused = sorted((key for key in notified if key not in in_use), key=notified.__getitem__)
+    dropped = set(unused[: max(len(notified) - NOTIFIED_MAX, 0)])
+    newest = {key: at for key, at in notified.items() if key not in dropped}
     return json.dumps(newest, sort_keys=True, separators=(",", ":"), ensure_ascii=False) if newest else ""

@@ -14,6 +14,8 @@ from bluegreen.notifications.services.fields import field_of
 
 VALUES_MAX: Final = 10_000
 """Maximum number of values in one key or annotation, after YAML aliases are expanded."""
+SUBSCRIPTIONS_MAX: Final = 100
+"""Maximum number of a Rollout's subscriptions in one configuration. Each pair of a trigger and a recipient is one."""
 
 
 class InvalidEntry(BluegreenError):
@@ -27,20 +29,34 @@ class InvalidEntry(BluegreenError):
 def load_yaml(text: str) -> JSON:
     """Parse YAML to JSON values. Raises `InvalidEntry`, without quoting the text."""
     try:
-        return _as_json(yaml.safe_load(text), count(1))
+        # Count before constructing: merge keys (`<<`) are expanded during construction, and can double at each level.
+        node = yaml.compose(text, yaml.SafeLoader)
+        _count_values(node, count(1))
+        return None if node is None else _as_json(yaml.SafeLoader("").construct_document(node))
     except (yaml.YAMLError, ValueError, LookupError, AttributeError, RecursionError) as error:
         mark = getattr(error, "problem_mark", None)
         place = f" at line {mark.line + 1}, column {mark.column + 1} of the value" if mark else ""
         raise InvalidEntry(f"invalid YAML{place}", "correct the YAML; quote a text that starts with {{") from None
 
 
-def _as_json(value: Any, counter: Iterator[int]) -> JSON:
+def _count_values(node: yaml.Node | None, counter: Iterator[int]) -> None:
     if next(counter) > VALUES_MAX:
         raise InvalidEntry(f"more than {VALUES_MAX:,} values, after YAML aliases are expanded", "use fewer aliases")
+    if isinstance(node, yaml.SequenceNode):
+        for item in node.value:
+            _count_values(item, counter)
+    elif isinstance(node, yaml.MappingNode):
+        for key, item in node.value:
+            if not isinstance(key, yaml.ScalarNode):
+                _count_values(key, counter)
+            _count_values(item, counter)
+
+
+def _as_json(value: Any) -> JSON:
     if isinstance(value, dict):
-        return {str(key): _as_json(item, counter) for key, item in value.items()}
+        return {str(key): _as_json(item) for key, item in value.items()}
     if isinstance(value, list):
-        return [_as_json(item, counter) for item in value]
+        return [_as_json(item) for item in value]
     return value if value is None or isinstance(value, str | int | float) else str(value)
 
 

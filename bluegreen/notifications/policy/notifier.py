@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import AsyncGenerator
+from collections.abc import AsyncGenerator, Callable
 from contextlib import asynccontextmanager
 from contextvars import ContextVar
 from datetime import datetime
 from functools import partial
 from math import inf
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, TypeAlias
 
 from attrs import define, field
 
@@ -19,7 +19,7 @@ from bluegreen.core.snapshot import Snapshot
 from bluegreen.core.spec import NotifyRule, Rollout, SecretKeyRef
 from bluegreen.core.spec.notify import notify_secrets
 from bluegreen.errors import PermanentBackendError
-from bluegreen.notifications.delivery import DeliveryQueue, Message
+from bluegreen.notifications.delivery import SECRETS_MAX, DeliveryQueue, DeliveryResult, Message
 from bluegreen.ports import Backend, Secrets
 from bluegreen.ports.masking import redacted
 
@@ -33,11 +33,15 @@ FLUSH_S: Final = 5.0
 OUTAGE_INTERVAL_S: Final = 600.0
 """Minimum time between two notifications about outages of one revision, in seconds. A crash loop has many outages."""
 
+OnResult: TypeAlias = Callable[[tuple[str, str], str, DeliveryResult], None]
+"""Called with a rollout's namespace and name, the name of an event, and the result of one of its messages."""
+
 
 @define
 class _Outbox:
     """A queue, and the time of each revision's last outage notification."""
 
+    on_result: OnResult | None = None
     loop: asyncio.AbstractEventLoop = field(factory=asyncio.get_running_loop)
     queue: DeliveryQueue = field(factory=DeliveryQueue)
     outages: dict[tuple[str, str, str | None], float] = field(factory=dict[tuple[str, str, str | None], float])
@@ -64,7 +68,7 @@ def _shared_outbox() -> _Outbox | None:
 
 
 @asynccontextmanager
-async def shared_notify_queue(flush_s: float = FLUSH_S) -> AsyncGenerator[None]:
+async def shared_notify_queue(flush_s: float = FLUSH_S, on_result: OnResult | None = None) -> AsyncGenerator[None]:
     """Make all engines in the block use one queue, and wait up to `flush_s` seconds for it when the block ends.
 
     Use it around code that replaces one engine with another. The first engine then exits without waiting for a slow
@@ -73,7 +77,7 @@ async def shared_notify_queue(flush_s: float = FLUSH_S) -> AsyncGenerator[None]:
     if _shared_outbox() is not None:
         yield
         return
-    outbox = _Outbox()
+    outbox = _Outbox(on_result)
     token = _SHARED.set(outbox)
     try:
         yield
@@ -117,12 +121,13 @@ class PolicyNotifier:
         if outbox.is_repeated(event):
             return
         rollout = event.change.rollout
+        on_result = outbox.on_result and partial(outbox.on_result, (rollout.namespace, rollout.name), event.name)
         for index, rule in enumerate(rollout.policy.notify):
             if event.name in rule.events:
                 masked: dict[str, str] = {}
                 receiver = f"notify[{index}] of {rollout.namespace}/{rollout.name}"
                 send = partial(_send, rule, event, self._backend.secrets, masked)
-                outbox.queue.submit(Message(receiver, event.name, send, masked))
+                outbox.queue.submit(Message(receiver, event.name, send, masked, on_result))
 
 
 async def _send(rule: NotifyRule, event: ReleaseEvent, source: Secrets | None, masked: dict[str, str]) -> None:
@@ -132,8 +137,14 @@ async def _send(rule: NotifyRule, event: ReleaseEvent, source: Secrets | None, m
         if source is None:
             message = f"cannot read the secret {ref.name}/{ref.key}: no source of secrets is configured"
             raise PermanentBackendError(message, remedy="pass secrets= when you connect to the backend")
-        secrets[ref] = masked[f"{ref.name}/{ref.key}"] = await source.read(ref.name, ref.key)
-    data = {name: redacted(value, masked) if isinstance(value, str) else value for name, value in event.data().items()}
+        secrets[ref] = await source.read(ref.name, ref.key)
+        if not rule.command and sum(map(len, secrets.values())) > SECRETS_MAX:
+            message = f"with {ref.name}/{ref.key}, the webhook's secrets are longer than {SECRETS_MAX:,} characters"
+            raise PermanentBackendError(message, remedy="check that the key holds a URL or a header's value")
+        masked[f"{ref.name}/{ref.key}"] = secrets[ref]
+    data = event.data()
+    texts = {name: value for name, value in data.items() if isinstance(value, str)}
+    data.update(zip(texts, redacted(list(texts.values()), masked), strict=True))  # one call, because each is slow
     if rule.command:
         from bluegreen.notifications.policy.command import run_command
 

@@ -16,9 +16,10 @@ _API_URL: Final = "https://slack.com/api/"
 _TRANSIENT_ERRORS: Final = frozenset({"ratelimited", "rate_limited", "service_unavailable", "request_timeout"})
 _THREADS_MAX: Final = 10_000
 _threads: Final[dict[tuple[str, str, str, str], tuple[str, str]]] = {}
-"""The channel ID and timestamp of each thread's first message, by service name, API URL, recipient and grouping key.
+"""The channel ID and timestamp of each thread's first message, by token, API URL, recipient and grouping key.
 
-They are kept for the whole process, so that a thread continues after the configuration is reloaded.
+They are kept for the whole process, so that a thread continues after the configuration is reloaded. The token
+separates workspaces and apps, whose services may have the same name in different namespaces.
 """
 
 
@@ -36,7 +37,6 @@ class SlackNotifier:
     """
 
     def __init__(self, name: str, options: Mapping[str, Any]) -> None:
-        self._name = name
         self._options = options
         self._api_url = url_of(options, "apiURL", _API_URL)
 
@@ -44,7 +44,7 @@ class SlackNotifier:
         part = field_of(notification, "slack")
         form = message_form(notification, self._options)
         grouping_key = text_of(part, "groupingKey")
-        thread_key = (self._name, self._api_url, recipient, grouping_key)
+        thread_key = (text_of(self._options, "token"), self._api_url, recipient, grouping_key)
         channel_id, thread = _threads.get(thread_key, ("", ""))
         policy = text_of(part, "deliveryPolicy") if thread else "Post"
         if thread:

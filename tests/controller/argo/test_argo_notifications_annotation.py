@@ -86,6 +86,17 @@ async def test_a_message_is_not_repeated_while_the_rollout_lacks_the_annotation(
     assert caplog.text.count("cannot write the annotation") == refuses
 
 
+@pytest.mark.search
+async def test_more_true_conditions_than_the_annotation_usually_lists_are_each_sent_once():
+    async with sending() as (cluster, notifications, receiver):
+        cluster.data["trigger.on-healthy"] = "- {when: rollout.status.phase == 'Healthy', send: [healthy]}\n" * 101
+        for version, reasons in enumerate([(), ("RolloutPaused",)]):
+            report(notifications, version + 1, *reasons)
+            notifications.on_reconciled(KEY)
+        await receiver.until(lambda: receiver.texts("GET /", "paused"), "the last message arrives")
+    assert receiver.texts("GET /") == ["healthy"] * 101 + ["paused"]
+
+
 async def test_a_former_leader_sends_its_events_and_leaves_conditions_to_the_next_leader():
     async with sending() as (cluster, notifications, receiver):
         report(notifications, 1, "RolloutPaused")

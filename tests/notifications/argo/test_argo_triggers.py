@@ -120,7 +120,21 @@ def test_subscriptions_come_from_annotations_defaults_and_selectors_and_count_on
     assert [problem.key for problem in problems] == [f"{SUBSCRIPTIONS}.broken"]
 
 
+def test_a_rollout_gets_a_hundred_subscriptions_however_many_are_declared():
+    many = [f"n{number}" for number in range(200)]
+    listed = json.dumps([{"trigger": many, "destinations": [{"service": "slack", "recipients": many}]}])
+    for key, value in ((SUBSCRIPTIONS, listed), (f"{SUBSCRIBE}on-a.slack", ";".join(many))):
+        annotated, problems = annotated_subscriptions({key: value})
+        assert (len(annotated), [problem.key for problem in problems]) == (100, [key])
+    config = read_config({"subscriptions": json.dumps([{"triggers": many, "recipients": many}])}, {})
+    assert [problem.key for problem in config.problems] == ["subscriptions"]
+    config = read_config({"defaultTriggers": json.dumps(many)}, {})
+    annotated, _ = annotated_subscriptions({f"{SUBSCRIBE}slack": "a;b"})
+    assert len(subscriptions_of(config, {}, annotated)) == 100
+
+
 BOMB = "a0: &a0 [x]\n" + "".join(f"a{n + 1}: &a{n + 1} [*a{n}, *a{n}, *a{n}]\n" for n in range(30))
+MERGES = "a0: &a0 {x: 1}\n" + "".join(f"a{n + 1}: &a{n + 1} {{<<: [*a{n}, *a{n}]}}\n" for n in range(16))
 
 
 @pytest.mark.parametrize(
@@ -133,6 +147,8 @@ BOMB = "a0: &a0 [x]\n" + "".join(f"a{n + 1}: &a{n + 1} [*a{n}, *a{n}, *a{n}]\n" 
         ("service.email", "password: hunter2"),
         ("service.a.b.c", ""),
         ("template.bad", BOMB),
+        ("template.bad", MERGES),
+        ("template.bad", "&a [*a]"),
         ("template.bad", "message: '{{ end }}'"),
         ("trigger.bad", "send: [text]"),
         ("trigger.bad", "- {when: 'app.x', send: [text]}"),
@@ -167,6 +183,29 @@ def test_quotes_in_a_status_do_not_break_json_and_a_status_mentions_nobody_on_sl
     assert json.loads(hook["webhook"]["ci"]["body"]) == [{"text": reason}]
     slack, _ = built("slack", {"slack": {"attachments": text}}, message=reason)
     assert json.loads(slack["slack"]["attachments"]) == [{"text": 'said "no"\n&lt;!channel&gt;'}]
+
+
+@pytest.mark.parametrize("reason", ['no", "channel": "other', r"C:\new", r"\u003c!channel\u003e"])
+@pytest.mark.parametrize("value", ['"{{.x}}"', "{{toJson .x}}", "{{quote .x}}"])
+def test_a_status_that_is_valid_json_syntax_stays_text(reason, value):
+    body = '{"text": VALUE }'.replace("VALUE", value.replace(".x", ".rollout.status.message"))
+    hook, _ = built("webhook", {"webhook": {"ci": {"body": body}}}, message=reason)
+    assert json.loads(hook["webhook"]["ci"]["body"]) == {"text": reason}
+
+
+def test_a_template_can_insert_json_or_escape_a_value_itself():
+    for body, expected in (
+        ("[{{.rollout.status.message}}]", [{"a": "b"}]),
+        (r"""["{{replace `"` `\"` .rollout.status.message}}"]""", ['{"a": "b"}']),
+    ):
+        hook, _ = built("webhook", {"webhook": {"ci": {"body": body}}}, message='{"a": "b"}')
+        assert json.loads(hook["webhook"]["ci"]["body"]) == expected
+
+
+def test_a_status_has_no_mention_that_slack_parses_in_a_block():
+    blocks = '[{"type": "section", "text": {"type": "mrkdwn", "text": "{{.rollout.status.message}} @oncall"}}]'
+    slack, _ = built("slack", {"slack": {"blocks": blocks}}, message="@channel shop@sha256:0")
+    assert json.loads(slack["slack"]["blocks"])[0]["text"]["text"] == "@\u200bchannel shop@sha256:0 @oncall"
 
 
 def test_a_failing_template_is_replaced_by_a_sentence_at_the_same_address():
