@@ -86,7 +86,7 @@ def _may_start(plan: Plan, current: RevisionId, stable: RevisionId | None, force
         return False
     if not _gates_passed(plan, Stage.PRE_PREVIEW):
         return False
-    is_exposed = stable is None and _first_replica_gets_traffic(plan, current)
+    is_exposed = (stable is None or forced) and _first_replica_gets_traffic(plan, current)
     return not is_exposed or _gates_passed(plan, Stage.PRE_PROMOTION, restrictions(plan))
 
 

@@ -200,6 +200,20 @@ def test_a_first_deployment_waits_and_starts_no_replica_that_would_get_traffic(k
     assert play.live() == {"edge": V1}
 
 
+def test_promote_full_starts_no_replica_that_would_get_traffic_before_its_approval():
+    play = Release(approvals=BUSINESS)
+    play.world.point_elsewhere("edge", EVERYTHING)
+    play.world.fail(V1)
+    play.apply("v2")
+    play.step()
+    play.command(commands.promote_full)
+    play.go(10)
+    assert (play.phase(Paused).gate, play.wanted().get(V2)) == ("approval/business", None)
+    play.vote("ann")
+    play.go(60)
+    assert play.live() == {"edge": V2}
+
+
 @both
 def test_promote_full_skips_the_other_gates_only(kind):
     play = Release(gates=(Says("slow"),))
