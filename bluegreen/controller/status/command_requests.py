@@ -107,7 +107,7 @@ def _parse(request_id: str, message: Any) -> CommandRequest:
         texts = {name: _text(fields.get(name, ""), WHY_MAX) for name in ("command", "revision", "gate", "reason")}
         by = _text(fields.get("by", ""), _NAME_MAX)
         return CommandRequest(request_id, attempt=int(fields.get("attempt", 0)), by=" ".join(by.split()), **texts)
-    except (ValueError, TypeError, AttributeError, OverflowError, RecursionError):
+    except (ValueError, TypeError, AttributeError, KeyError, OverflowError, RecursionError):
         return CommandRequest(request_id, "")
 
 

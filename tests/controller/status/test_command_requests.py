@@ -113,7 +113,9 @@ def test_argos_promote_at_an_approval_gate_is_ignored_once_with_the_command_to_u
     assert why.endswith(f"bluegreen approve {play.rollout.name} --gate business --backend kubernetes -n default")
 
 
-@pytest.mark.parametrize("message", [None, "{", "[]", '{"attempt": 1e999}', '{"command": 5}', '{"command": "undo"}'])
+@pytest.mark.parametrize(
+    "message", [None, "{", "[]", '{"attempt": 1e999}', '{"command": 5}', '{"reason": {}}', '{"command": "undo"}']
+)
 def test_a_malformed_request_is_removed_and_does_not_block_an_abort(message):
     play = waiting()
     body = with_requests(play, "abort")
