@@ -45,7 +45,7 @@ _IS_CONTROLLER: Final = (
     "authorizer.group(request.resource.group).resource('rollouts').subresource('finalizers')"
     ".namespace(request.namespace).name(request.name).check('update').allowed()"
 )
-"""Every version of the controller's role has this permission, as does Argo's controller. No user role has it."""
+"""Every controller role has this permission, as do Argo's controller and dashboard. No user role has it."""
 
 
 def admission_objects() -> list[Object]:

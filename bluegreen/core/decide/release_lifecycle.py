@@ -10,6 +10,7 @@ from bluegreen.core.decide.connection_draining import mark_unserved
 from bluegreen.core.decide.decision import Plan
 from bluegreen.core.decide.gates import after_abort_pending
 from bluegreen.core.decide.lost_record import find_stable, has_first_deployment_waiver, has_rival, is_first_deployment
+from bluegreen.core.decide.restrictions import may_be_another_template
 from bluegreen.core.decide.traffic import bring_back, end_pending
 from bluegreen.core.record import (
     RECOVERING,
@@ -131,6 +132,8 @@ def begin(plan: Plan, revision: RevisionId, waiver: Waiver | None = None) -> Non
     proven = record.proven
     if stable and revision != stable and _ordinal(plan, revision) < _ordinal(plan, stable):
         proven = tuple(other for other in proven if other != stable)  # the stable revision is being undone
+    if revision != stable and may_be_another_template(plan, revision):
+        proven = tuple(other for other in proven if other != revision)
     plan.remember(
         phase=Progressing(revision, plan.now),
         current=revision,

@@ -15,7 +15,7 @@ from bluegreen.core.gates import Gate
 from bluegreen.core.record import Approval
 from bluegreen.core.restrictions.approvals import ApprovalGate
 from bluegreen.core.restrictions.windows import WindowGate
-from bluegreen.core.spec import ApprovalRule, Rollout
+from bluegreen.core.spec import ApprovalRule, RevisionId, Rollout
 from bluegreen.core.spec.restriction_check import APPROVERS_MAX
 
 
@@ -74,6 +74,17 @@ def note_decisions(plan: Plan) -> None:
             plan.note(f"{stored_text.REJECTED} {rule.gate}", by=gate.rejection.approver, why=gate.rejection.reason)
 
 
+def may_be_another_template(plan: Plan, revision: RevisionId | None) -> bool:
+    """Return True if the rollout needs approvals, and the backend no longer has the template of this revision.
+
+    An ID is a short hash, so an author can prepare two templates with the same ID. The backend tells them apart only
+    while it has the first. After that, the ID does not prove that a template was stable before.
+    """
+    if not plan.rollout.policy.approvals or plan.workloads is None:
+        return False
+    return revision not in plan.revisions and revision not in plan.workloads.restorable
+
+
 def _approval_gate(plan: Plan, rule: ApprovalRule) -> ApprovalGate:
     was_complete = len(_recorded_approvers(plan, rule)) >= rule.min_approvals
     gate = ApprovalGate(rule, plan.snapshot.approvals, _rollback_exemption(plan), was_complete)
@@ -103,7 +114,16 @@ def _was_adopted(plan: Plan) -> bool:
             was_adopted = True
         elif entry.revision == current and entry.what in (stored_text.ABORTED, stored_text.COMPLETED):
             was_adopted = False  # from then on, `proven` has the answer
-    return was_adopted
+    return was_adopted and not _may_have_been_recreated(plan)
+
+
+def _may_have_been_recreated(plan: Plan) -> bool:
+    """Like `may_be_another_template` for the current revision, but also after this attempt has created it again."""
+    current = plan.revisions.get(plan.record.current) if plan.record.current else None
+    stable = plan.revisions.get(plan.record.stable) if plan.record.stable else None
+    if plan.rollout.policy.approvals and current and stable:
+        return current.ordinal > stable.ordinal
+    return may_be_another_template(plan, plan.record.current)
 
 
 def _outage_exemption(plan: Plan) -> str:

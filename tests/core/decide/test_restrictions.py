@@ -287,6 +287,19 @@ def test_an_undo_to_an_adopted_revision_is_not_held_unless_it_was_aborted(kind):
 
 
 @both
+@pytest.mark.parametrize("adopted", [False, True])
+def test_a_deleted_revision_needs_approval_because_another_template_may_have_its_id(kind, adopted):
+    play = Release(revision_history_limit=0)
+    if adopted:
+        play.record = None
+    play.apply("v2")
+    play.go(600)
+    assert V1 not in play.world.revisions
+    play.restrict(kind)
+    assert play.release("v1").live() == {"edge": V1 if kind == "window" else V2}
+
+
+@both
 def test_an_abort_and_scaling_are_not_held(kind):
     play = Release().release("v2")
     play.restrict(kind)
