@@ -11,6 +11,7 @@ from bluegreen.backends.kubernetes.client.kinds import (
     CLUSTER_ANALYSIS_TEMPLATE,
     CONFIG_MAP,
     DEPLOYMENT,
+    ENDPOINT_SLICE,
     EXPERIMENT,
     LEASE,
     NAMESPACE,
@@ -22,6 +23,7 @@ from bluegreen.backends.kubernetes.client.kinds import (
     ROLLOUT_APPROVAL,
     ROLLOUT_POLICY,
     SECRET,
+    SERVICE,
     Kind,
     Object,
 )
@@ -118,11 +120,12 @@ OWN_NAMESPACE: Final = lease_rules(NAME)
 _VIEW: Final[Rights] = dict.fromkeys(
     (
         *(*_ROLLOUTS, ROLLOUT_POLICY, ANALYSIS_TEMPLATE, CLUSTER_ANALYSIS_TEMPLATE, ANALYSIS_RUN, EXPERIMENT),
-        *(REPLICA_SET, POD, DEPLOYMENT, RELEASE_CALENDAR),
+        *(REPLICA_SET, POD, DEPLOYMENT, RELEASE_CALENDAR, SERVICE, ENDPOINT_SLICE),
     ),
     READ,
 )
-_PROMOTE: Final[Rights] = {_subresource(kind, "status"): "patch" for kind in _ROLLOUTS}
+_PROMOTE: Final[Rights] = {_subresource(kind, "status"): "get patch" for kind in _ROLLOUTS}
+"""`kubectl patch --subresource status` reads the subresource before it writes."""
 _EDIT: Final[Rights] = {
     **dict.fromkeys((*_ROLLOUTS, ROLLOUT_POLICY, ANALYSIS_TEMPLATE, ANALYSIS_RUN), "create update patch delete"),
     **{_subresource(kind, "scale"): "get update patch" for kind in _ROLLOUTS},
