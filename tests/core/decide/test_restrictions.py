@@ -200,6 +200,20 @@ def test_a_first_deployment_waits_and_starts_no_replica_that_would_get_traffic(k
     assert play.live() == {"edge": V1}
 
 
+def test_promote_full_starts_no_replica_that_would_get_traffic_before_its_approval():
+    play = Release(approvals=BUSINESS)
+    play.world.point_elsewhere("edge", EVERYTHING)
+    play.world.fail(V1)
+    play.apply("v2")
+    play.step()
+    play.command(commands.promote_full)
+    play.go(10)
+    assert (play.phase(Paused).gate, play.wanted().get(V2)) == ("approval/business", None)
+    play.vote("ann")
+    play.go(60)
+    assert play.live() == {"edge": V2}
+
+
 @both
 def test_promote_full_skips_the_other_gates_only(kind):
     play = Release(gates=(Says("slow"),))
@@ -270,6 +284,19 @@ def test_an_undo_to_an_adopted_revision_is_not_held_unless_it_was_aborted(kind):
             play.go(10)
             play.command(commands.retry)
         assert play.release("v1").live() == {"edge": V2 if aborted else V1}
+
+
+@both
+@pytest.mark.parametrize("adopted", [False, True])
+def test_a_deleted_revision_needs_approval_because_another_template_may_have_its_id(kind, adopted):
+    play = Release(revision_history_limit=0)
+    if adopted:
+        play.record = None
+    play.apply("v2")
+    play.go(600)
+    assert V1 not in play.world.revisions
+    play.restrict(kind)
+    assert play.release("v1").live() == {"edge": V1 if kind == "window" else V2}
 
 
 @both
