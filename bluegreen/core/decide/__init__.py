@@ -32,8 +32,9 @@ Safety rules
        - Only the declared scale-down delay and rollback window give a fast track. Draining connections does not.
        - Approvals and release windows are not waived by a first deployment or by promote-full, and must still pass when
          the first router moves. If a first replica would get live traffic at once, they must pass before it starts.
-       - They are waived by the fast track, and for a revision that was stable and was never aborted or undone. A window
-         is also waived by promote-full while the stable revision has nothing available.
+       - They are waived by the fast track, and for a revision that was stable and has not failed since, unless it was
+         undone and is newer than the stable one. A window is also waived by promote-full while the stable revision has
+         nothing available.
     5. An abort always rolls traffic back, subject to rule 1.
     6. All routers route to the same revision, or are being moved to it. If a split has to be kept, the rollout is
        Degraded.

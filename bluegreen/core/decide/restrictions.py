@@ -102,30 +102,36 @@ def _recorded_approvers(plan: Plan, rule: ApprovalRule) -> set[str]:
 
 
 def _rollback_exemption(plan: Plan) -> str:
-    """Return why the attempt is a rollback, or "". Its revision must have been stable, and never aborted or undone."""
-    is_rollback = plan.record.current in plan.record.proven or _was_adopted(plan)
+    """Return why the attempt is a rollback, or "". Its revision must have been stable, and not have failed since."""
+    is_rollback = plan.record.current in plan.record.proven or _returns_to_unproven(plan)
     return "not required, because this revision was stable before" if is_rollback else ""
 
 
-def _was_adopted(plan: Plan) -> bool:
-    """Return True if the current revision was live when the record was created, and has not been aborted since."""
-    current = plan.record.current
-    was_adopted = False
-    for entry in plan.record.history:
-        if entry.what == stored_text.ADOPTED and entry.why.startswith(stored_text.adopted_revision(current)):
-            was_adopted = True
-        elif entry.revision == current and entry.what in (stored_text.ABORTED, stored_text.COMPLETED):
-            was_adopted = False  # from then on, `proven` has the answer
-    return was_adopted and not _may_have_been_recreated(plan)
+def _returns_to_unproven(plan: Plan) -> bool:
+    """Return True for a rollback to a revision that `proven` lacks, because it was adopted or was undone once.
+
+    It must be older than the stable revision. A newer one was undone last, or was deleted and created again.
+    """
+    record = plan.record
+    result = last_result(record)
+    current = plan.revisions.get(record.current) if record.current else None
+    stable = plan.revisions.get(record.stable) if record.stable else None
+    if result == stored_text.ADOPTED and not plan.rollout.policy.approvals:
+        return True
+    is_older = current is not None and stable is not None and current.ordinal < stable.ordinal
+    return is_older and result in (stored_text.ADOPTED, stored_text.COMPLETED)
 
 
-def _may_have_been_recreated(plan: Plan) -> bool:
-    """Like `may_be_another_template` for the current revision, but also after this attempt has created it again."""
-    current = plan.revisions.get(plan.record.current) if plan.record.current else None
-    stable = plan.revisions.get(plan.record.stable) if plan.record.stable else None
-    if plan.rollout.policy.approvals and current and stable:
-        return current.ordinal > stable.ordinal
-    return may_be_another_template(plan, plan.record.current)
+def last_result(record: Record) -> str:
+    """Return how the current revision's last release ended, such as `Completed` or `Adopted`, or "" if unknown."""
+    results = (stored_text.COMPLETED, stored_text.ABORTED, stored_text.FROZEN)
+    adopted = stored_text.adopted_revision(record.current)
+    for entry in reversed(record.history):
+        if entry.what == stored_text.ADOPTED and entry.why.startswith(adopted):
+            return entry.what
+        if entry.revision == record.current and entry.what in results:
+            return entry.what
+    return ""
 
 
 def _outage_exemption(plan: Plan) -> str:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from bluegreen.core import stored_text
-from bluegreen.core.decide.restrictions import window_name
+from bluegreen.core.decide.restrictions import last_result, window_name
 from bluegreen.core.record import Record
 from bluegreen.core.restrictions.windows import closure
 from bluegreen.core.snapshot import Observed, Unobserved
@@ -32,9 +32,8 @@ def broken_restrictions(turn: Turn) -> Iterator[str]:
 
 def _is_exempt(record: Record) -> bool:
     """Return True for a rollback, and for a promotion that is repeating a switch after an outside edit."""
-    adopted = stored_text.adopted_revision(record.current)
-    was_adopted = any(entry.what == stored_text.ADOPTED and entry.why.startswith(adopted) for entry in record.history)
-    return record.current in record.proven or was_adopted or any(layer.heals for layer in record.layers)
+    was_stable = last_result(record) in (stored_text.ADOPTED, stored_text.COMPLETED)
+    return record.current in record.proven or was_stable or any(layer.heals for layer in record.layers)
 
 
 def _is_approved(turn: Turn, rule: ApprovalRule) -> bool:

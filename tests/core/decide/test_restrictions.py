@@ -269,6 +269,15 @@ def test_an_undo_is_not_held_but_releasing_the_undone_revision_again_is(kind, af
 
 
 @both
+def test_an_undo_is_not_held_if_an_earlier_undo_of_its_target_was_aborted(kind):
+    play = Release().release("v2").release("v1")
+    play.command(commands.abort)
+    play.release("v3").restrict(kind)
+    assert play.live() == {"edge": V3}
+    assert play.release("v2").live() == {"edge": V2}
+
+
+@both
 def test_an_undo_to_an_adopted_revision_is_not_held_unless_it_was_aborted(kind):
     for aborted in (False, True):
         play = Release()

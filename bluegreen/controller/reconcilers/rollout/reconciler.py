@@ -36,6 +36,7 @@ from bluegreen.controller.reconcilers.rollout.step_records import RolloutVersion
 from bluegreen.controller.reconcilers.rollout.write_pace import COUNTS_S, WritePace, is_awaited
 from bluegreen.controller.runtime.cached_client import CachedClient
 from bluegreen.controller.status import RECORD, status_in
+from bluegreen.controller.status.parser import conditions_in
 from bluegreen.controller.status.record_condition import record_text
 from bluegreen.core.actions import Ensure, Point, Retire
 from bluegreen.core.record import Degraded, Healthy
@@ -348,9 +349,7 @@ class Reconciler:
     async def _write_status(self, body: Object, status: dict[str, Any]) -> bool:
         """Write the status if it has changed. Return False if the write was postponed."""
         before = dict(body.get("status") or {})
-        before["conditions"] = [
-            condition for condition in before.get("conditions") or () if condition["type"] != RECORD
-        ]
+        before["conditions"] = [condition for condition in conditions_in(body) if condition["type"] != RECORD]
         if before == {"conditions": [], **status}:
             return True
         if not is_awaited(before, status) and self._pace.holds_counts():
