@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import json
 import time
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -22,8 +23,19 @@ from tests.controller.meter import meter
 from tests.controller.shop import Shop
 from tests.controller.waiting import WITHIN_S
 from tests.controller.world import World, beside
+from tests.metrics.servers.running import free_port
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.recent, pytest.mark.timeout(400)]
+
+
+@pytest.fixture
+def cli(tmp_path: Path) -> Iterator[Cli]:
+    """Yield the real program, and stop the dashboards that the test has started with it."""
+    program = Cli(tmp_path / "state")
+    yield program
+    for process in program.started:
+        process.kill()
+        process.communicate()
 
 
 async def page_with(url: str, *texts: str) -> str:
@@ -91,8 +103,9 @@ async def abort_without_a_controller(kubectl: Kubectl, manifest: Manifest, admin
 
 
 async def test_it_follows_the_cluster_and_acts_with_the_permissions_of_its_user(
-    cli: Cli, manifest: Manifest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    cli: Cli, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    manifest = Manifest(tmp_path / "shop.yaml", free_port(), free_port())
     monkeypatch.setattr(enforcement, "PROPAGATION_S", 2)
     monkeypatch.setattr(decisions, "AGAIN_S", 0.5)
     with cluster_with_users() as kubectl:
