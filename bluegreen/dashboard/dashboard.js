@@ -188,9 +188,6 @@ document.addEventListener("keydown", (event) => {
   if (event.key === "Escape" && confirmation) {
     confirmation.open = false;
     confirmation.firstChild.focus();
-  } else if (event.key === "/" && filter && event.target.tagName !== "INPUT") {
-    event.preventDefault();
-    filter.focus();
   }
 });
 document.addEventListener("visibilitychange", () => {
