@@ -5,19 +5,14 @@ from __future__ import annotations
 import shlex
 from collections.abc import Iterable
 from contextlib import suppress
-from datetime import UTC, datetime
 from difflib import get_close_matches
 from functools import cache
-from typing import TYPE_CHECKING
 
 from bluegreen.cli.options import KUBERNETES, CommonOptions
 from bluegreen.deployment.stores.base import NoSuchRollout, RolloutHandle, RolloutStore
-from bluegreen.deployment.stores.calendars import CalendarStore, LocalCalendarStore
+from bluegreen.deployment.stores.calendars import CalendarStore, LocalCalendarStore, hold_line
 from bluegreen.deployment.stores.selection import open_store
 from bluegreen.errors import BackendError, PermanentBackendError
-
-if TYPE_CHECKING:
-    from bluegreen.manifests.kinds.windows import DeclaredCalendar
 
 
 @cache
@@ -43,16 +38,6 @@ async def calendar_store_of(common: CommonOptions) -> CalendarStore:
     store = store_of(common)
     assert isinstance(store, ClusterRolloutStore)
     return ClusterCalendarStore((await store.connection()).api)
-
-
-def hold_line(declared: DeclaredCalendar) -> str:
-    """Return why a calendar allows no promotion now, and until when. Return "" if it allows them."""
-    from bluegreen.core.restrictions.windows import closure
-
-    closed = closure((declared.calendar,), datetime.now(UTC))
-    if closed is None:
-        return ""
-    return f"promotion is {closed.reason}" + (f" until {closed.local_time(closed.until)}" if closed.until else "")
 
 
 async def hold_notices(common: CommonOptions, handles: Iterable[RolloutHandle]) -> list[str]:

@@ -1,4 +1,4 @@
-"""Follows the rollouts of a cluster with four watches, however many rollouts there are.
+"""Follows the rollouts of a cluster with five watches, however many rollouts there are.
 
 A row comes from the rollout's record, the status of its Rollout object if it has one, and its ReplicaSets. Routers are
 observed only for the rollout whose page is open.
@@ -10,6 +10,7 @@ import asyncio
 from collections import defaultdict
 from collections.abc import AsyncGenerator, Mapping
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
+from pathlib import Path
 from typing import Any, Final
 
 from attrs import evolve, frozen
@@ -18,6 +19,7 @@ from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.kinds import (
     CONFIG_MAP,
     HASH_LABEL,
+    RELEASE_CALENDAR,
     REPLICA_SET,
     ROLLOUT_LABEL,
     ROLLOUTS,
@@ -31,11 +33,13 @@ from bluegreen.controller.status.parser import status_in
 from bluegreen.controller.status.record_condition import record_in
 from bluegreen.core.record import Promoting, Reason, Record
 from bluegreen.dashboard.rows import RolloutRow, RowGroup, row_of_record, unreadable_row
-from bluegreen.dashboard.source import READ_TIMEOUT_S, RolloutListing, RolloutSource
+from bluegreen.dashboard.source import READ_TIMEOUT_S, RolloutListing, RolloutSource, hold_lines
 from bluegreen.dashboard.watch import KindWatch
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.deployment.stores.cluster import ClusterRollout, ClusterRolloutStore, ControlledRollout
-from bluegreen.errors import RecordDamaged
+from bluegreen.errors import RecordDamaged, SpecError
+from bluegreen.manifests.calendars import calendar_of, first_problem
+from bluegreen.manifests.kinds.windows import DeclaredCalendar
 from bluegreen.views.rollout import images_of
 from bluegreen.views.text import plural
 
@@ -62,13 +66,15 @@ class _WatchedRevision:
 
 
 @asynccontextmanager
-async def watch_cluster(context: str | None, namespace: str | None) -> AsyncGenerator[ClusterSource]:
+async def watch_cluster(
+    context: str | None, namespace: str | None, secrets: Path | None
+) -> AsyncGenerator[ClusterSource]:
     """Connect to the cluster of a kubeconfig context, and follow its rollouts for the duration of the block.
 
     Without a `namespace`, all namespaces are followed if the user may list them, or else the context's namespace.
     """
     async with AsyncExitStack() as closing:
-        store = ClusterRolloutStore(closing, context, namespace)
+        store = ClusterRolloutStore(closing, context, namespace, secrets)
         api = (await store.connection()).api
         source = ClusterSource(store, api, context or api.server_url(), namespace)
         tasks = [asyncio.create_task(watch.run()) for watch in source.watches]
@@ -98,30 +104,39 @@ class ClusterSource(RolloutSource):
             KindWatch(api, CONFIG_MAP, _of_configmap, labels=RECORD_LABEL, **scope),
         )
         self._revisions = KindWatch(api, REPLICA_SET, _of_replicaset, labels=ROLLOUT_LABEL, **scope)
-        self.watches: tuple[KindWatch[Any], ...] = (*self._rollouts, self._revisions)
+        self._calendars = KindWatch(api, RELEASE_CALENDAR, _of_calendar, namespace="", fallback="")
+        self.watches: tuple[KindWatch[Any], ...] = (*self._rollouts, self._revisions, self._calendars)
         self._changes = -1
         self._rows: tuple[RolloutRow, ...] = ()
 
     @property
     def where(self) -> str:
-        namespace = min(watch.namespace for watch in self._rollouts)
-        return f"{self._cluster}, {f'namespace {namespace}' if namespace else 'all namespaces'}"
+        return f"{self._cluster}, {f'namespace {self._namespace}' if self._namespace else 'all namespaces'}"
+
+    @property
+    def _namespace(self) -> str:
+        """The only namespace that is shown, or an empty string."""
+        return min(watch.namespace for watch in self._rollouts)
 
     async def listing(self) -> RolloutListing:
         rows = self._latest_rows()
         causes = [watch.problem for watch in self.watches if watch.problem]
         problems = [f"Cannot follow the cluster, so this list may be out of date: {cause}" for cause in causes[:1]]
-        is_everywhere = not all(watch.namespace for watch in self._rollouts)
         notes = list[str]()
         for watch in self.watches:
             resource = ".".join(filter(None, (watch.kind.plural, watch.kind.group)))
-            if watch.is_forbidden:
+            if watch.is_forbidden and watch is self._calendars:
+                notes.append(f"You may not list and watch {resource}, so freezes are not shown.")
+            elif watch.is_forbidden:
                 notes.append(f"You may not list and watch {resource} in namespace {watch.namespace}.")
-            elif is_everywhere and watch.namespace:
+            elif not self._namespace and watch.namespace:
                 notes.append(f"You may list and watch {resource} only in namespace {watch.namespace}.")
         if all(watch.is_forbidden for watch in self._rollouts):
             problems.append("You have no permission to list rollouts. Select another namespace with --namespace.")
-        return RolloutListing(self.where, rows, tuple(problems), tuple(notes))
+        return RolloutListing(self.where, rows, tuple(problems), tuple(notes), self.holds(self._namespace))
+
+    def holds(self, namespace: str) -> tuple[str, ...]:
+        return hold_lines(self._calendars.items.values(), namespace)
 
     async def find(self, namespace: str, name: str) -> RolloutHandle | None:
         for watch in self._rollouts:
@@ -213,6 +228,13 @@ def _serving(record: Record) -> str:
     """Return the stable revision if it should have all live traffic, or else an empty string."""
     has_moved = isinstance(record.phase, Promoting) or getattr(record.phase, "reason", None) is Reason.FROZEN
     return "" if has_moved else record.stable or ""
+
+
+def _of_calendar(body: Object) -> DeclaredCalendar | str:
+    try:
+        return calendar_of(body)
+    except SpecError as error:
+        return first_problem(error)
 
 
 def _of_replicaset(body: Object) -> _WatchedRevision:

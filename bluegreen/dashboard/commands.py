@@ -3,16 +3,19 @@
 from __future__ import annotations
 
 import asyncio
-from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
 from attrs import frozen
 
 from bluegreen.core.record import Record
+from bluegreen.core.spec import RevisionId
 from bluegreen.dashboard.buttons import buttons_for
+from bluegreen.dashboard.rows import error_message
 from bluegreen.dashboard.source import READ_TIMEOUT_S, RolloutSource
+from bluegreen.dashboard.supervisor import FallbackSupervisor
 from bluegreen.deployment.commands import send_command
 from bluegreen.deployment.stores.base import RolloutHandle
+from bluegreen.engine.job.end_condition import Goal
 from bluegreen.errors import BackendError, StaleCommand
 
 if TYPE_CHECKING:
@@ -20,6 +23,8 @@ if TYPE_CHECKING:
 
 CONFIRM_S: Final = 5.0
 """Seconds to wait for a controller to record a request."""
+START_S: Final = 1.0
+"""Seconds to wait for an error after the dashboard has started to run a rollout itself."""
 _SENT: Final = {
     "promote": "Promotion requested.",
     "measure": "A new analysis run was requested.",
@@ -43,7 +48,14 @@ class PressResult:
 
 
 async def press(
-    source: RolloutSource, namespace: str, name: str, button_id: str, revision: str, attempt: int, reason: str
+    source: RolloutSource,
+    supervisor: FallbackSupervisor,
+    namespace: str,
+    name: str,
+    button_id: str,
+    revision: RevisionId,
+    attempt: int,
+    reason: str,
 ) -> PressResult:
     """Send the command of a button that a page showed for this revision and attempt.
 
@@ -65,15 +77,24 @@ async def press(
         button = next((button for button in buttons_for(record) if button.id == button_id), None)
         if button is None:
             raise StaleCommand(f"the release of {name} has moved on, and this button no longer applies.")
+        goal = Goal(revision=revision, rollback=button.command == "abort")
+        if not goal.rollback and not handle.is_controlled:  # a missing secret must not block a rollback
+            await handle.check_secrets(await handle.declared())
         receipt = await send_command(handle, button.command, revision, attempt=attempt, gate=button.gate, reason=reason)
     sent = _SENT[button.name]
-    with suppress(BackendError, TimeoutError):  # the command is saved in any case
+    try:
         async with asyncio.timeout(READ_TIMEOUT_S):
             if receipt is not None:
                 return await _confirmation(handle, receipt, sent)
-            if await handle.driver() is None:
-                return PressResult(f"{sent} It has had no effect yet, because no supervisor was running.", True)
-    return PressResult(sent)
+            task = await supervisor.run_if_needed(handle, goal)
+    except (BackendError, TimeoutError) as error:  # the command is saved in any case
+        return PressResult(f"{sent} It may have had no effect yet: {error_message(error)}", True)
+    if task is None:
+        return PressResult(sent)
+    await asyncio.wait([task], timeout=START_S)
+    if task.done() and (problem := task.result()):
+        return PressResult(f"{sent} No supervisor is running, and the dashboard cannot carry it out: {problem}", True)
+    return PressResult(f"{sent} No other supervisor was running, so the dashboard carries it out.")
 
 
 async def _current_record(handle: RolloutHandle) -> Record | None:

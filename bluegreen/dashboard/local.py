@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 import asyncio
+from pathlib import Path
 from typing import Final
 
+from bluegreen.backends.local.state.calendars import CalendarFiles
+from bluegreen.backends.local.state.state_dir import place
 from bluegreen.dashboard.rows import RolloutRow, error_message, row_of_view, unreadable_row
-from bluegreen.dashboard.source import READ_TIMEOUT_S, RolloutListing, RolloutSource
+from bluegreen.dashboard.source import READ_TIMEOUT_S, RolloutListing, RolloutSource, hold_lines
 from bluegreen.deployment.observe import read_state
 from bluegreen.deployment.stores.base import RolloutHandle, RolloutStore
 
@@ -16,8 +19,9 @@ _CONCURRENT_READS: Final = 8
 class LocalSource(RolloutSource):
     """Observes every rollout of a store on each request, as `bluegreen list` does."""
 
-    def __init__(self, store: RolloutStore) -> None:
+    def __init__(self, store: RolloutStore, state_dir: Path | None) -> None:
         self._store = store
+        self._calendars = CalendarFiles(place(state_dir, "any").state_dir)
         self._slots = asyncio.Semaphore(_CONCURRENT_READS)
 
     @property
@@ -29,7 +33,14 @@ class LocalSource(RolloutSource):
             handles = await self._store.all()
         except Exception as error:
             return RolloutListing(self.where, (), (f"Cannot list the rollouts: {error_message(error)}",))
-        return RolloutListing(self.where, tuple(await asyncio.gather(*map(self._row, handles))))
+        return RolloutListing(self.where, tuple(await asyncio.gather(*map(self._row, handles))), holds=self.holds(""))
+
+    def holds(self, namespace: str) -> tuple[str, ...]:
+        try:
+            calendars, errors = self._calendars.all()
+        except Exception as error:
+            return (f"cannot read the release calendars: {error_message(error)}",)
+        return hold_lines((*calendars, *map(str, errors)), namespace)
 
     async def find(self, namespace: str, name: str) -> RolloutHandle | None:
         handles = await self._store.all()

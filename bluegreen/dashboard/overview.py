@@ -13,6 +13,7 @@ from bluegreen.dashboard.page import (
     add_status,
     add_time,
     digest_of,
+    hold_notices,
     new_frame,
     notice,
     path_of,
@@ -41,7 +42,8 @@ class Overview:
         rows = sorted(listing.rows, key=lambda row: (row.namespace, row.name))
         self._fragments = {row: known.get(row) or self._row(row) for row in rows}
         notices = [notice(f"problem-{number}", "bad", text) for number, text in enumerate(listing.problems)]
-        if not rows and not notices:
+        notices += hold_notices(listing.holds)
+        if not rows and not listing.problems:
             notices.append(_empty(listing.where))
         groups = {_id_of(group): [self._fragments[row] for row in rows if row.group is group] for group in RowGroup}
         notes = [notice(f"note-{number}", "quiet", text) for number, text in enumerate(listing.notes)]

@@ -117,6 +117,11 @@ def notice(fragment_id: str, tone: str, text: str) -> Fragment:
     )
 
 
+def hold_notices(holds: Iterable[str]) -> list[Fragment]:
+    """Return a notice for each reason why a calendar holds promotions."""
+    return [notice(f"hold-{number}", "warn", sentence(text)) for number, text in enumerate(holds)]
+
+
 def sentence(text: str) -> str:
     """Return the text with a capital first letter."""
     return text[:1].upper() + text[1:]

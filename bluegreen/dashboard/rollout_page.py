@@ -16,6 +16,7 @@ from bluegreen.dashboard.page import (
     add_status,
     add_time,
     digest_of,
+    hold_notices,
     new_frame,
     notice,
     path_of,
@@ -86,7 +87,9 @@ class RolloutPage:
         state = await read_state(handle)
         view = state.view()
         record = state.observation.stored.record
-        notices = [self._no_supervisor(handle, record)] if view.driver is None else []
+        notices = hold_notices(self._source.holds(handle.namespace))
+        if view.driver is None:
+            notices.append(self._no_supervisor(handle, record))
         if view.workloads_error:
             notices.append(notice("workloads", "bad", f"Cannot observe the replicas: {view.workloads_error}"))
         try:
@@ -104,9 +107,10 @@ class RolloutPage:
 
     def _no_supervisor(self, handle: RolloutHandle, record: Record | None) -> Fragment:
         is_idle = record is not None and isinstance(record.phase, Healthy)
-        text = "No supervisor is running. A button only saves its command: traffic does not move until you run "
+        text = (
+            "No supervisor is running. The dashboard runs this rollout only to carry out a button. To start one, run "
+        )
         fragment = notice("no-supervisor", "quiet" if is_idle else "warn", text)
-
         add(fragment.element, "code", f"bluegreen serve {shlex.quote(handle.name)}{self._flags}")
         return fragment
 

@@ -30,6 +30,7 @@ from bluegreen.dashboard.page import POLICY, REASON_MAX, Fragment, Layout, diges
 from bluegreen.dashboard.rollout_page import RolloutPage
 from bluegreen.dashboard.rows import error_message
 from bluegreen.dashboard.source import RolloutSource
+from bluegreen.dashboard.supervisor import FallbackSupervisor
 from bluegreen.errors import CommandError, PermanentBackendError, StaleCommand
 from bluegreen.reports.html import page_text
 from bluegreen.views.text import one_line
@@ -74,6 +75,7 @@ async def serve(source: RolloutSource, *, port: int = 0, flags: str = "") -> Asy
             yield f"http://127.0.0.1:{port}{server.base}"
         finally:
             await runner.cleanup()
+            await server.supervisor.close()
 
 
 class _DashboardServer:
@@ -84,6 +86,7 @@ class _DashboardServer:
         self.base = f"/{self._key}/"
         self._hosts = {host + suffix for host in ("127.0.0.1", "localhost") for suffix in _port_suffixes(port)}
         self._overview = Overview(self.base)
+        self.supervisor = FallbackSupervisor()
         self._results: dict[str, Fragment] = {}
         """The result of each command, until the page that follows it is requested."""
 
@@ -157,7 +160,7 @@ class _DashboardServer:
             return refusal(400, "Nothing was changed", "the request needs a button, a revision and an attempt")
         reason = one_line(form.get("reason", "")).strip()[:REASON_MAX]
         # A command must not be interrupted because the user has closed the tab.
-        sending = asyncio.ensure_future(press(self._source, namespace, name, *target, reason))
+        sending = asyncio.ensure_future(press(self._source, self.supervisor, namespace, name, *target, reason))
         try:
             result = await asyncio.shield(sending)
         except StaleCommand as error:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import Final, Protocol
 
 from attrs import frozen
@@ -9,6 +10,8 @@ from attrs import frozen
 from bluegreen.core.record import Record
 from bluegreen.dashboard.rows import RolloutRow
 from bluegreen.deployment.stores.base import RolloutHandle
+from bluegreen.deployment.stores.calendars import hold_line
+from bluegreen.manifests.kinds.windows import DeclaredCalendar
 
 READ_TIMEOUT_S: Final = 15.0
 """Seconds after which a read is reported as failed."""
@@ -19,13 +22,14 @@ class RolloutListing:
     """All rollouts that the user can see.
 
     `where` names the place. Each of `problems` means that rows may be missing or out of date. `notes` name what the
-    user has no permission to see.
+    user has no permission to see. `holds` are the freezes and calendars that hold promotions now.
     """
 
     where: str
     rows: tuple[RolloutRow, ...]
     problems: tuple[str, ...] = ()
     notes: tuple[str, ...] = ()
+    holds: tuple[str, ...] = ()
 
 
 class RolloutSource(Protocol):
@@ -41,6 +45,9 @@ class RolloutSource(Protocol):
     async def find(self, namespace: str, name: str) -> RolloutHandle | None:
         """Return a handle to the rollout, or None if there is no such rollout."""
 
+    def holds(self, namespace: str) -> tuple[str, ...]:
+        """Return why calendars hold promotions in a namespace now, or in any namespace if it is empty."""
+
     def watched_row(self, handle: RolloutHandle) -> RolloutRow | None:
         """Return the rollout's row if it is known without a request. It needs fewer permissions than an observation."""
         return None
@@ -48,3 +55,20 @@ class RolloutSource(Protocol):
     async def with_measurements(self, handle: RolloutHandle, record: Record) -> Record:
         """Return the record with the measurements that are stored outside it. Raises `BackendError`."""
         return record
+
+
+def hold_lines(calendars: Iterable[DeclaredCalendar | str], namespace: str) -> tuple[str, ...]:
+    """Return a line for each calendar that holds promotions now. A string is the error of an invalid calendar.
+
+    If `namespace` is not empty, calendars that cannot apply to it are left out.
+    """
+    lines = list[str]()
+    for entry in calendars:
+        if isinstance(entry, str):
+            lines.append(f"a calendar is invalid: {entry}")
+        elif line := hold_line(entry):
+            if entry.selector and (not namespace or entry.needs_labels(namespace)):
+                lines.append(f"{line}, in the namespaces that this calendar selects")
+            elif entry.selects(namespace, {}):
+                lines.append(line)
+    return tuple(sorted(lines))

@@ -80,7 +80,7 @@ class KindWatch(Generic[T]):
             await asyncio.sleep(_WATCH_PAUSE_S)
 
     def _entry(self, body: Object) -> tuple[tuple[str, str], T]:
-        return (body["metadata"]["namespace"], body["metadata"]["name"]), self._convert(body)
+        return (body["metadata"].get("namespace", ""), body["metadata"]["name"]), self._convert(body)
 
     def _replace(self, items: dict[tuple[str, str], T]) -> None:
         self.items = items

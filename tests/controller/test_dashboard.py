@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import json
-import time
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -15,13 +14,12 @@ from bluegreen.backends.kubernetes.configmap_records import RECORD_LABEL
 from bluegreen.controller.approvals import decisions, enforcement
 from bluegreen.controller.manager import ManagerOptions, run_manager
 from tests.backends.kubernetes.test_cli import bluegreen
-from tests.cli.dashboard.support import form_of, get, post, start_dashboard, text_of
+from tests.cli.dashboard.support import form_of, get, page_with, post, start_dashboard, text_of
 from tests.cli.support import Cli, Manifest
 from tests.controller.approvals.people import cluster_with_users, install, logged_in
 from tests.controller.installed import Kubectl
 from tests.controller.meter import meter
 from tests.controller.shop import Shop
-from tests.controller.waiting import WITHIN_S
 from tests.controller.world import World, beside
 from tests.metrics.servers.running import free_port
 
@@ -36,17 +34,6 @@ def cli(tmp_path: Path) -> Iterator[Cli]:
     for process in program.started:
         process.kill()
         process.communicate()
-
-
-async def page_with(url: str, *texts: str) -> str:
-    """Wait until the page has all these texts, and return it."""
-    deadline = time.monotonic() + WITHIN_S
-    while True:
-        page = await get(url)
-        if all(text in text_of(page) for text in texts):
-            return page
-        assert time.monotonic() < deadline, f"{texts} not in: {text_of(page)}"
-        await asyncio.sleep(0.2)
 
 
 async def start_as(user: str, kubectl: Kubectl, cli: Cli, monkeypatch: pytest.MonkeyPatch) -> str:
@@ -81,11 +68,19 @@ async def promote_and_approve(world: World, admin: str, approver: str) -> Shop:
     assert (await post(f"{approver}rollouts/shop/shop", {**approve, "reason": "<b>checked</b>"}))[0] == 200
     await shop.shows("v2")
     await page_with(f"{admin}rollouts/shop/shop", "Approved business", "ann <b>checked</b>")
+    await shop.strategy(autoPromotionEnabled=True, prePromotionAnalysis=None)
+    await shop.release("v3")
+    page = await page_with(f"{approver}rollouts/shop/shop", "Needs approval", "shop:v3")
+    assert (await post(f"{approver}rollouts/shop/shop", form_of(page, "reject:approval/business")))[0] == 200
+    page = await page_with(f"{admin}rollouts/shop/shop", "Rejected business", "Degraded")
+    assert await shop.live() == "v2"
+    assert (await post(f"{admin}rollouts/shop/shop", form_of(page, "retry")))[0] == 200
+    await page_with(admin, "Needs action 1 shop shop Needs approval")
     return shop
 
 
-async def abort_without_a_controller(kubectl: Kubectl, manifest: Manifest, admin: str) -> None:
-    strategy = {"autoPromotionEnabled": False}
+async def roll_back_without_a_controller(kubectl: Kubectl, manifest: Manifest, admin: str) -> None:
+    strategy = {"autoPromotionEnabled": False, "scaleDownDelaySeconds": 600}
     for image in ("shop:v1", "shop:v2"):
         words = (
             "run",
@@ -95,11 +90,17 @@ async def abort_without_a_controller(kubectl: Kubectl, manifest: Manifest, admin
             "paused",
         )
         await asyncio.to_thread(bluegreen, kubectl.cluster.kubeconfig, "other", *words)
-    await page_with(admin, "Needs action 1 shop other Ready to promote", "shop:v1 → shop:v2")
+    await page_with(admin, "shop other Ready to promote", "shop:v1 → shop:v2")
     url = f"{admin}rollouts/other/shop"
-    status, text = await post(url, form_of(await page_with(url, "No supervisor is running"), "abort"))
-    assert (status, "no supervisor was running" in text) == (200, True)
-    await page_with(admin, "Degraded 1 shop other Degraded")
+    status, text = await post(url, form_of(await page_with(url, "No supervisor is running"), "promote"))
+    assert (status, "so the dashboard carries it out" in text) == (200, True)
+    page = await page_with(url, "Live · revision 2", "Roll back")
+    assert (await post(url, form_of(page, "rollback")))[0] == 200
+    await page_with(url, "Live · revision 1", "No supervisor is running")
+    await asyncio.to_thread(bluegreen, kubectl.cluster.kubeconfig, "other", "freeze", "--why", "stocktaking")
+    await page_with(admin, "Degraded 1 shop other Degraded", "calendar bluegreen-freeze.other (stocktaking)")
+    assert "stocktaking" in await get(url)
+    assert "stocktaking" not in await get(f"{admin}rollouts/shop/shop")
 
 
 async def test_it_follows_the_cluster_and_acts_with_the_permissions_of_its_user(
@@ -118,7 +119,7 @@ async def test_it_follows_the_cluster_and_acts_with_the_permissions_of_its_user(
         async with logged_in(kubectl, "admin") as api:
             with beside(run_manager(options)):
                 shop = await promote_and_approve(World(api, "shop", "test"), admin, approver)
-            await abort_without_a_controller(kubectl, manifest, admin)
+            await roll_back_without_a_controller(kubectl, manifest, admin)
             metadata = {"name": "bluegreen-broken", "labels": {RECORD_LABEL: "broken"}}
             await api.create(CONFIG_MAP, "other", {"metadata": metadata, "data": {"record": json.dumps([])}})
             await api.create(ROLLOUT, "other", {"metadata": {"name": "argos"}, "spec": (await shop.get())["spec"]})

@@ -27,7 +27,7 @@ FORM = {"button": "promote", "revision": "abc", "attempt": "1"}
 
 @pytest.fixture
 def source(tmp_path: Path) -> LocalSource:
-    return LocalSource(LocalRolloutStore(tmp_path, None))
+    return LocalSource(LocalRolloutStore(tmp_path, None), tmp_path)
 
 
 @pytest.fixture

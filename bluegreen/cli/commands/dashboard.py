@@ -9,7 +9,7 @@ import click
 
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.lookup import store_of
-from bluegreen.cli.options import LOCAL, CommonOptions, command
+from bluegreen.cli.options import LOCAL, CommonOptions, reconciling_command
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.plain import echo
 from bluegreen.cli.output.screen import Screen
@@ -24,12 +24,14 @@ if TYPE_CHECKING:
     "-p", "--port", type=click.IntRange(0, 65535), default=0, metavar="PORT", help="Local port. Default: a free port."
 )
 @click.option("--no-open", is_flag=True, help="Print the address without opening a browser.")
-@command
+@reconciling_command
 async def dashboard(common: CommonOptions, screen: Screen, port: int, no_open: bool) -> Exit:
     """Show all rollouts in a browser, with buttons to promote, approve and abort.
 
     The dashboard listens only on 127.0.0.1, and acts with your permissions. Its address contains a random key, so do
     not share it. The key is valid until the command ends.
+
+    If a rollout has no supervisor, the dashboard runs it until a button's command is carried out.
 
     On a cluster without --namespace, it shows all namespaces if you may list them, or else that of the context.
 
@@ -58,7 +60,7 @@ async def _open_source(common: CommonOptions) -> RolloutSource:
     if common.backend == LOCAL:
         from bluegreen.dashboard.local import LocalSource
 
-        return LocalSource(store_of(common))
+        return LocalSource(store_of(common), common.state_dir)
     from bluegreen.dashboard.cluster import watch_cluster
 
-    return await common.closing.enter_async_context(watch_cluster(common.context, common.namespace))
+    return await common.closing.enter_async_context(watch_cluster(common.context, common.namespace, common.secrets))

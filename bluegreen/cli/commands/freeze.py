@@ -9,7 +9,7 @@ from datetime import UTC, datetime, timedelta
 import click
 
 from bluegreen.cli.exit_codes import Exit
-from bluegreen.cli.lookup import calendar_store_of, hold_line, store_of
+from bluegreen.cli.lookup import calendar_store_of, store_of
 from bluegreen.cli.options import KUBERNETES, CommonOptions, command, expand_paths
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.plain import echo
@@ -17,7 +17,7 @@ from bluegreen.cli.output.screen import Screen
 from bluegreen.core.spec import JSON
 from bluegreen.core.spec.restriction_check import DESCRIPTION_MAX
 from bluegreen.core.units import UnitError, duration_s
-from bluegreen.deployment.stores.calendars import FREEZE, freeze_name, freeze_object
+from bluegreen.deployment.stores.calendars import FREEZE, freeze_name, freeze_object, hold_line
 from bluegreen.errors import BackendError, CommandError
 from bluegreen.manifests.calendars import calendar_of, calendars_in_files
 from bluegreen.manifests.kinds.windows import TIME_EXAMPLES, DeclaredCalendar, parse_time

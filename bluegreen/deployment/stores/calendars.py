@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from datetime import datetime
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, Protocol
 
@@ -33,6 +33,16 @@ def freeze_object(namespace: str | None, why: str, until: datetime | None) -> di
         "metadata": {"name": freeze_name(namespace), "labels": {FREEZE_LABEL: "true"}},
         "spec": {"windows": [window], **selector},
     }
+
+
+def hold_line(declared: DeclaredCalendar) -> str:
+    """Return why a calendar allows no promotion now, and until when. Return "" if it allows them."""
+    from bluegreen.core.restrictions.windows import closure
+
+    closed = closure((declared.calendar,), datetime.now(UTC))
+    if closed is None:
+        return ""
+    return f"promotion is {closed.reason}" + (f" until {closed.local_time(closed.until)}" if closed.until else "")
 
 
 class CalendarStore(Protocol):

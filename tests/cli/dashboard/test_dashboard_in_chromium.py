@@ -74,12 +74,13 @@ async def promote_by_keyboard(tab: Tab, cli: Cli, manifest: Manifest, url: str) 
     assert await tab.value("[document.activeElement.value, document.title]") == ["sho", "(1) Rollouts · bluegreen"]
     await tab_to(tab, "Promote")
     await submit(tab)
-    await tab.until(shows("It has had no effect yet, because no supervisor was running"))
-    assert manifest.live() == "shop:v1"
-    cli.start("serve")
+    await tab.until(shows("so the dashboard carries it out"))
     await tab.until("document.querySelector('#summary .badge').innerText == 'Healthy'")
     assert manifest.live() == "shop:v2"
-    assert await tab.value(f"{shows('Promoted')} && !{shows('No supervisor is running')}")
+    await tab.until(shows("No supervisor is running"))
+    cli.start("serve")
+    await tab.until(f"!{shows('No supervisor is running')}")
+    assert await tab.value(shows("Promoted"))
     assert log_of(tab) == []
 
 
@@ -144,10 +145,10 @@ async def abort_with_a_hostile_reason(tab: Tab, cli: Cli, url: str) -> None:
     assert HOSTILE in await tab.value("all('[data-label=Reason]').map(cell => cell.textContent)")
     for address in (f"{url}rollouts/default/shop", url):
         assert log_of(tab) == []
-        await tab.open(address, width=375)
+        await tab.open(address, width=320)
         await tab.until(f"{LIVE} && {shows(HOSTILE)}")
         assert await tab.value("all('main script, main img').length") == 0
-        assert await tab.value("document.documentElement.scrollWidth") == 375, "a phone does not scroll sideways"
+        assert await tab.value("document.documentElement.scrollWidth") == 320, "a phone does not scroll sideways"
         assert "correct-horse" not in await get(address)
 
 

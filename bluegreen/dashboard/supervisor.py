@@ -1,0 +1,52 @@
+"""Runs a rollout that has no supervisor until a button's command is carried out, as the command line does."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+
+from bluegreen.dashboard.rows import error_message
+from bluegreen.deployment.follow import run_or_follow
+from bluegreen.deployment.progress import LoggedProgress
+from bluegreen.deployment.stores.base import RolloutHandle
+from bluegreen.engine.job.end_condition import Goal
+from bluegreen.engine.job.exit_code import Exit
+from bluegreen.engine.job.signals import StopSignal
+
+log = logging.getLogger("bluegreen")
+
+
+class FallbackSupervisor:
+    """Runs rollouts in the background. A task's result is the error that stopped it, or an empty string."""
+
+    def __init__(self) -> None:
+        self._stop = StopSignal(signals=())
+        self._tasks: dict[str, asyncio.Task[str]] = {}
+
+    async def run_if_needed(self, handle: RolloutHandle, goal: Goal) -> asyncio.Task[str] | None:
+        """Start a task that runs the rollout until `goal`. Return None if another process supervises the rollout."""
+        if not self._running_task(handle) and await handle.driver() is not None:
+            return None
+        task = self._tasks[handle.name] = asyncio.create_task(self._run(handle, goal, self._running_task(handle)))
+        return task
+
+    async def close(self) -> None:
+        """Stop each task after its current write, and warn about each rollout that is left unfinished."""
+        self._stop.receive(Exit.INTERRUPTED)
+        await asyncio.gather(*self._tasks.values())
+
+    def _running_task(self, handle: RolloutHandle) -> asyncio.Task[str] | None:
+        task = self._tasks.get(handle.name)
+        return task if task and not task.done() else None
+
+    async def _run(self, handle: RolloutHandle, goal: Goal, earlier: asyncio.Task[str] | None) -> str:
+        if earlier is not None:
+            await earlier  # it acts on the new command too, but may reach its own goal first
+        try:
+            ending = await run_or_follow(handle, await handle.declared(), LoggedProgress(), self._stop, goal)
+        except Exception as error:
+            log.warning("cannot run %s: %s", handle.name, error_message(error))
+            return error_message(error)
+        if ending.code is Exit.INTERRUPTED:
+            log.warning("the release of %s is unfinished; bluegreen serve continues it", handle.name)
+        return ""
