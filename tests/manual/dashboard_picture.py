@@ -1,4 +1,4 @@
-"""Take the README's screenshot of the dashboard, from real releases on this machine. It needs Chromium.
+"""Take the manual's screenshots of the dashboard, from real releases on this machine. It needs Chromium.
 
     python -m tests.manual.dashboard_picture [DIRECTORY]
 
@@ -22,6 +22,7 @@ from tests.metrics.servers.running import free_port
 from tests.reports.browser import Tab, chromium
 
 PICTURE = ROOT / "docs" / "assets" / "dashboard.png"
+ROLLOUT_PICTURE = PICTURE.with_name("dashboard-rollout.png")
 LOAD = {"load": {"rate": 50, "duration": "1s"}}
 
 
@@ -55,10 +56,17 @@ def _release_all(cli: Cli, folder: Path) -> None:
     eventually(lambda: json.loads(cli("get", "shop", "-o", "json").stdout)["gate"] == "promotion")
 
 
-async def _shoot(tab: Tab, url: str, path: Path, *, width: int = 1100, scheme: str = "light") -> None:
+async def _shoot(
+    tab: Tab, url: str, path: Path, *, width: int = 1100, height: int | None = None, scheme: str = "light"
+) -> None:
     await tab.open(url, width=width, scheme=scheme)
     await tab.until(LIVE)
-    await tab.screenshot(path)
+    # The header and a suggested command have the temporary directory's path.
+    await tab.value(
+        "all('.where, .notice code').forEach(node => "
+        r"node.textContent = node.textContent.replace(/\S+\/\.bluegreen/, '.bluegreen'))"
+    )
+    await tab.screenshot(path, height=height)
 
 
 async def _review(tab: Tab, cli: Cli, url: str, folder: Path) -> None:
@@ -91,6 +99,7 @@ async def _take(cli: Cli, folder: Path, review: Path | None) -> None:
             await _shoot(tab, url, review / "empty.png")
         await asyncio.to_thread(_release_all, cli, folder)
         await _shoot(tab, url, PICTURE)
+        await _shoot(tab, f"{url}rollouts/default/shop", ROLLOUT_PICTURE, height=1130)
         if review:
             await _review(tab, cli, url, review)
 
@@ -98,7 +107,7 @@ async def _take(cli: Cli, folder: Path, review: Path | None) -> None:
 def main() -> None:
     """Run the releases, take the screenshots, and stop everything."""
     with TemporaryDirectory(prefix="shop-") as name:
-        cli = Cli(Path(name) / "state")
+        cli = Cli(Path(name) / ".bluegreen")
         try:
             asyncio.run(_take(cli, Path(name), Path(sys.argv[1]) if sys.argv[1:] else None))
         finally:
