@@ -12,7 +12,7 @@ from bluegreen.core import stored_text
 from bluegreen.core.commands import fast_track_reason
 from bluegreen.core.decide.decision import Plan
 from bluegreen.core.gates import Gate
-from bluegreen.core.record import Approval
+from bluegreen.core.record import Approval, Record
 from bluegreen.core.restrictions.approvals import ApprovalGate
 from bluegreen.core.restrictions.windows import WindowGate
 from bluegreen.core.spec import ApprovalRule, RevisionId, Rollout
