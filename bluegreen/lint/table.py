@@ -283,10 +283,22 @@ RULES: Final = (
         "set onFailure: abort if the webhook checks the release, otherwise onFailure: continue",
     ),
     Rule(
+        "plain-text-secret",
+        "the URLs, headers and commands of `notify`",
+        "a Slack, Discord, Teams or Google Chat webhook URL, or a header such as Authorization, is in plain text",
+        "put it in a Secret, and use urlFrom or valueFrom",
+    ),
+    Rule(
+        "not-inserted",
+        "the `command` and `env` of `notify`",
+        "a variable with free text, such as `$(BLUEGREEN_WHY)`, is never inserted",
+        "read the variable from the environment",
+    ),
+    Rule(
         "notification-service",
         "the `service.*` keys of Argo's notification ConfigMap, and its Secret",
-        "bluegreen lacks this type of service, or the Secret lacks a key that the service refers to",
-        "use slack, webhook or a plugin; add the key to the Secret",
+        "bluegreen lacks this type of service, Slack has no token, or the Secret lacks a key that the service uses",
+        "use slack, webhook or a plugin; set token; add the key to the Secret",
     ),
     Rule(
         "notification-template",
@@ -357,7 +369,7 @@ RULES: Final = (
     ),
     Rule(
         "cannot-start",
-        "the programs of replicas, probes and hooks on a single machine",
+        "the programs of replicas, probes, hooks and `notify` on a single machine",
         "the program cannot be started on this machine at the moment",
         "build or install the program, or give its path",
     ),

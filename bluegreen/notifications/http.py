@@ -39,6 +39,7 @@ async def send_request(
     """Send a request on a new connection, and return the response if its status is 2xx.
 
     Redirects are followed only within the same scheme, host and port, because the headers and the body may be secret.
+    A redirect that would drop the body or change the method is a failure: its target may be a login page.
 
     Raises `BackendError` if a retry may help, and `PermanentBackendError` otherwise.
     """
@@ -49,12 +50,10 @@ async def send_request(
     response = await _send_once(method, url, headers, body, verify=verify, read_body=read_body)
     for _ in range(_REDIRECTS_MAX):
         target = _redirect_target(url, response)
-        if target is None:
+        is_unchanged = response.status in (307, 308) or (method.upper() == "GET" and not body)
+        if target is None or not is_unchanged:
             break
         url = target
-        if response.status not in (307, 308):
-            method = "GET"
-            body = b""
         response = await _send_once(method, url, headers, body, verify=verify, read_body=read_body)
     if response.ok:
         return response
@@ -62,7 +61,8 @@ async def send_request(
     if response.status >= 500 or response.status in _TRANSIENT_STATUSES:
         raise BackendError(message, retry_after_s=response.retry_after_s)
     if response.status < 400:
-        raise PermanentBackendError(message, remedy="set the URL to the target of the redirect")
+        remedy = "check the credentials, or set the URL to the target of the redirect"
+        raise PermanentBackendError(f"{message}, a redirect that is not followed", remedy=remedy)
     raise PermanentBackendError(message, remedy="check the URL, the credentials and the body")
 
 

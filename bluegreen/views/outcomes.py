@@ -59,6 +59,19 @@ def outcomes(record: Record) -> Iterator[tuple[Entry, AttemptOutcome]]:
             yield entry, outcome
 
 
+def completes_undo(record: Record, entry: Entry) -> bool:
+    """Return True if this `Completed` history entry replaces a revision with one that was stable before it.
+
+    Its outcome is then `UNDONE`, unless the failure of the replaced revision has been counted already.
+    """
+    reader = _OutcomeReader(record)
+    for position, other in enumerate(record.history):
+        if other is entry:
+            break
+        reader.read(position, other)
+    return reader.is_earlier(entry.revision)
+
+
 class _OutcomeReader:
     """Reads a history from its oldest entry. The history may begin in the middle of an attempt."""
 
@@ -88,6 +101,10 @@ class _OutcomeReader:
             case stored_text.PROMOTING if entry.why and not self._lineage:
                 self._lineage.append(RevisionId(entry.why.split()[-1]))  # "moving traffic from revision ID"
         return None
+
+    def is_earlier(self, revision: RevisionId | None) -> bool:
+        """Return True if the revision was stable before the one that is stable now, and was not taken back."""
+        return revision in self._lineage[:-1]
 
     def _make_stable(self, revision: RevisionId | None) -> None:
         if revision in self._lineage:
@@ -121,7 +138,7 @@ class _OutcomeReader:
     def _complete(self, entry: Entry) -> AttemptOutcome | None:
         # The entry has a reason only if the revision was stable already.
         changes_nothing = self._state == "closed" or bool(entry.why)
-        is_undo = entry.revision in self._lineage[:-1]
+        is_undo = self.is_earlier(entry.revision)
         replaces_failure = bool(self._frozen.intersection(self._lineage[-1:]))
         self._make_stable(entry.revision)
         self._state = "completed"

@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import AsyncGenerator
 from contextlib import asynccontextmanager
+from datetime import timedelta
 from types import SimpleNamespace
 
 import pytest
@@ -16,10 +17,11 @@ from bluegreen.core.gates import CannotSay, No, Stage
 from bluegreen.core.record import PauseReason
 from bluegreen.core.snapshot import ApprovalDecision
 from bluegreen.core.spec import ApprovalRule, OnFailure
+from bluegreen.core.spec.windows import Window, WindowKind
 from bluegreen.notifications.policy.events import RecordChange, events_in, text_of
 from bluegreen.testing.virtual_time import run
 from tests.support.engines import engine_on, virtual
-from tests.support.worlds import V1, V2, Says, rollout
+from tests.support.worlds import START, V1, V2, Says, rollout
 
 BAD = No("error rate 0.3 > 0.01")
 
@@ -117,7 +119,7 @@ async def test_a_timer_a_programs_check_and_a_return_to_the_stable_revision_are_
     ("stage_of_gate", "on_failure", "event", "traffic"),
     [
         (Stage.PRE_PROMOTION, OnFailure.ROLLBACK, "aborted", f"all traffic is on revision {V1}"),
-        (Stage.POST_PROMOTION, OnFailure.ROLLBACK, "rolledBack", f"rolling traffic back to revision {V1}"),
+        (Stage.POST_PROMOTION, OnFailure.ROLLBACK, "rolledBack", f"traffic returns to revision {V1}"),
         (Stage.POST_PROMOTION, OnFailure.FREEZE, "rolledBack", "traffic is not rolled back"),
     ],
 )
@@ -128,6 +130,7 @@ def test_a_failed_gate_is_announced_once_per_attempt_with_its_reason(stage_of_ga
             assert await scene.take() == [event]
             assert BAD.reason in text_of(scene.last[0])
             assert traffic in text_of(scene.last[0])
+            assert "waiting for" not in text_of(scene.last[0])
             await (scene.operator.abort if on_failure is OnFailure.FREEZE else scene.operator.retry)(V2, by="ann")
             assert await scene.take() == [event]
 
@@ -224,3 +227,35 @@ async def test_a_rejection_is_announced_once_with_its_author_and_reason() -> Non
         assert await scene.take(1000) == ["aborted"]
     assert "ann" in scene.last[0]["why"]
     assert "wrong prices" in scene.last[0]["why"]
+
+
+@virtual
+async def test_the_undo_of_a_completed_release_is_one_rollback_and_releasing_it_again_is_not() -> None:
+    async with deployed() as scene:
+        await scene.release()
+        assert await scene.take() == ["completed"]
+        await scene.release("v1")
+        assert await scene.take() == ["rolledBack"]
+        assert text_of(scene.last[0]) == (
+            f"shop: revision {V2} (v2) is rolled back: revision {V1} (v1) was declared again, and is live"
+        )
+        assert (scene.last[0]["revision"], scene.last[0]["stable"]) == (V2, V1)
+        await scene.release()
+        assert await scene.take() == ["completed"]
+
+
+@virtual
+async def test_a_request_for_promotion_names_a_freeze_unless_the_release_is_exempt() -> None:
+    start = START + timedelta(seconds=1000)
+    freeze = Window(kind=WindowKind.DENY, start=start, end=start + timedelta(days=1), description="year end")
+    async with deployed(auto_promotion_enabled=False, windows=(freeze,)) as scene:
+        await scene.release()
+        await scene.take()
+        await scene.operator.promote(V2, by="ann")
+        assert await scene.take(5000) == ["completed"]
+        await scene.release("v3")
+        assert await scene.take() == ["approvalNeeded"]
+        assert "open release window: promotion is denied by the rollout's policy (year end)" in text_of(scene.last[0])
+        await scene.release("v1")
+        assert await scene.take() == ["approvalNeeded"]
+        assert scene.last[0]["message"].endswith("is ready for promotion")

@@ -55,6 +55,17 @@ async def test_errors_are_classified_by_status_and_never_show_the_path(receiver)
     assert (receiver.requests[-1].path, receiver.requests[-1].body) == ("/moved", "hello")
 
 
+@pytest.mark.parametrize("status", [301, 302, 303])
+async def test_a_redirect_that_would_drop_the_message_is_a_failure(receiver, status) -> None:
+    webhook = make_notifier("webhook", "ci", {"url": receiver.url})
+    receiver.responses += [(status, {"Location": "/login"}, "")] * 4
+    for request in ({"method": "POST", "body": "hello"}, {"method": "POST"}, {"body": "hello"}):
+        with pytest.raises(PermanentBackendError, match=f"HTTP {status}, a redirect that is not followed"):
+            await webhook.send({"webhook": {"ci": request}}, "")
+    await webhook.send({}, "")  # a GET without a body loses nothing
+    assert [request.path for request in receiver.requests] == ["/", "/", "/", "/", "/login"]
+
+
 async def test_slack_gets_the_form_of_its_web_api(receiver) -> None:
     options = {"token": "xoxb-1", "apiURL": f"{receiver.url}/api/", "username": "bot", "icon": ":ship:"}
     await make_notifier("slack", "slack", options).send({"message": "a & b"}, "releases")

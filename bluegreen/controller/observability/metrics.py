@@ -150,7 +150,10 @@ class ControllerMetrics:
         """Count a reconcile. Rollouts and AnalysisRuns are also counted per object."""
         if kind in (*ROLLOUTS, ANALYSIS_RUN):
             metrics = self._runs if kind is ANALYSIS_RUN else self._rollouts
-            metrics.counters(name).add_reconcile(timing.took_s, failed=failed)
+            counters = metrics.counters(name)
+            counters.add_reconcile(timing.took_s, failed=failed)
+            if kind in ROLLOUTS:  # an idle rollout has no engine events, but needs its zeros before its next release
+                counters.releases = counters.releases or ReleaseCounter()
         self._workqueue.on_done(timing, failed=failed)
 
     def on_forgotten(self, kind: Kind, name: Name) -> None:

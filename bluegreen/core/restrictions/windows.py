@@ -150,13 +150,14 @@ class WindowGate:
         """Pass if the window is open or overridden. Otherwise wait until it opens."""
         if self.exemption:
             return Yes(self.exemption)
-        waiting = self._waiting(now)
+        waiting = self.waiting(now)
         if waiting is None:
             return Yes("the release window is open")
         override = self.override.answer(release, now) if self.override else None
         return override if isinstance(override, Yes) else waiting
 
-    def _waiting(self, now: datetime) -> WaitUntil | CannotSay | None:
+    def waiting(self, now: datetime) -> WaitUntil | CannotSay | None:
+        """Return the answer while the window is closed, or None if it is open. Exemptions and overrides are ignored."""
         if isinstance(self.calendars, Unobserved):
             return CannotSay(f"cannot read the release calendars, so promotion is on hold: {self.calendars.error}")
         calendars = (Calendar("", self.windows), *self.calendars)

@@ -119,7 +119,7 @@ def _webhook(at: Field, secrets: _Secrets) -> dict[str, JSON]:
 
 
 def _url(at: Field) -> str:
-    url = http_url(at)
+    url = http_url(at, "https://HOST/PATH")
     if "@" in urlsplit(url).netloc:
         at.fail(
             "the URL must not contain credentials, because it is stored and displayed in plain text",

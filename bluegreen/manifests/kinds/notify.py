@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Sequence
-from typing import Any
+from typing import Any, Final
 
 from bluegreen.core.spec import NotifyRule, SecretKeyRef
 from bluegreen.core.spec.notify import EVENTS, FORMATS
@@ -11,6 +12,12 @@ from bluegreen.errors import did_you_mean
 from bluegreen.manifests.kinds.hooks import named_values, secret_source, variable_name
 from bluegreen.manifests.schema.fields import Field, Unreadable, fields, items
 from bluegreen.manifests.schema.readers import header_name, http_url, texts
+from bluegreen.manifests.syntax.masking import CHAT_WEBHOOK
+
+_SECRET_HEADER: Final = re.compile(r"(?i).*(authorization|cookie|token|secret|password|api-?key)")
+_FREE_TEXT: Final = re.compile(r"(?<!\$)\$\((BLUEGREEN_(?:WHY|BY|GATE|COMMAND))\)")
+"""A reference to a variable that is only in a command's environment."""
+_USE_SECRET: Final = "put it in a Secret, and write {field}: {{secretKeyRef: {{name: NAME, key: KEY}}}}"
 
 
 def notify(at: Field) -> tuple[NotifyRule, ...]:
@@ -33,12 +40,40 @@ def _rule(at: Field) -> NotifyRule:
         at.error("expected either webhook or command, found both", "write one entry for each receiver", key=True)
     if not at.valid:
         raise Unreadable
+    _warn_of_secrets(at)
+    _warn_of_free_text(at)
     return NotifyRule(**values.pop("webhook", {}), **_split("env", values.pop("env", {})), **values)
+
+
+def _command_texts(at: Field) -> list[Field]:
+    return [*at.child("command").children(), *(item.child("value") for item in at.child("env").children())]
+
+
+def _warn_of_secrets(at: Field) -> None:
+    """Warn about the credentials in a valid entry that are written as literal values."""
+    webhook = at.child("webhook")
+    for text in (webhook.child("url"), *_command_texts(at)):
+        if CHAT_WEBHOOK.search(str(text.value)):
+            message = "the URL of a chat webhook is a secret, but is stored in plain text"
+            field = "urlFrom" if text.path[-1] == "url" else "an env entry with valueFrom"
+            text.warn(message, _USE_SECRET.format(field=field), rule="plain-text-secret")
+    for header in webhook.child("headers").children():
+        name = header.child("name").value
+        if header.child("value").value and _SECRET_HEADER.fullmatch(name):
+            message = f"the header {name} is a secret, but is stored in plain text"
+            header.child("name").warn(message, _USE_SECRET.format(field="valueFrom"), rule="plain-text-secret")
+
+
+def _warn_of_free_text(at: Field) -> None:
+    for text in _command_texts(at):
+        if match := _FREE_TEXT.search(str(text.value)):
+            remedy = f"""read it from the environment, as in [sh, -c, 'PROGRAM "${match[1]}"']"""
+            text.warn(f"{match[0]} is never inserted, because it can contain free text", remedy, rule="not-inserted")
 
 
 def _webhook(at: Field) -> dict[str, Any]:
     readers = {
-        "url": http_url,
+        "url": lambda child: http_url(child, "https://HOST/PATH"),
         "urlFrom": secret_source,
         "headers": lambda child: named_values(child, header_name, "header"),
         "format": _one_of(FORMATS),

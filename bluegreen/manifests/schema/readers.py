@@ -215,8 +215,8 @@ def timestamp(at: Field) -> datetime:
     at.type_error("a timestamp with a time zone", "use a value such as 2030-01-31T09:30:00Z")
 
 
-def http_url(at: Field) -> str:
-    """Read an HTTP or HTTPS URL."""
+def http_url(at: Field, example: str = "http://127.0.0.1:8080/healthz") -> str:
+    """Read an HTTP or HTTPS URL. The remedy for an invalid one shows `example`."""
     value = text(at)
     try:
         parts = urlsplit(value)
@@ -225,7 +225,7 @@ def http_url(at: Field) -> str:
         good = False
     if not good or re.search(r"\s", value):
         # The URL may contain a password, so the message does not show it.
-        at.fail("not a valid HTTP or HTTPS URL", "use a URL such as http://127.0.0.1:8080/healthz")
+        at.fail("not a valid HTTP or HTTPS URL", f"use a URL such as {example}")
     return value
 
 

@@ -31,11 +31,16 @@ _NO_SCHEME = re.compile(
     r"""(?ix) (?: url | address ) ["']? : \s*+ ["']? (?P<secret> [^\s/@"':]++ : (?!//) [^\s@"']{0,256}+ ) @"""
 )
 _NO_COLON = re.compile(r"""(?x) (?: ^ [\s-]*+ | [{,] \s*+ ) value \s++ (?! : )""" + _VALUE)
+CHAT_WEBHOOK = re.compile(
+    r"""(?ix) (?: hooks\.slack(?:-gov)?\.com | discord(?:app)?\.com/api(?:/v\d+)?/webhooks | webhook\.office\.com
+        | chat\.googleapis\.com ) / (?P<secret> [^\s"',}\]]+ )"""
+)
+"""The URL of a chat service's incoming webhook. Its path is the credential."""
 
 _SECRET_KIND = re.compile(r"""\b kind ["']? : \s*+ ["']? Secret ["']? \s*+ (?: [\#,}] | $ )""", re.VERBOSE)
 _AFTER_FIELD_NAME = re.compile(r"^\s*+(?:[\w.-]++:(?:\s++|$))?+(?P<secret>.*)")
 
-_IN_MESSAGES = (_FIELD, _URL_USER, _SLASH_IN_PASSWORD)
+_IN_MESSAGES = (_FIELD, _URL_USER, _SLASH_IN_PASSWORD, CHAT_WEBHOOK)
 _IN_LINES = (*_IN_MESSAGES, _NO_SCHEME, _NO_COLON)
 
 

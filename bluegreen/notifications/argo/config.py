@@ -156,6 +156,9 @@ def _read_service(config: NotificationConfig, key: str, text: str, secrets: Mapp
     options = load_yaml(text) or {}
     if not isinstance(options, dict):
         raise InvalidEntry("expected a mapping of options", "write one option on each line, as NAME: VALUE")
+    if service_type == "slack" and not text_of(options, "token").strip():
+        remedy = f"write token: $slack-token, and add the key slack-token to the Secret {SECRET_NAME}"
+        config.problems.append(ConfigProblem(key, "the option token is missing, so Slack rejects each message", remedy))
     options = map_strings(options, lambda value: _with_secrets(value, secrets, key, config))
     try:
         config.services[name] = NotificationService(service_type, make_notifier(service_type, name, options))

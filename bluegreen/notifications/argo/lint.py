@@ -14,13 +14,12 @@ from bluegreen.manifests.schema.fields import Field
 from bluegreen.notifications.argo.config import ConfigProblem, NotificationConfig, read_config, secret_values
 from bluegreen.notifications.argo.example import PHASES, example_values, unknown_path
 from bluegreen.notifications.argo.messages import FieldPath, MessageTemplate, dotted
-from bluegreen.notifications.argo.names import CONFIG_MAP_NAME, SECRET_NAME
+from bluegreen.notifications.argo.names import CONFIG_MAP_NAME, EVENT_TRIGGERS, SECRET_NAME
 from bluegreen.notifications.argo.subscriptions import (
     annotated_subscriptions,
     default_subscription_problems,
     unknown_names,
 )
-from bluegreen.notifications.argo.triggers import EVENT_TRIGGERS
 from bluegreen.notifications.argo.values import InvalidEntry
 
 _NOW: Final = datetime(2026, 1, 15, 9, 35, tzinfo=UTC)

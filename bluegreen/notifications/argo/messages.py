@@ -10,7 +10,7 @@ from typing import TypeAlias
 
 from bluegreen.core.spec import JSON
 from bluegreen.notifications.argo.values import InvalidEntry, map_strings
-from bluegreen.notifications.markup import chat_text
+from bluegreen.notifications.markup import chat_text, without_markup
 from bluegreen.notifications.templates import Template, TemplateError, parse
 
 FieldPath: TypeAlias = tuple[str | int, ...]
@@ -114,9 +114,9 @@ def build_notification(
     """
     service = values["serviceType"]
     path = ("webhook", service) if service_type == "webhook" else (service_type.lower(),)
-    if service_type == "slack":
-        values = _with_plain_status(values)
-        sentence = chat_text(sentence)
+    escape = chat_text if service_type == "slack" else without_markup
+    values = _with_plain_status(values, escape)
+    sentence = escape(sentence)
     notification: dict[str, JSON] = {"message": ""}
     for name, template in templates:
         try:
@@ -148,11 +148,11 @@ def _webhook_fallback(
     return {"webhook": {path[-1]: request}}
 
 
-def _with_plain_status(values: Mapping[str, JSON]) -> dict[str, JSON]:
-    """Escape each status for Slack. A status quotes users and programs, and `<!channel>` would mention everyone."""
+def _with_plain_status(values: Mapping[str, JSON], escape: Callable[[str], str]) -> dict[str, JSON]:
+    """Escape each status. A status quotes users and programs, and `<!channel>` would mention everyone."""
 
     def escaped(obj: JSON) -> JSON:
-        return {**obj, "status": map_strings(obj.get("status"), chat_text)}
+        return {**obj, "status": map_strings(obj.get("status"), escape)}
 
     runs = values.get("analysisRuns")
     return {**values, "rollout": escaped(values["rollout"]), "analysisRuns": runs and list(map(escaped, runs))}

@@ -9,7 +9,7 @@ from attrs import field, frozen
 
 from bluegreen.errors import did_you_mean
 from bluegreen.notifications.argo.config import ConfigProblem, DefaultSubscription, NotificationConfig
-from bluegreen.notifications.argo.names import SUBSCRIBE, SUBSCRIPTIONS
+from bluegreen.notifications.argo.names import EVENT_TRIGGERS, SUBSCRIBE, SUBSCRIPTIONS
 from bluegreen.notifications.argo.values import (
     SUBSCRIPTIONS_MAX,
     VALUES_MAX,
@@ -102,8 +102,7 @@ def unknown_names(subscriptions: Iterable[Subscription], configs: Sequence[Notif
         trigger = subscription.trigger
         service = subscription.service
         if trigger and trigger not in triggers:
-            remedy = did_you_mean(trigger, triggers, f"add the key trigger.{trigger} to the ConfigMap")
-            problems.append(ConfigProblem(subscription.key, f"unknown trigger {trigger}", remedy))
+            problems.append(_unknown_trigger(subscription.key, trigger, triggers))
         if not trigger and not any(_default_triggers(config, service) for config in configs):
             remedy = "name a trigger, or add the key defaultTriggers to the ConfigMap"
             problems.append(ConfigProblem(subscription.key, "the subscription has no trigger", remedy))
@@ -122,7 +121,13 @@ def default_subscription_problems(config: NotificationConfig) -> list[ConfigProb
         problems.append(ConfigProblem("subscriptions", "a subscription has no trigger", remedy))
     for service, triggers in config.default_triggers.items():
         for trigger in (trigger for trigger in triggers if trigger not in config.triggers):
-            remedy = did_you_mean(trigger, config.triggers, f"add the key trigger.{trigger}")
             key = f"defaultTriggers.{service}" if service else "defaultTriggers"
-            problems.append(ConfigProblem(key, f"unknown trigger {trigger}", remedy))
+            problems.append(_unknown_trigger(key, trigger, config.triggers))
     return problems
+
+
+def _unknown_trigger(key: str, trigger: str, declared: Mapping[str, object]) -> ConfigProblem:
+    if trigger in EVENT_TRIGGERS:  # the name is correct, and a similar one is another event
+        return ConfigProblem(key, f"the ConfigMap lacks trigger.{trigger}", "add that key, with `- send: [TEMPLATE]`")
+    remedy = did_you_mean(trigger, {**EVENT_TRIGGERS, **declared}, f"add the key trigger.{trigger} to the ConfigMap")
+    return ConfigProblem(key, f"unknown trigger {trigger}", remedy)

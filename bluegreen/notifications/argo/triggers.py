@@ -14,7 +14,6 @@ Sent messages are listed in Argo's annotation, under Argo's keys, so either cont
 from __future__ import annotations
 
 import json
-import re
 from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from datetime import UTC, datetime
 from typing import Final, Protocol
@@ -23,28 +22,12 @@ from attrs import frozen
 
 from bluegreen.core.spec import JSON
 from bluegreen.notifications.argo.config import NotificationConfig, TriggerCondition
+from bluegreen.notifications.argo.names import EVENT_TRIGGERS, trigger_name
 from bluegreen.notifications.argo.subscriptions import Subscription
 from bluegreen.notifications.templates import parse
 
 NOTIFIED_MAX: Final = 100
 """Maximum number of entries in the annotation that lists the sent messages, as in Argo, unless more are in use."""
-EVENT_REASONS: Final = (
-    *("RolloutAddedToInformer", "RolloutUpdated", "RolloutNotCompleted", "RolloutCompleted", "RolloutPaused"),
-    *("RolloutResumed", "RolloutAborted", "RolloutRetry", "RolloutFrozen", "ProgressDeadlineExceeded"),
-    *("NewReplicaSetCreated", "ScalingReplicaSet", "SwitchService"),
-    *(f"AnalysisRun{phase}" for phase in ("Running", "Successful", "Inconclusive", "Failed", "Error")),
-    *("ReplicaSetCreateError", "TrafficRoutingError", "ReconciliationError"),
-    *("RolloutApproved", "RolloutRejected", "RolloutApprovalIgnored"),
-)
-"""The reasons of the Events that the controller records on a Rollout."""
-
-
-def trigger_name(reason: str) -> str:
-    """Return the trigger of an Event's reason: `on-rollout-paused` for `RolloutPaused`."""
-    return "on-" + re.sub(r"(?<=.)(?=[A-Z][a-z])|(?<=[a-z0-9])(?=[A-Z])", "-", reason).lower()
-
-
-EVENT_TRIGGERS: Final = dict.fromkeys(map(trigger_name, EVENT_REASONS))
 
 
 class TriggeringEvent(Protocol):

@@ -2,28 +2,35 @@
 
 from __future__ import annotations
 
+import re
 import shlex
 from collections.abc import Iterator, Sequence
 from datetime import datetime
 from typing import Final
 
-from attrs import frozen
+from attrs import evolve, frozen
 
 from bluegreen.core import stored_text
 from bluegreen.core.check_gate import check_gate_named
+from bluegreen.core.decide.decision import Plan
+from bluegreen.core.decide.restrictions import restrictions
 from bluegreen.core.gates import PROMOTION
 from bluegreen.core.json_values import printable
 from bluegreen.core.outages import reports_outage, unserved_routers, with_unready_reasons
 from bluegreen.core.record import RECOVERING, Degraded, Entry, Healthy, Paused, PauseReason, Promoting, Reason, Record
 from bluegreen.core.release_variables import container_images, main_image
+from bluegreen.core.restrictions.windows import WindowGate
 from bluegreen.core.snapshot import Observed, RevisionState, Snapshot
 from bluegreen.core.spec import JSON, RevisionId, Rollout
-from bluegreen.views.outcomes import AttemptOutcome, had_live_traffic, outcomes
+from bluegreen.views.outcomes import AttemptOutcome, completes_undo, had_live_traffic, outcomes
 from bluegreen.views.text import format_duration
 
 TEXT_MAX: Final = 1500
 """Maximum length of a notification's sentence, in characters. The command to type is not counted."""
 _ROLLED_BACK: Final = "is rolled back"
+_ROLLING_BACK: Final = "is being rolled back"
+_SWITCHING: Final = re.compile(r"rolling traffic back to (revision \S+) \(waiting for [^;]*\)")
+"""The part of a status message about a switch that has just begun. It is out of date when a notification is read."""
 
 
 @frozen
@@ -124,14 +131,24 @@ def _failures(change: RecordChange) -> Iterator[ReleaseEvent]:
 def _failed(change: RecordChange, record: Record) -> ReleaseEvent:
     phase = record.phase
     assert isinstance(phase, Degraded)  # both callers have checked this
-    why = phase.message or phase.why
+    traffic = _traffic_text(change, record, phase.message.removeprefix(phase.why))
+    why = phase.why + traffic if phase.message.startswith(phase.why) else phase.message or phase.why
     if phase.reason is Reason.FROZEN:
         return ReleaseEvent("rolledBack", change, record, "failed after its promotion", why)
     entry = _last_entry(record, stored_text.ABORTED)
     by = entry.by if entry else ""
     if entry and had_live_traffic(record, entry):
-        return ReleaseEvent("rolledBack", change, record, _ROLLED_BACK, why, by)
+        summary = _ROLLED_BACK if stored_text.ALL_TRAFFIC_ON in traffic else _ROLLING_BACK
+        return ReleaseEvent("rolledBack", change, record, summary, why, by)
     return ReleaseEvent("aborted", change, record, "was aborted before its promotion", why, by)
+
+
+def _traffic_text(change: RecordChange, record: Record, status: str) -> str:
+    """Reword the part of a status message that follows the cause of a failure."""
+    stable = _state(change, record.stable)
+    is_ready = stable is not None and stable.available >= change.rollout.replicas
+    condition = "" if is_ready else " as soon as it has enough available replicas"
+    return _SWITCHING.sub(rf"traffic returns to \1{condition}", status)
 
 
 def _reverted(change: RecordChange) -> ReleaseEvent | None:
@@ -143,7 +160,7 @@ def _reverted(change: RecordChange) -> ReleaseEvent | None:
     started = _last_entry(after, stored_text.STARTED)
     if not any(entry is started and outcome is AttemptOutcome.ROLLED_BACK for entry, outcome in outcomes(after)):
         return None
-    return ReleaseEvent("rolledBack", change, before, _ROLLED_BACK, f"revision {after.current} was declared again")
+    return ReleaseEvent("rolledBack", change, before, _ROLLING_BACK, f"revision {after.current} was declared again")
 
 
 def _waiting(record: Record | None) -> tuple[int, PauseReason, str] | None:
@@ -169,10 +186,24 @@ def _approval_needed(change: RecordChange) -> ReleaseEvent | None:
     short_gate = gate.removeprefix(stored_text.APPROVAL_GATE_PREFIX)
     request = ["promote", name] if gate == PROMOTION else ["approve", name, "--gate", short_gate]
     command = shlex.join(["bluegreen", *request, "--revision", str(after.current), *options])
+    closed = _closed_window(change) if isinstance(after.phase, Paused) else ""
     if gate == PROMOTION:
-        return ReleaseEvent("approvalNeeded", change, after, "is ready for promotion", gate=gate, command=command)
+        summary = "needs a manual promotion, and an open release window" if closed else "is ready for promotion"
+        return ReleaseEvent("approvalNeeded", change, after, summary, closed, gate=gate, command=command)
     summary = f"needs approval at gate {short_gate}"
-    return ReleaseEvent("approvalNeeded", change, after, summary, after.phase.message, gate=short_gate, command=command)
+    why = "; ".join(filter(None, (after.phase.message, closed)))
+    return ReleaseEvent("approvalNeeded", change, after, summary, why, gate=short_gate, command=command)
+
+
+def _closed_window(change: RecordChange) -> str:
+    """Return why a freeze or a release window would hold the promotion now, or "" if none would."""
+    for gate in restrictions(Plan.of(change.rollout, change.after, change.snapshot, change.at)):
+        if isinstance(gate, WindowGate) and not gate.exemption:
+            own = gate.override
+            is_overridden = len(own.approvals) >= own.rule.min_approvals if own else change.after.approved(gate.name)
+            if not is_overridden and (waiting := gate.waiting(change.at)):
+                return waiting.reason
+    return ""
 
 
 def _was_interrupted(change: RecordChange, gate: str) -> bool:
@@ -191,6 +222,11 @@ def _completed(change: RecordChange) -> ReleaseEvent | None:
     # The entry has a reason if the revision was stable already, for example because it was adopted.
     if not isinstance(after.phase, Healthy) or was_completed or entry is None or entry.why:
         return None
+    if after.previous and completes_undo(after, entry):
+        # As in any other rollback, the event is about the revision that lost the traffic.
+        image = _image(change, after.current)
+        why = f"revision {after.current}{f' ({image})' if image else ''} was declared again, and is live"
+        return ReleaseEvent("rolledBack", change, evolve(after, current=after.previous), _ROLLED_BACK, why)
     summary = "is live" + (f", replacing revision {after.previous}" if after.previous else "")
     if started := _last_entry(after, stored_text.STARTED):
         summary += f"; the release took {format_duration(max(int((entry.at - started.at).total_seconds()), 0))}"

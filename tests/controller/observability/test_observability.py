@@ -21,7 +21,7 @@ from bluegreen.controller.runtime.workqueue import WorkTiming
 from bluegreen.core.spec import Analysis, Arg, Metric
 from bluegreen.engine.events import Event
 from bluegreen.errors import RolloutDegraded
-from bluegreen.notifications.argo.triggers import EVENT_REASONS
+from bluegreen.notifications.argo.names import EVENT_REASONS
 from bluegreen.notifications.delivery import DeliveryResult
 from bluegreen.testing import virtual_time
 from tests.controller.observability.test_metrics import run_of

@@ -116,6 +116,18 @@ async def test_the_series_start_at_zero_and_disappear_with_the_rollout():
 
 
 @virtual
+async def test_an_idle_rollout_has_zeros_after_a_restart_and_its_next_release_shows_at_once():
+    async with driving(PLAIN) as (_, world):
+        pass
+    controller = Telling(declared())
+    controller.turned("shop")  # the reconcile of an idle rollout starts no engine
+    assert await counts(controller) == ZEROS
+    async with engine_on(world, PLAIN, controller.heard) as engine:
+        await perform(engine, "v2")
+    assert await counts(controller) == ZEROS | {"completed": 1}
+
+
+@virtual
 async def test_a_release_that_spans_two_leaders_is_counted_only_by_the_one_that_ends_it():
     first, second = Telling(declared()), Telling(declared())
     async with driving(PLAIN, first.heard) as (engine, world):

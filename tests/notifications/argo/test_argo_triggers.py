@@ -180,7 +180,7 @@ def test_quotes_in_a_status_do_not_break_json_and_a_status_mentions_nobody_on_sl
     reason = 'said "no"\n<!channel>'
     text = '[{"text": "{{.rollout.status.message}}"}]'
     hook, _ = built("webhook", {"webhook": {"ci": {"body": text}}}, message=reason)
-    assert json.loads(hook["webhook"]["ci"]["body"]) == [{"text": reason}]
+    assert json.loads(hook["webhook"]["ci"]["body"]) == [{"text": 'said "no"\n&lt;!channel>'}]
     slack, _ = built("slack", {"slack": {"attachments": text}}, message=reason)
     assert json.loads(slack["slack"]["attachments"]) == [{"text": 'said "no"\n&lt;!channel&gt;'}]
 
@@ -229,3 +229,19 @@ def test_a_failing_template_is_replaced_by_a_sentence_at_the_same_address():
 def test_the_options_decide_where_the_configuration_is_read(given, managed, self_service, central, watched):
     location = ConfigLocation.of(given, "own", managed, self_service=self_service)
     assert (location.central, location.watched) == (central, watched)
+
+
+@pytest.mark.parametrize(
+    ("reason", "expected"),
+    [
+        ("<!channel> <http://x.example|click> @here", "&lt;!channel> &lt;http://x.example|click> @\u200bhere"),
+        ("<@U1> <#C1> <users/all> <x.example|a>", "&lt;@\u200bU1> &lt;#C1> &lt;users/all> &lt;x.example|a>"),
+        ("[a](http://b)", "[a]\u200b(http://b)"),
+        ("result < 0.05 && result > 0, a<1||a>2, a <= b, <nil>, ann@example.com", None),
+    ],
+)
+def test_a_webhook_gets_no_mention_or_link_from_a_status_but_other_text_is_unchanged(reason, expected):
+    for value in ("{{.rollout.status.message}}", "<!here> {{.rollout.status.message}}"):
+        hook, _ = built("webhook", {"webhook": {"ci": {"body": json.dumps({"text": value})}}}, message=reason)
+        text = value.replace("{{.rollout.status.message}}", expected or reason)
+        assert json.loads(hook["webhook"]["ci"]["body"]) == {"text": text}

@@ -89,7 +89,7 @@ class CommandLine:
 
 
 def program_warnings(rollout: Rollout, pod: LocalPod) -> Iterator[Problem]:
-    """Yield a warning for each replica, probe, preStop or hook command that would fail to start now."""
+    """Yield a warning for each replica, probe, preStop, hook or `notify` command that would fail to start now."""
     home = rollout.policy.local.folder or os.getcwd()
     started = launch(pod, RevisionId("revision"), port=8080, marker="", folder=home)
     if Path(started.folder).is_dir():
@@ -100,6 +100,7 @@ def program_warnings(rollout: Rollout, pod: LocalPod) -> Iterator[Problem]:
         remedy = f"create the directory, or use a path relative to {home}"
         yield Problem((*_CONTAINER, "workingDir"), message, remedy)
     yield from _hook_warnings(rollout, home)
+    yield from _notify_warnings(rollout, home)
 
 
 def _argument_paths(rollout: Rollout) -> list[FieldPath]:
@@ -141,6 +142,17 @@ def _hook_warnings(rollout: Rollout, home: str) -> Iterator[Problem]:
             if not any("$(BLUEGREEN_" in argument for argument in argv[:2]):  # the others are known only in a release
                 yield from CommandLine(arguments, _item_paths(base, arguments), started, f"hook {hook.name}").warnings()
         seen[hook.point] += 1
+
+
+def _notify_warnings(rollout: Rollout, home: str) -> Iterator[Problem]:
+    """Yield a warning for each command of `notify` whose program would fail to start now."""
+    image = {_IMAGE: main_image(container_images(rollout.template))}
+    for index, rule in enumerate(rollout.policy.notify):
+        argv, env = expand_variables([rule.command, rule.env], image)
+        if argv and not any("$(BLUEGREEN_" in argument for argument in argv[:2]):
+            started = Launch(tuple(argv), {**base_environment(), **env, **image}, home)
+            paths = _item_paths(("spec", "policy", "notify", index, "command"), argv)
+            yield from CommandLine(rule.command, paths, started, f"notify[{index}]").warnings()
 
 
 def _find(name: str, started: Launch) -> Path | None:

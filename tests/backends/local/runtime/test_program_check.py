@@ -7,7 +7,7 @@ import pytest
 from attrs import evolve
 
 from bluegreen.backends.local import check
-from bluegreen.core.spec import Hook, HookPoint, LocalSpec, RolloutPolicy
+from bluegreen.core.spec import Hook, HookPoint, LocalSpec, NotifyRule, RolloutPolicy
 from bluegreen.manifests import read
 from tests.backends.local.test_check import rollout
 
@@ -206,3 +206,10 @@ def test_a_missing_interpreter_of_a_hook_names_the_hook(home):
     assert [warning.message for warning in found] == [
         f"{home}/lost-env needs the interpreter no-such-python, which is not in the PATH of hook migrate"
     ]
+
+
+def test_a_missing_program_of_notify_is_a_warning(home: Path) -> None:
+    rules = (NotifyRule(url="https://chat.example"), NotifyRule(command=["./good"]), NotifyRule(command=["no-such"]))
+    policy = RolloutPolicy(local=LocalSpec(folder=str(home)), notify=rules)
+    problems, [warning] = check(rollout(box={"command": ["./good"]}, policy=policy), lowest_port=1024)
+    assert (problems, warning.rule, warning.path) == ([], "cannot-start", ("spec", "policy", "notify", 2, "command", 0))
