@@ -9,6 +9,7 @@ import os
 import re
 from collections import Counter
 from collections.abc import Iterator, Sequence
+from itertools import takewhile
 from pathlib import Path
 from typing import Final
 
@@ -149,8 +150,9 @@ def _notify_warnings(rollout: Rollout, home: str) -> Iterator[Problem]:
     image = {_IMAGE: main_image(container_images(rollout.template))}
     for index, rule in enumerate(rollout.policy.notify):
         argv, env = expand_variables([rule.command, rule.env], image)
-        if argv and not any("$(BLUEGREEN_" in argument for argument in argv[:2]):
-            started = Launch(tuple(argv), {**base_environment(), **env, **image}, home)
+        known = tuple(takewhile(lambda argument: "$(BLUEGREEN_" not in argument, argv))  # the rest needs an event
+        if known:
+            started = Launch(known, {**base_environment(), **env, **image}, home)
             paths = _item_paths(("spec", "policy", "notify", index, "command"), argv)
             yield from CommandLine(rule.command, paths, started, f"notify[{index}]").warnings()
 

@@ -209,7 +209,8 @@ def test_a_missing_interpreter_of_a_hook_names_the_hook(home):
 
 
 def test_a_missing_program_of_notify_is_a_warning(home: Path) -> None:
-    rules = (NotifyRule(url="https://chat.example"), NotifyRule(command=["./good"]), NotifyRule(command=["no-such"]))
+    commands = (["sh", "$(BLUEGREEN_EVENT).sh"], ["no-such", "$(BLUEGREEN_EVENT)"])
+    rules = (NotifyRule(url="https://chat.example"), *(NotifyRule(command=command) for command in commands))
     policy = RolloutPolicy(local=LocalSpec(folder=str(home)), notify=rules)
     problems, [warning] = check(rollout(box={"command": ["./good"]}, policy=policy), lowest_port=1024)
     assert (problems, warning.rule, warning.path) == ([], "cannot-start", ("spec", "policy", "notify", 2, "command", 0))
