@@ -9,6 +9,7 @@ from attrs import frozen
 from bluegreen.core.gates import PROMOTION
 from bluegreen.core.record import RECOVERING, Degraded, Healthy, Paused, PauseReason, Promoting, Reason, Record
 from bluegreen.core.stored_text import APPROVAL_GATE_PREFIX, WINDOW_GATE
+from bluegreen.views.rollout import RolloutView
 
 
 @frozen
@@ -25,6 +26,10 @@ class Button:
     css: str = ""
     gate: str = ""
     question: str = ""
+    warning: str = ""
+    needs_reason: bool = False
+    refusal: str = ""
+    """Why the user may not use the button, or an empty string."""
 
     @property
     def id(self) -> str:
@@ -37,17 +42,16 @@ _MEASURE: Final = Button("measure", "Measure again", "promote")
 _RETRY: Final = Button("retry", "Retry", "retry", "primary")
 
 
-def buttons_for(record: Record | None) -> tuple[Button, ...]:
-    """Return the buttons that apply to the record's current attempt."""
+def buttons_for(record: Record | None, view: RolloutView | None = None) -> tuple[Button, ...]:
+    """Return the buttons that apply to the record's current attempt. `view` adds the revisions' numbers and images."""
     if record is None or record.current is None:
         return ()
     phase = record.phase
     if isinstance(phase, Healthy):
-        question = "Live traffic returns to the previous revision."
-        return (Button("rollback", "Roll back", "abort", "danger", "", question),) if record.previous else ()
-    question = "The release ends, and live traffic stays on or returns to the stable revision."
-    if record.stable is None:
-        question = "The release ends. There is no stable revision to take the traffic."
+        return (_rollback(record, record.previous, view),) if record.previous else ()
+    question = "The release ends. There is no stable revision to take the traffic."
+    if record.stable is not None:
+        question = f"The release ends, and live traffic stays on or returns to {_described(record.stable, view)}."
     abort = Button("abort", "Abort", "abort", "danger", "", question)
     if isinstance(phase, Degraded):
         if record.request or phase.reason is Reason.FROZEN:
@@ -56,6 +60,25 @@ def buttons_for(record: Record | None) -> tuple[Button, ...]:
     if isinstance(phase, Paused | Promoting) and not record.approved(phase.gate):
         return (*_gate_buttons(phase.gate, phase.reason), abort)
     return (abort,)
+
+
+def _rollback(record: Record, previous: str, view: RolloutView | None) -> Button:
+    numbers = view.revision_numbers if view else {}
+    warning = ""
+    if previous not in record.proven:  # it was undone, or it is an older revision that was adopted
+        if previous not in numbers or record.stable not in numbers:
+            warning = "That revision may have been undone. Check the history first."
+        elif numbers[previous] > numbers[record.stable]:
+            warning = "That revision was just undone. Rolling back makes it live again."
+    question = f"Live traffic returns to {_described(previous, view)}."
+    return Button("rollback", "Roll back", "abort", "danger", "", question, warning)
+
+
+def _described(revision_id: str, view: RolloutView | None) -> str:
+    for revision in view.revisions if view else ():
+        if revision.id == revision_id:
+            return ", ".join((f"revision {revision.ordinal} ({revision.id})", *revision.images))
+    return f"revision {revision_id}"
 
 
 def _gate_buttons(gate: str, reason: PauseReason | None) -> tuple[Button, ...]:
@@ -72,7 +95,7 @@ def _gate_buttons(gate: str, reason: PauseReason | None) -> tuple[Button, ...]:
         )
     if gate == WINDOW_GATE:
         question = "The release may be promoted outside its windows, or during a freeze."
-        return (Button("override", "Override window", "approve", "danger", gate, question),)
+        return (Button("override", "Override window", "approve", "danger", gate, question, needs_reason=True),)
     if reason is PauseReason.INCONCLUSIVE:
         question = f"The gate {gate} passes although its result is inconclusive."
         return (Button("approve", "Approve", "approve", "primary", gate, question), _MEASURE)

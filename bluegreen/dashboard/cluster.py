@@ -32,6 +32,8 @@ from bluegreen.controller.argo.takeover import is_written_by_argo
 from bluegreen.controller.status.parser import status_in
 from bluegreen.controller.status.record_condition import record_in
 from bluegreen.core.record import Promoting, Reason, Record
+from bluegreen.dashboard.buttons import Button
+from bluegreen.dashboard.permissions import Permissions
 from bluegreen.dashboard.rows import RolloutRow, RowGroup, row_of_record, unreadable_row
 from bluegreen.dashboard.source import READ_TIMEOUT_S, RolloutListing, RolloutSource, hold_lines
 from bluegreen.dashboard.watch import KindWatch
@@ -97,6 +99,7 @@ class ClusterSource(RolloutSource):
         self._store = store
         self._api = api
         self._cluster = cluster
+        self._permissions = Permissions(api)
         scope = {"namespace": namespace or "", "fallback": namespace or api.namespace}
         # If two of these have a rollout with the same name, the first one counts, as in `bluegreen get`.
         self._rollouts = (
@@ -149,6 +152,11 @@ class ClusterSource(RolloutSource):
     def watched_row(self, handle: RolloutHandle) -> RolloutRow | None:
         key = (handle.namespace, handle.plain)
         return next((row for row in self._latest_rows() if (row.namespace, row.name) == key), None)
+
+    async def refusal(self, handle: RolloutHandle, button: Button) -> str:
+        if not isinstance(handle, ControlledRollout):
+            return ""
+        return await self._permissions.refusal(handle.kind, handle.namespace, handle.plain, button)
 
     async def with_measurements(self, handle: RolloutHandle, record: Record) -> Record:
         from bluegreen.controller.analysis_runs.measurements import with_measurements  # slow to import

@@ -16,7 +16,7 @@ from bluegreen.dashboard.supervisor import FallbackSupervisor
 from bluegreen.deployment.commands import send_command
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.engine.job.end_condition import Goal
-from bluegreen.errors import BackendError, StaleCommand
+from bluegreen.errors import BackendError, CommandError, StaleCommand
 
 if TYPE_CHECKING:
     from bluegreen.deployment.controlled.receipt import Receipt
@@ -29,8 +29,8 @@ _SENT: Final = {
     "promote": "Promotion requested.",
     "measure": "A new analysis run was requested.",
     "approve": "Approval saved.",
-    "override": "Approval saved.",
-    "skip": "Approval saved.",
+    "override": "Window override saved.",
+    "skip": "Request to skip the gate saved.",
     "reject": "Rejection saved.",
     "abort": "Abort requested.",
     "rollback": "Rollback requested.",
@@ -61,7 +61,8 @@ async def press(
 
     Raises `StaleCommand` if the release has changed, or no longer has this button. The second check matters because
     the effect of a command depends on the phase: `promote` repeats an inconclusive analysis, but ends a pause.
-    Otherwise raises the errors of `send_command`, or `TimeoutError`.
+    Raises `CommandError` if a required reason is missing. Otherwise raises the errors of `send_command`, or
+    `TimeoutError`.
     """
     async with asyncio.timeout(2 * READ_TIMEOUT_S):
         handle = await source.find(namespace, name)
@@ -77,6 +78,8 @@ async def press(
         button = next((button for button in buttons_for(record) if button.id == button_id), None)
         if button is None:
             raise StaleCommand(f"the release of {name} has moved on, and this button no longer applies.")
+        if button.needs_reason and not reason:
+            raise CommandError(f"{button.label} needs a reason, which is recorded in the history.")
         goal = Goal(revision=revision, rollback=button.command == "abort")
         if not goal.rollback and not handle.is_controlled:  # a missing secret must not block a rollback
             await handle.check_secrets(await handle.declared())

@@ -1,6 +1,6 @@
 // Applies live updates to a page that is complete without this script.
 "use strict";
-const SETTLE_MS = 1000; // A click is ignored if its button appeared or moved less than this long ago.
+const SETTLE_MS = 1000; // A button without a confirmation ignores a click for this long after it has appeared or moved.
 const SILENCE_MS = 25000; // Longer than the server's heartbeat and its read timeout together.
 const byId = (id) => document.getElementById(id);
 const all = (selector, root = document) => [...root.querySelectorAll(selector)];
@@ -9,6 +9,7 @@ const filter = byId("filter");
 const title = document.title;
 const seenReleases = new Map(); // The release that the user last saw buttons for, by rollout.
 const movedAt = new WeakMap();
+const firstRelease = byId("summary")?.dataset.release;
 let digest = connection.dataset.digest;
 let heardAt = new Date();
 let stream, timer;
@@ -50,18 +51,22 @@ function arrange(parent, children) {
   }
 }
 
+// A confirmation is never guarded: the user has opened it, and an update removes it if its meaning changes.
 function positions() {
-  return new Map(all("form[method=post] button").map((button) => {
+  return new Map(all("form[method=post] > button").map((button) => {
     const box = button.getBoundingClientRect();
     return [button, `${Math.round(box.x)} ${Math.round(box.y)}`];
   }));
 }
 
-// Runs a change that the user did not cause, and notes which buttons it has put in a new place.
+// Runs a change that the user did not cause, and notes which buttons it has put in a new place. A button that
+// keeps the focus is still the one that the user chose.
 function trackingButtons(change) {
   const before = positions();
   change();
-  for (const [button, place] of positions()) if (before.get(button) !== place) movedAt.set(button, performance.now());
+  for (const [button, place] of positions()) {
+    if (before.get(button) !== place && button !== document.activeElement) movedAt.set(button, performance.now());
+  }
 }
 
 function apply(update) {
@@ -109,17 +114,25 @@ function applyFilter() {
   document.title = waiting ? `(${waiting}) ${title}` : title;
 }
 
+// Returns a duration in its two largest units, such as "1 h 59 min", or "" if it is under a minute.
+function duration(seconds) {
+  const minutes = Math.floor(seconds / 60);
+  const parts = [[Math.floor(minutes / 1440), "d"], [Math.floor(minutes / 60) % 24, "h"], [minutes % 60, "min"]];
+  return parts.slice(0, minutes < 1440 ? 3 : 2).filter(([count]) => count).flat().join(" ");
+}
+
 function showTimes() {
   for (const time of all("time")) {
     const seconds = (Date.now() - Date.parse(time.dateTime)) / 1000;
-    const [unit, size] = [["d", 86400], ["h", 3600], ["min", 60]].find(([, size]) => Math.abs(seconds) >= size) ?? [];
-    const span = unit ? `${Math.floor(Math.abs(seconds) / size)} ${unit}` : "under a minute";
-    const text = seconds < -2 ? `in ${span}` : unit ? `${span} ago` : "just now";
+    const span = duration(Math.abs(seconds));
+    const text = seconds < -2 ? `in ${span || "under a minute"}` : span ? `${span} ago` : "just now";
     if (time.textContent !== text) time.textContent = text;
   }
 }
 
 function refresh() {
+  const release = byId("summary")?.dataset.release;
+  if (release && firstRelease && release !== firstRelease) byId("sent")?.remove(); // It is about an earlier attempt.
   guardButtons();
   showTimes();
   if (filter) applyFilter();
@@ -131,7 +144,8 @@ function showConnection(isLive) {
   connection.className = `connection ${isCurrent ? "good" : "bad"}`;
   const offline = byId("offline");
   if (!isLive && offline.hidden) {
-    offline.textContent = `Connection lost. This page shows the state at ${heardAt.toLocaleTimeString()}, and keeps ` +
+    const at = heardAt.toISOString().slice(0, 19).replace("T", " ");
+    offline.textContent = `Connection lost. This page shows the state at ${at} UTC, and keeps ` +
       "trying to reconnect. If bluegreen dashboard was restarted, open the new address that it printed.";
   }
   offline.hidden = isLive;

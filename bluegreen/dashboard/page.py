@@ -161,7 +161,12 @@ def add_buttons(parent: Element, row: RolloutRow, buttons: Iterable[Button], bas
     changed = add(box, "p", f"Changed to revision {row.revision}, attempt {row.attempt}. ", "changed", hidden="")
     add(changed, "button", "Show its buttons", "button", type="button")
     forms = add(box, "div", css="buttons")
+    refused: dict[str, list[str]] = {}
     for button in buttons:
+        if button.refusal:
+            add(forms, "button", button.label, "button", type="button", disabled="", title=sentence(button.refusal))
+            refused.setdefault(button.refusal, []).append(button.label)
+            continue
         form = add(forms, "form", id=f"{rollout}/{release}/{quote(button.id)}", method="post", action=path)
         for field, value in (("button", button.id), ("revision", row.revision), ("attempt", row.attempt)):
             add(form, "input", type="hidden", name=field, value=value)
@@ -172,14 +177,20 @@ def add_buttons(parent: Element, row: RolloutRow, buttons: Iterable[Button], bas
             submit = add(form, "button", f"{button.label} ", f"button {button.css}", title=f"{button.label}: {target}")
             add(submit, "span", row.revision, "revision")
             add(submit, "span", f" of {row.name}", "unseen")
+    for refusal, labels in refused.items():
+        add(box, "p", f"{', '.join(labels)}: {refusal}.", "sub refusal")
 
 
 def _confirmation(form: Element, button: Button, target: str) -> None:
     details = add(form, "details", css="confirm")
     add(details, "summary", f"{button.label}…", f"button {button.css}")
     panel = add(details, "div", css="panel")
-    add(add(panel, "p"), "strong", f"{button.label}: {target}")
+    add(add(panel, "p"), "strong", f"{button.label}{' from' if button.name == 'rollback' else ':'} {target}")
     add(panel, "p", button.question, "why")
-    label = add(panel, "label", "Reason (optional)")
-    add(label, "input", type="text", name="reason", maxlength=REASON_MAX, autocomplete="off")
+    if button.warning:
+        add(panel, "p", button.warning, "notice warn")
+    label = add(panel, "label", "Reason" if button.needs_reason else "Reason (optional)")
+    field = add(label, "input", type="text", name="reason", maxlength=REASON_MAX, autocomplete="off")
+    if button.needs_reason:
+        field.attrib.update(required="", pattern=r".*\S.*")
     add(panel, "button", f"Confirm: {button.label.lower()}", f"button solid {button.css}")

@@ -8,7 +8,7 @@ from xml.etree.ElementTree import Element
 
 from attrs import evolve
 
-from bluegreen.core.record import Healthy, Record
+from bluegreen.core.record import Healthy, PauseReason, Record
 from bluegreen.dashboard.page import (
     Fragment,
     Layout,
@@ -34,7 +34,7 @@ from bluegreen.reports.latest import latest_attempt
 from bluegreen.reports.markup import add
 from bluegreen.reports.outline import history_grid, outline_of
 from bluegreen.views.availability import available_text
-from bluegreen.views.rollout import RolloutView
+from bluegreen.views.rollout import RevisionView, RolloutView
 
 
 class RolloutPage:
@@ -103,7 +103,9 @@ class RolloutPage:
             outline = evolve(outline, history=evolve(history, rows=history.rows[::-1]))
         sections = Element("div", id="sections")
         add_sections(sections, outline)
-        return [*notices, self._summary(row_of_view(view, record), view, outline.traffic), Fragment(sections)]
+        row = row_of_view(view, record)
+        buttons = [evolve(button, refusal=await self._source.refusal(handle, button)) for button in row.buttons]
+        return [*notices, self._summary(evolve(row, buttons=tuple(buttons)), view, outline.traffic), Fragment(sections)]
 
     def _no_supervisor(self, handle: RolloutHandle, record: Record | None) -> Fragment:
         is_idle = record is not None and isinstance(record.phase, Healthy)
@@ -127,18 +129,22 @@ class RolloutPage:
         if row.since:
             note.text = f"{note.text} · "
             add_time(note, row.since)
+        if row.revision:
+            card.set("data-release", f"{row.revision}/{row.attempt}")
+        if row.buttons:  # above all text that changes during a release, so that they stay in place
+            add_buttons(card, row, row.buttons, self._base)
         if traffic:
             add(card, "p", traffic, "traffic")
         # The advice for an inconclusive analysis names commands, for which this page has buttons with other names.
         add_message(card, sentence(row.message.partition(". Use promote to measure again")[0]))
         if view is not None:
             self._add_details(card, view)
-        if row.buttons:
-            add_buttons(card, row, row.buttons, self._base)
         return Fragment(card)
 
     def _add_details(self, card: Element, view: RolloutView) -> None:
-        if view.until is not None and view.phase != "Progressing":
+        # For other waits, such as an analysis, `until` is only the time of the next check.
+        has_end = view.reason == PauseReason.CLOCK or "; the window opens " in view.message
+        if has_end and view.until is not None and view.until > view.at:
             add_time(add(card, "p", "This wait ends ", "why until"), view.until)
         if view.paused:
             add(
@@ -150,14 +156,24 @@ class RolloutPage:
         if view.waived and view.phase != "Healthy":
             add(card, "p", f"Gates are waived: {view.waived}", "why waived")
         pair = add(card, "div", css="pair")
-        for revision in sorted(view.revisions, key=lambda revision: not revision.live_on):
-            if revision.live_on or revision.id == view.current:
-                role = "Live" if revision.live_on else "Preview" if revision.preview_on else "No traffic"
+        is_unknown = any(layer.error for layer in view.layers)
+        for revision in sorted(view.revisions, key=lambda revision: (not revision.live_on, revision.id != view.stable)):
+            if revision.live_on or revision.id == view.current or (is_unknown and revision.id == view.stable):
+                role = _role(revision, is_unknown=is_unknown)
                 tone = "quiet" if not revision.live_on else "good" if revision.available else "bad"
                 tile = add(pair, "div", css=f"tile {tone}")
                 add(tile, "span", f"{role} · revision {revision.ordinal}", "role")
                 add(tile, "strong", " ".join(revision.images) or revision.id)
                 add(tile, "span", f"{revision.id} · {available_text(revision)}", "sub")
+
+
+def _role(revision: RevisionView, *, is_unknown: bool) -> str:
+    """Return the caption of a revision's tile. `is_unknown` is True if a router cannot be observed."""
+    if revision.live_on:
+        return "Live"
+    if is_unknown:
+        return f"{'Stable' if 'stable' in revision.roles else 'New'}, traffic unknown"
+    return "Preview" if revision.preview_on else "No traffic"
 
 
 def _with_upcoming(gate: GateSection) -> GateSection:

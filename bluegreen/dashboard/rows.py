@@ -29,6 +29,7 @@ class RowGroup(StrEnum):
 
 
 _GROUPS: Final = {"Healthy": RowGroup.HEALTHY, "Degraded": RowGroup.DEGRADED, "Unknown": RowGroup.UNKNOWN}
+_SAVED: Final = {PROMOTION: "Promotion saved", WINDOW_GATE: "Override saved"}
 
 
 @frozen(cache_hash=True)
@@ -82,7 +83,8 @@ def row_of_view(view: RolloutView, record: Record | None) -> RolloutRow:
     """Return the row for a complete observation, which can be worse than the record."""
     images = {revision.id: " ".join(revision.images) for revision in view.revisions}
     row = row_of_record(view.namespace, view.name, record, images)
-    row = evolve(row, message=view.numbered(view.activity) or view.message_text(), lacks_supervisor=view.driver is None)
+    message = view.numbered(view.activity) or view.message_text()
+    row = evolve(row, message=message, buttons=buttons_for(record, view), lacks_supervisor=view.driver is None)
     if notice := outage_notice(view):
         return row.down("; ".join(filter(None, (notice.removeprefix("Down: "), view.cause))))
     if record is not None and view.phase != type(record.phase).__name__:
@@ -121,9 +123,9 @@ def _wait_status(record: Record, phase: Paused | Promoting) -> tuple[RowGroup, s
     if phase.reason is PauseReason.SPEC:
         return RowGroup.ACTION, "Paused"
     if record.approved(phase.gate):
-        return RowGroup.PROGRESS, "Promotion saved" if phase.gate == PROMOTION else "Approval saved"
+        return RowGroup.PROGRESS, _SAVED.get(phase.gate, "Approval saved")
     if phase.gate == WINDOW_GATE:
-        return RowGroup.PROGRESS, "Window closed"
+        return RowGroup.PROGRESS if phase.until else RowGroup.ACTION, "Window closed"
     if phase.reason is PauseReason.INCONCLUSIVE:
         return RowGroup.ACTION, "Inconclusive"
     if phase.reason is PauseReason.PERSON or phase.gate.startswith(APPROVAL_GATE_PREFIX):

@@ -8,6 +8,7 @@ from typing import Final, Protocol
 from attrs import frozen
 
 from bluegreen.core.record import Record
+from bluegreen.dashboard.buttons import Button
 from bluegreen.dashboard.rows import RolloutRow
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.deployment.stores.calendars import hold_line
@@ -51,6 +52,10 @@ class RolloutSource(Protocol):
     def watched_row(self, handle: RolloutHandle) -> RolloutRow | None:
         """Return the rollout's row if it is known without a request. It needs fewer permissions than an observation."""
         return None
+
+    async def refusal(self, handle: RolloutHandle, button: Button) -> str:
+        """Return why the user may not use a button, or an empty string if that is allowed or unknown."""
+        return ""
 
     async def with_measurements(self, handle: RolloutHandle, record: Record) -> Record:
         """Return the record with the measurements that are stored outside it. Raises `BackendError`."""

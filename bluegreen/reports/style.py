@@ -93,6 +93,10 @@ ul { margin: 0; padding-left: 20px; }
 .gap { color: var(--warn); }
 .row { fill: currentColor; stroke: currentColor; stroke-width: .6; vector-effect: non-scaling-stroke; }
 .band { fill: currentColor; opacity: .16; }
+@media (min-width: 641px) {
+  td[data-label="Router"], td[data-label="Preview"], td[data-label="Revision"], td[data-label="Role"] {
+    overflow-wrap: break-word; }
+}
 @media (max-width: 640px) {
   .minor { display: none; }
   .remark { flex-direction: column; gap: 2px; }

@@ -13,9 +13,11 @@ from bluegreen.backends.kubernetes.client.kinds import ANALYSIS_TEMPLATE, CONFIG
 from bluegreen.backends.kubernetes.configmap_records import RECORD_LABEL
 from bluegreen.controller.approvals import decisions, enforcement
 from bluegreen.controller.manager import ManagerOptions, run_manager
+from bluegreen.dashboard.buttons import Button
+from bluegreen.dashboard.permissions import Permissions
 from tests.backends.kubernetes.test_cli import bluegreen
-from tests.cli.dashboard.support import form_of, get, page_with, post, start_dashboard, text_of
-from tests.cli.support import Cli, Manifest
+from tests.cli.dashboard.support import form_of, get, page_with, post, text_of
+from tests.cli.support import Cli, Manifest, read_until
 from tests.controller.approvals.people import cluster_with_users, install, logged_in
 from tests.controller.installed import Kubectl
 from tests.controller.meter import meter
@@ -36,27 +38,30 @@ def cli(tmp_path: Path) -> Iterator[Cli]:
         process.communicate()
 
 
-async def start_as(user: str, kubectl: Kubectl, cli: Cli, monkeypatch: pytest.MonkeyPatch) -> str:
+async def start_as(user: str, kubectl: Kubectl, cli: Cli, monkeypatch: pytest.MonkeyPatch) -> None:
     """Start a dashboard with the permissions of `user`, in a context whose namespace is `shop`."""
     async with logged_in(kubectl, user):
         kubeconfig = kubectl.cluster.folder / f"as-{user}.kubeconfig"
     kubectl(f"--kubeconfig={kubeconfig}", "config", "set-context", "--current", "--namespace=shop")
     monkeypatch.setenv("KUBECONFIG", str(kubeconfig))
-    return await asyncio.to_thread(start_dashboard, cli, "--backend", "kubernetes")
+    cli.start("dashboard", "--no-open", "--backend", "kubernetes")
 
 
 async def promote_and_approve(world: World, admin: str, approver: str) -> Shop:
+    listed = f"{admin}?q=shop/shop"  # another release runs in the namespace `other` at the same time
     shop = await world.deploy()
-    await page_with(admin, "Healthy 1 shop shop Healthy")
+    await page_with(listed, "Healthy 1 shop shop Healthy")
     async with meter(1) as service:
         await world.make(ANALYSIS_TEMPLATE, "measured", spec={"metrics": [service.metric(count=2, interval="1s")]})
         analysis = {"templates": [{"templateName": "measured"}]}
         await shop.strategy(autoPromotionEnabled=False, prePromotionAnalysis=analysis)
         await world.api.patch(ROLLOUT_POLICY, "shop", "shop", {"spec": {"approvals": [{"gate": "business"}]}})
         await shop.release("v2")
-        overview = await page_with(admin, "Needs action 1 shop shop Ready to promote", "shop:v1 → shop:v2")
+        overview = await page_with(listed, "Needs action 1 shop shop Ready to promote", "shop:v1 → shop:v2")
     promote = form_of(overview, "promote")
     page = await page_with(f"{approver}rollouts/shop/shop", "success threshold 1", "Ready to promote")
+    assert "Promote, Abort: you need the role rollout-promoter in namespace shop." in text_of(page)
+    assert "<form" not in page
     assert page.count('class="point good"') == 2
     status, text = await post(f"{approver}rollouts/shop/shop", promote)
     assert (status, "the role rollout-promoter has the permission" in text) == (403, True)
@@ -75,11 +80,11 @@ async def promote_and_approve(world: World, admin: str, approver: str) -> Shop:
     page = await page_with(f"{admin}rollouts/shop/shop", "Rejected business", "Degraded")
     assert await shop.live() == "v2"
     assert (await post(f"{admin}rollouts/shop/shop", form_of(page, "retry")))[0] == 200
-    await page_with(admin, "Needs action 1 shop shop Needs approval")
+    await page_with(listed, "Needs action 1 shop shop Needs approval")
     return shop
 
 
-async def roll_back_without_a_controller(kubectl: Kubectl, manifest: Manifest, admin: str) -> None:
+async def release_without_a_controller(kubectl: Kubectl, manifest: Manifest) -> None:
     strategy = {"autoPromotionEnabled": False, "scaleDownDelaySeconds": 600}
     for image in ("shop:v1", "shop:v2"):
         words = (
@@ -90,6 +95,9 @@ async def roll_back_without_a_controller(kubectl: Kubectl, manifest: Manifest, a
             "paused",
         )
         await asyncio.to_thread(bluegreen, kubectl.cluster.kubeconfig, "other", *words)
+
+
+async def roll_back_without_a_controller(kubectl: Kubectl, admin: str) -> None:
     await page_with(admin, "shop other Ready to promote", "shop:v1 → shop:v2")
     url = f"{admin}rollouts/other/shop"
     status, text = await post(url, form_of(await page_with(url, "No supervisor is running"), "promote"))
@@ -103,6 +111,19 @@ async def roll_back_without_a_controller(kubectl: Kubectl, manifest: Manifest, a
     assert "stocktaking" not in await get(f"{admin}rollouts/shop/shop")
 
 
+async def check_permissions(kubectl: Kubectl) -> None:
+    buttons = [Button("any", "Any", "approve", gate=gate) for gate in ("", "approval/business", "window")]
+    for user, needed in (
+        ("pat", ["", "rollout-approver", ""]),
+        ("sam", ["rollout-promoter", "the verb approve on the gate business", ""]),
+        ("ann", ["rollout-promoter", "", "rollout-promoter"]),
+    ):
+        async with logged_in(kubectl, user) as api:
+            for button, text in zip(buttons, needed, strict=True):
+                refusal = await Permissions(api).refusal(ROLLOUT, "shop", "shop", button)
+                assert text in refusal if text else not refusal, (user, button.gate, refusal)
+
+
 async def test_it_follows_the_cluster_and_acts_with_the_permissions_of_its_user(
     cli: Cli, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -112,19 +133,26 @@ async def test_it_follows_the_cluster_and_acts_with_the_permissions_of_its_user(
     with cluster_with_users() as kubectl:
         install(kubectl, "--with", "approvals")
         options = ManagerOptions(str(kubectl.login(tmp_path)), instance="test", metrics_port=0, leader_elect=False)
-        admin = await start_as("admin", kubectl, cli, monkeypatch)
-        approver = await start_as("ann", kubectl, cli, monkeypatch)
+        for user in ("admin", "ann"):
+            await start_as(user, kubectl, cli, monkeypatch)
+        admin, approver = (read_until(process, "Dashboard: ").split()[-1] for process in cli.started)
         assert ", all namespaces<" in await page_with(admin, "No rollouts yet")
         assert ", namespace shop<" in await page_with(approver, "You may not list and watch configmaps")
         async with logged_in(kubectl, "admin") as api:
             with beside(run_manager(options)):
-                shop = await promote_and_approve(World(api, "shop", "test"), admin, approver)
-            await roll_back_without_a_controller(kubectl, manifest, admin)
+                shop, _ = await asyncio.gather(
+                    promote_and_approve(World(api, "shop", "test"), admin, approver),
+                    release_without_a_controller(kubectl, manifest),
+                )
+            await check_permissions(kubectl)
+            await roll_back_without_a_controller(kubectl, admin)
             metadata = {"name": "bluegreen-broken", "labels": {RECORD_LABEL: "broken"}}
             await api.create(CONFIG_MAP, "other", {"metadata": metadata, "data": {"record": json.dumps([])}})
             await api.create(ROLLOUT, "other", {"metadata": {"name": "argos"}, "spec": (await shop.get())["spec"]})
         await page_with(admin, "broken other Unreadable", "Not managed by the bluegreen controller", "shop shop")
         assert "broken" not in text_of(await get(approver))
         kubectl.cluster.kill_api_server()
-        await page_with(admin, "Cannot follow the cluster, so this list may be out of date", "shop other")
-        await page_with(f"{admin}rollouts/shop/shop", "only its last reported state is shown")
+        await asyncio.gather(
+            page_with(admin, "Cannot follow the cluster, so this list may be out of date", "shop other"),
+            page_with(f"{admin}rollouts/shop/shop", "only its last reported state is shown"),
+        )

@@ -2,24 +2,44 @@
 
 from __future__ import annotations
 
+from datetime import timedelta
+
 from attrs import evolve
 
 from bluegreen.core import commands
-from bluegreen.core.spec import OnFailure
+from bluegreen.core.snapshot import Unobserved
+from bluegreen.core.spec import OnFailure, Window, WindowKind
+from bluegreen.core.spec.windows import Calendar
 from bluegreen.dashboard.overview import Overview
+from bluegreen.dashboard.rollout_page import RolloutPage
 from bluegreen.dashboard.rows import RolloutRow, row_of_view, unreadable_row
 from bluegreen.dashboard.source import RolloutListing
 from bluegreen.reports.gates import gate_sections
-from bluegreen.views.rollout import view_of
+from bluegreen.views.rollout import RolloutView, view_of
 from tests.cli.dashboard.support import text_of
 from tests.core.decide.test_restrictions import Release
 from tests.reports.releases import content_of, measure, shop
 from tests.support.analyses import analysis, metric
-from tests.support.worlds import V2, Play, healthy
+from tests.support.worlds import V1, V2, Play, healthy
+
+
+def view_in(play: Play) -> RolloutView:
+    return view_of(play.rollout, play.record, play.look(), play.now, 1)
 
 
 def row_of(play: Play, name: str = "shop") -> RolloutRow:
-    return evolve(row_of_view(view_of(play.rollout, play.record, play.look(), play.now, 1), play.record), name=name)
+    return evolve(row_of_view(view_in(play), play.record), name=name)
+
+
+def summary_of(play: Play) -> str:
+    card = RolloutPage(None, "default", "shop", "/key/", "")._summary(row_of(play), view_in(play))
+    return text_of(f"<main>{card.html}</main>")
+
+
+def frozen_for_two_hours() -> Release:
+    play = Release()
+    play.calendars = (Calendar("sale", (Window(WindowKind.DENY, start=play.now, end=play.now + timedelta(hours=2)),)),)
+    return play.release("v2")
 
 
 def shown(play: Play) -> tuple[str, str, list[str]]:
@@ -44,10 +64,39 @@ def test_a_manual_pause_needs_action_until_its_promotion_is_saved() -> None:
     assert shown(play) == ("Healthy", "Healthy", [])
 
 
-def test_an_approval_needs_action_but_a_closed_window_does_not() -> None:
+def test_an_approval_needs_action_and_so_does_a_freeze_without_an_end() -> None:
     buttons = ["approve:approval/business", "reject:approval/business", "abort"]
     assert shown(restricted("approval")) == ("Needs action", "Needs approval", buttons)
-    assert shown(restricted("window")) == ("In progress", "Window closed", ["override:window", "abort"])
+    assert shown(restricted("window")) == ("Needs action", "Window closed", ["override:window", "abort"])
+    assert shown(frozen_for_two_hours()) == ("In progress", "Window closed", ["override:window", "abort"])
+
+
+def test_only_a_wait_with_a_known_end_shows_one() -> None:
+    assert "This wait ends" in summary_of(frozen_for_two_hours())
+    assert "This wait ends" in summary_of(Release(auto_promotion_seconds=900).release("v2"))
+    play = Release(pre_promotion_analysis=analysis(metric(count=200, interval_seconds=600))).release("v2")
+    measure(play, success_rate=[[1.0]])
+    assert view_in(play).until is not None
+    assert "This wait ends" not in summary_of(play)
+
+
+def test_the_buttons_precede_the_text_that_changes_during_a_release() -> None:
+    text = summary_of(frozen_for_two_hours())
+    assert text.index("Confirm: abort") < text.index("Promotion is denied")
+
+
+def test_a_rollback_names_its_target_and_warns_if_that_was_just_undone() -> None:
+    play = Release().release("v2")
+    assert f"Live traffic returns to revision 1 ({V1}), v1. Reason" in summary_of(play)
+    play.release("v1")
+    assert f"Live traffic returns to revision 2 ({V2}), v2. That revision was just undone." in summary_of(play)
+
+
+def test_the_stable_revision_is_shown_while_its_router_cannot_be_observed() -> None:
+    play = Release(auto_promotion_enabled=False).release("v2")
+    play.alter = lambda seen: evolve(seen, layers=(evolve(seen.layers[0], seen=Unobserved("edge", "forbidden")),))
+    assert "Stable, traffic unknown · revision 1 v1" in summary_of(play)
+    assert "New, traffic unknown · revision 2 v2" in summary_of(play)
 
 
 def test_the_window_of_a_calendar_is_listed_before_the_gates_that_follow_the_promotion() -> None:
@@ -80,7 +129,7 @@ def test_a_failed_release_can_be_retried_and_a_frozen_one_can_only_be_aborted() 
 def test_the_most_urgent_rollouts_come_first_and_the_filter_needs_no_script() -> None:
     rows = (
         row_of(healthy(), "a-healthy"),
-        row_of(restricted("window"), "b-waiting"),
+        row_of(frozen_for_two_hours(), "b-waiting"),
         unreadable_row("default", "c-broken", ValueError("hunter2")),
         row_of(shop(good=False), "d-failed"),
         row_of(restricted("approval"), "e-<!---->"),

@@ -34,7 +34,7 @@ def analysed(result: Path) -> dict[str, Any]:
 
 async def press(page: str, button: str, *texts: str) -> None:
     """Press a button as soon as the page has these texts."""
-    status, text = await post(page, form_of(await page_with(page, *texts), button))
+    status, text = await post(page, {**form_of(await page_with(page, *texts), button), "reason": "tested"})
     assert status == 200, text
 
 
@@ -55,8 +55,10 @@ async def test_each_button_takes_effect_without_a_supervisor(cli: Cli, manifest:
     await press(page, "retry", "Retry")
     await press(page, "skip:prePromotionAnalysis", "Skip gate")
     await page_with(page, "Window closed")
-    assert manifest.live() == "shop:v1"
-    await press(page, "override:window", "Override window")
+    override = form_of(await get(page), "override:window")
+    status, text = await post(page, {**override, "reason": " "})
+    assert (status, "Override window needs a reason" in text, manifest.live()) == (409, True, "shop:v1")
+    assert "Window override saved." in (await post(page, {**override, "reason": "hotfix"}))[1]
     await page_with(page, "shop Healthy", IDLE)
     assert manifest.live() == "shop:v2"
 

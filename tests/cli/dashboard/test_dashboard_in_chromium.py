@@ -139,8 +139,14 @@ async def abort_with_a_hostile_reason(tab: Tab, cli: Cli, url: str) -> None:
     await asyncio.to_thread(cli, "pause", "shop")
     await tab.until(shows("spec.paused is set"))
     assert await tab.value("document.activeElement.value") == HOSTILE, "an update keeps the focus and the text"
-    await submit(tab)
+    # From here on, every button has always just moved.
+    await tab.value("performance.now = () => 0; trackingButtons(() => byId('summary').style.marginTop = '40px')")
+    await tab.press("Enter")
     await tab.until("document.querySelector('#summary .badge').innerText == 'Degraded'")
+    await tab.until(f"{shows('Abort requested.')} && {LIVE}")
+    assert await tab.value("[7199, 3600, 59, 176460].map(duration)") == ["1 h 59 min", "1 h", "", "2 d 1 h"]
+    await tab.value("byId('summary').dataset.release = 'another/9'; refresh()")
+    assert not await tab.value(shows("Abort requested.")), "a result is not shown above another attempt"
     assert ("Aborted", HOSTILE) in history(cli)
     assert HOSTILE in await tab.value("all('[data-label=Reason]').map(cell => cell.textContent)")
     for address in (f"{url}rollouts/default/shop", url):
@@ -165,7 +171,7 @@ async def show_failures(tab: Tab, cli: Cli, url: str) -> None:
     assert log_of(tab) == []
     dashboard = cli.started[0]
     dashboard.terminate()  # with an open stream
-    await tab.until(shows("Connection lost"))
+    await tab.until(r"/Connection lost.* at [\d-]{10} [\d:]{8} UTC,/.test(document.body.innerText)")
     assert await asyncio.to_thread(dashboard.wait, PATIENCE_S) == 0
     assert url.split("/")[3] not in dashboard.stdout.read()
 
