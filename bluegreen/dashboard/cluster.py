@@ -7,6 +7,7 @@ observed only for the rollout whose page is open.
 from __future__ import annotations
 
 import asyncio
+import time
 from collections import defaultdict
 from collections.abc import AsyncGenerator, Mapping
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
@@ -21,8 +22,10 @@ from bluegreen.backends.kubernetes.client.kinds import (
     HASH_LABEL,
     RELEASE_CALENDAR,
     REPLICA_SET,
+    ROLLOUT_APPROVAL,
     ROLLOUT_LABEL,
     ROLLOUTS,
+    Kind,
     Object,
     labels_of,
 )
@@ -32,20 +35,25 @@ from bluegreen.controller.argo.takeover import is_written_by_argo
 from bluegreen.controller.status.parser import status_in
 from bluegreen.controller.status.record_condition import record_in
 from bluegreen.core.record import Promoting, Reason, Record
+from bluegreen.core.stored_text import APPROVAL_GATE_PREFIX, WINDOW_GATE
 from bluegreen.dashboard.buttons import Button
-from bluegreen.dashboard.permissions import Permissions
 from bluegreen.dashboard.rows import RolloutRow, RowGroup, row_of_record, unreadable_row
 from bluegreen.dashboard.source import READ_TIMEOUT_S, RolloutListing, RolloutSource, hold_lines
 from bluegreen.dashboard.watch import KindWatch
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.deployment.stores.cluster import ClusterRollout, ClusterRolloutStore, ControlledRollout
-from bluegreen.errors import RecordDamaged, SpecError
+from bluegreen.errors import BackendError, RecordDamaged, SpecError
 from bluegreen.manifests.calendars import calendar_of, first_problem
 from bluegreen.manifests.kinds.windows import DeclaredCalendar
 from bluegreen.views.rollout import images_of
 from bluegreen.views.text import plural
 
 _NOT_MANAGED: Final = "not managed by the bluegreen controller"
+_REVIEW_CACHE_S: Final = 30.0
+_REVIEW_TIMEOUT_S: Final = 2.0
+_REVIEW: Final = Kind(
+    "authorization.k8s.io/v1", "SelfSubjectAccessReview", "selfsubjectaccessreviews", namespaced=False
+)
 
 
 @frozen
@@ -181,6 +189,46 @@ class ClusterSource(RolloutSource):
             for item in watch.items.values()
         }
         return tuple(_with_revisions(item, revisions[key]) for key, item in rollouts.items())
+
+
+class Permissions:
+    """Checks the user's permissions on Rollout objects. If a check fails, its button stays enabled."""
+
+    def __init__(self, api: Api) -> None:
+        self._api = api
+        self._denials: dict[tuple[str, ...], tuple[float, bool]] = {}
+
+    async def refusal(self, kind: Kind, namespace: str, name: str, button: Button) -> str:
+        """Return why the user may not use this button, or an empty string."""
+        if button.gate.startswith(APPROVAL_GATE_PREFIX):
+            return await self._approval_refusal(namespace, button.gate.removeprefix(APPROVAL_GATE_PREFIX))
+        if not await self._is_denied(namespace, "patch", kind.group, kind.plural, "status", name):
+            return ""
+        # An override is a RolloutApproval if the policy has a rule for it, and an approver may be unable to read that.
+        if button.gate == WINDOW_GATE and not await self._approval_refusal(namespace, WINDOW_GATE):
+            return ""
+        return f"you need the role rollout-promoter in namespace {namespace}"
+
+    async def _approval_refusal(self, namespace: str, gate: str) -> str:
+        if await self._is_denied(namespace, "create", ROLLOUT_APPROVAL.group, ROLLOUT_APPROVAL.plural, "", ""):
+            return f"you need the role rollout-approver in namespace {namespace}"
+        if await self._is_denied(namespace, "approve", ROLLOUT_APPROVAL.group, "gates", "", gate):
+            return f"you need the verb approve on the gate {gate} in namespace {namespace}"
+        return ""
+
+    async def _is_denied(self, *request: str) -> bool:
+        """Review a request. It includes the object's name, because a Role can be limited to some names."""
+        if (known := self._denials.get(request)) and time.monotonic() < known[0]:
+            return known[1]
+        fields = dict(zip(("namespace", "verb", "group", "resource", "subresource", "name"), request, strict=True))
+        try:
+            async with asyncio.timeout(_REVIEW_TIMEOUT_S):
+                review = await self._api.create(_REVIEW, "", {"spec": {"resourceAttributes": fields}})
+        except (BackendError, TimeoutError):
+            review = {}
+        is_denied = (review.get("status") or {}).get("allowed") is False
+        self._denials[request] = (time.monotonic() + _REVIEW_CACHE_S, is_denied)
+        return is_denied
 
 
 def _with_revisions(item: _WatchedRollout, revisions: Mapping[str, _WatchedRevision]) -> RolloutRow:

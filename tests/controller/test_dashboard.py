@@ -14,7 +14,7 @@ from bluegreen.backends.kubernetes.configmap_records import RECORD_LABEL
 from bluegreen.controller.approvals import decisions, enforcement
 from bluegreen.controller.manager import ManagerOptions, run_manager
 from bluegreen.dashboard.buttons import Button
-from bluegreen.dashboard.permissions import Permissions
+from bluegreen.dashboard.cluster import Permissions
 from tests.backends.kubernetes.test_cli import bluegreen
 from tests.cli.dashboard.support import form_of, get, page_with, post, text_of
 from tests.cli.support import Cli, Manifest, read_until
