@@ -4,6 +4,7 @@ import pytest
 
 from bluegreen import Healthy, Paused, Progressing, Promoting
 from bluegreen.core import commands
+from bluegreen.core.outages import reports_outage
 from bluegreen.core.record import Reason
 from bluegreen.core.snapshot import NOTHING, Foreign, Shown
 from bluegreen.core.spec import OnFailure
@@ -17,9 +18,11 @@ def test_a_healthy_rollout_whose_replicas_are_all_gone_says_so_until_they_are_ba
     play.world.fail(V1)
     play.go(5)
     assert play.phase(Healthy).message == DARK
+    assert reports_outage(play.memory)
     play.world.recover(V1)
     play.go(5)
     assert play.phase(Healthy).message == ""
+    assert not reports_outage(play.memory)
 
 
 def test_a_release_that_waits_says_that_what_is_live_has_died() -> None:
