@@ -14,6 +14,8 @@ from bluegreen.deployment.stores.calendars import CalendarStore, LocalCalendarSt
 from bluegreen.deployment.stores.selection import open_store
 from bluegreen.errors import BackendError, PermanentBackendError
 
+_CANNOT_LIST = "this account may not list ConfigMaps, so it cannot see rollouts that run without the controller"
+
 
 @cache
 def store_of(common: CommonOptions) -> RolloutStore:
@@ -76,6 +78,40 @@ def _names_of(handle: RolloutHandle) -> tuple[str, ...]:
     return handle.name, handle.plain, f"{handle.namespace}/{handle.plain}"
 
 
+async def all_rollouts(common: CommonOptions) -> tuple[list[RolloutHandle], str]:
+    """Return the rollouts with and without a controller, and a notice if only those with one can be listed."""
+    store = store_of(common)
+    known, refusal = await _uncontrolled(store)
+    objects = await store.all_controlled()
+    if refusal and objects is None:
+        raise refusal
+    if objects:
+        known = sorted({handle.name: handle for handle in (*known, *objects)}.values(), key=lambda handle: handle.name)
+    return known, f"note: {_CANNOT_LIST}" if refusal else ""
+
+
+async def _uncontrolled(store: RolloutStore) -> tuple[list[RolloutHandle], PermanentBackendError | None]:
+    """Return the rollouts without a controller, or the API server's refusal. The controller's user roles get one."""
+    if store.backend != KUBERNETES:
+        return await store.all(), None
+    from bluegreen.backends.kubernetes.client.errors import Forbidden  # The Kubernetes client is slow to import.
+
+    try:
+        return await store.all(), None
+    except Forbidden as error:
+        return [], error
+
+
+def _kubectl_advice(handle: RolloutHandle) -> str:
+    from bluegreen.deployment.stores.cluster import ControlledRollout  # The Kubernetes client is slow to import.
+
+    assert isinstance(handle, ControlledRollout)
+    advice = "use kubectl argo rollouts instead, or the kubectl commands in the runbook"
+    if not handle.has_plugin:
+        advice = "use kubectl on rollouts.bluegreen.dev instead; to undo, apply the manifest of the earlier revision"
+    return f"{advice}. Changing its spec needs a role such as rollout-editor"
+
+
 async def find_any(common: CommonOptions, name: str | None) -> RolloutHandle:
     """Like `find`, but `name` can also be a Rollout object that a controller manages."""
     store = store_of(common)
@@ -98,12 +134,16 @@ async def find(common: CommonOptions, name: str | None) -> RolloutHandle:
     Raises `NoSuchRollout` with a message that lists the existing rollouts.
     """
     store = store_of(common)
-    known = await store.all()
-    if name and not any(name in _names_of(handle) for handle in known) and await store.controlled(name):
-        raise NoSuchRollout(
-            f"{name} is a Rollout object, which its controller manages: use kubectl argo rollouts instead, "
-            "or the kubectl commands in the runbook"
-        )
+    known, refusal = await _uncontrolled(store)
+    is_unknown = not any(name in _names_of(handle) for handle in known)
+    if name and is_unknown and (controlled := await store.controlled(name)):
+        raise NoSuchRollout(f"{name} is a Rollout object, which its controller manages: {_kubectl_advice(controlled)}")
+    if not known and (objects := await store.all_controlled()):
+        problem = f"no Rollout object named {name}" if name else "a Rollout object must be specified by name"
+        problem += f" in {store.where}; choose from: {', '.join(handle.name for handle in objects)}"
+        raise PermanentBackendError(problem, remedy=_CANNOT_LIST) if refusal else NoSuchRollout(problem)
+    if refusal:
+        raise refusal
     if not known:
         raise NoSuchRollout(f"no rollouts in {store.where}: start with bluegreen run -f FILE{store.hint}")
     names = ", ".join(handle.name for handle in known)

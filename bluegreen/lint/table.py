@@ -319,6 +319,12 @@ RULES: Final = (
         "correct the field's name or location",
     ),
     Rule(
+        "window-never-ends",
+        "each `deny` window of a policy",
+        "the window has neither `to` nor a schedule",
+        "add `to`, or use `bluegreen freeze`",
+    ),
+    Rule(
         "window-over",
         "`to` of each release window, and the clock",
         "the window is over",

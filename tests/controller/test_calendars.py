@@ -127,6 +127,9 @@ def test_run_needs_no_new_permission_and_obeys_a_freeze_once_it_can_read_it(
     install_calendars(own_cluster)
     assert "ALL namespaces" in bluegreen(admin, "freeze", "--why", "outage")
     assert "needs a ClusterRole" in bluegreen(restricted, "unfreeze", code=6)
+    misspelled = ("freeze", "--why", "outage", "-n", "shoop")
+    assert "no namespace shoop" in bluegreen(admin, *misspelled, code=2)
+    assert "cannot check that shoop exists" in bluegreen(restricted, *misspelled, code=6)
     assert run("v2").count("release calendars and freezes are ignored") == 1
 
     for body in yaml.safe_load_all(calendar_manifest("default", "bluegreen")):

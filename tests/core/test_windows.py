@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from bluegreen.codec import dump_rollout, load_rollout
 from bluegreen.core.gates import Release
-from bluegreen.core.restrictions.windows import WindowGate, closure, next_opening
+from bluegreen.core.restrictions.windows import SEARCH_STEPS, WindowGate, closure, search_opening
 from bluegreen.core.spec import ApprovalRule, OnDeadline, Window, WindowKind
 from bluegreen.core.spec.windows import Calendar
 from bluegreen.errors import SpecError
@@ -16,6 +16,11 @@ from tests.support.worlds import V1, rollout
 
 ALLOW, DENY = WindowKind.ALLOW, WindowKind.DENY
 HOUR = 3600
+
+
+def next_opening(calendars, now):
+    moment, is_open = search_opening(calendars, now, SEARCH_STEPS)
+    return moment if is_open else None
 
 
 def at(text):

@@ -50,7 +50,7 @@ def test_times_are_in_the_zone_unless_they_have_an_offset_and_a_last_date_is_inc
     [
         ("{from: 2090-01-01}", "kind", "write kind: allow or kind: deny"),
         ("{kind: deny, to: 2090-02-30}", "to", "a date or a time"),
-        ("{kind: deny, to: 9999-12-31}", "to", "a date or a time"),
+        ("{kind: deny, to: 9999-12-31}", "to", "from 1970 to 8999"),
         ("{kind: deny, from: 20900101}", "from", "a date or a time"),
         ("{kind: deny, from: 2090-01-02, to: 2090-01-01}", "to", "ends before it starts"),
         ("{kind: deny, timeZone: ../passwd}", "timeZone", "an IANA time zone"),
@@ -98,3 +98,24 @@ def test_a_selector_matches_as_in_kubernetes(operator: str, values: list[str], e
     assert [calendar.selects("shop", labels) for labels in ({"tier": "prod"}, {"tier": "test"}, {})] == expected
     assert not calendar.selects("other", {"tier": "prod"})
     assert (calendar.needs_labels("shop"), calendar.needs_labels("other")) == (True, False)
+
+
+def test_a_deny_window_without_an_end_gets_a_warning_in_a_policy_but_not_in_a_calendar() -> None:
+    windows = "{kind: deny}, {kind: deny, from: 2090-01-01}, {kind: allow}, {kind: deny, to: 2090-01-01}, "
+    windows += "{kind: deny, schedule: '0 0 * * *', duration: 1h}"
+    loaded = read_text(ROLLOUT % windows + OTHER % ("ReleaseCalendar", "{windows: [{kind: deny}]}"))
+    endless = [warning.path for warning in loaded.warnings if warning.rule == "window-never-ends"]
+    assert endless == [("spec", "policy", "windows", 0), ("spec", "policy", "windows", 1)]
+
+
+@pytest.mark.parametrize(
+    ("fields", "remedy"),
+    [
+        ("schedule: '0 16 * * fri-mon', duration: 1h", "a range cannot wrap around"),
+        ("schedule: '0 24 * * *', duration: 1h", "hours 0-23"),
+        ("schedule: '0 16 * *', duration: 1h", "use five fields"),
+    ],
+)
+def test_the_remedy_for_an_invalid_window_fits_the_mistake(fields: str, remedy: str) -> None:
+    with pytest.raises(ManifestError, match=remedy):
+        load(ROLLOUT % f"{{kind: deny, {fields}}}")

@@ -82,8 +82,8 @@ def paragraph(text: str) -> str:
 
 
 def is_required(option: click.Option) -> bool:
-    """Return True if the command fails without this option. `-f` checks that in its callback."""
-    return option.required or option.name == "files"
+    """Return True if the command fails without this option. A required `-f` checks that in its callback."""
+    return option.required or (option.name == "files" and option.callback is not None)
 
 
 def metavar(option: click.Option) -> str:

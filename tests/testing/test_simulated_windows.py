@@ -30,6 +30,7 @@ def test_a_simulated_release_waits_over_the_weekend_and_then_completes() -> None
     assert isinstance(trace.phase, Healthy)
     assert timedelta(hours=47.9) < trace.promotions[-1].at < timedelta(hours=48.1)
     assert not list(invariants.violations(trace))
+    assert "time (UTC)" in str(trace)
 
 
 @pytest.mark.parametrize(
@@ -44,6 +45,14 @@ def test_a_simulated_release_waits_over_the_weekend_and_then_completes() -> None
 def test_verify_finds_a_window_that_never_opens(windows: tuple[Window, ...], fault: str) -> None:
     evidence = Evidence(rollout_with(*windows), Assumptions.of("begins=2030-01-05T09:00"), {})
     assert [answer.fault for answer in check_windows(evidence)] == [fault]
+
+
+def test_verify_does_not_say_never_when_its_search_runs_out(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("bluegreen.testing.verification.questions.windows.SEARCH_STEPS", 10)
+    december = rollout_with(Window(WindowKind.DENY, "* * * 12 *", 60))
+    (answer,) = check_windows(Evidence(december, Assumptions.of("begins=2030-12-01T00:00"), {}))
+    assert answer.fault == "window-opening-unknown"
+    assert "stays closed at least until Sun 2030-12-01 00:10 UTC" in repr(answer)
 
 
 @pytest.mark.search

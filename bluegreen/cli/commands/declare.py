@@ -9,7 +9,7 @@ from collections.abc import Awaitable
 import click
 
 from bluegreen.cli.exit_codes import Exit
-from bluegreen.cli.lookup import find, store_of
+from bluegreen.cli.lookup import all_rollouts, find
 from bluegreen.cli.options import CommonOptions, command
 from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.release_command import release_command, save_and_follow
@@ -105,7 +105,8 @@ async def set_image(
 
 async def _reject_rollout_name(common: CommonOptions, argument: str) -> None:
     """Raise `CommandError` if the only argument is a rollout's name, which means that the image was left out."""
-    if argument in {name for handle in await store_of(common).all() for name in (handle.name, handle.plain)}:
+    handles, _ = await all_rollouts(common)
+    if argument in {name for handle in handles for name in (handle.name, handle.plain)}:
         message = f"{argument} is the name of a rollout, and no image was given"
         raise CommandError(f"{message}: use bluegreen set image {shlex.quote(argument)} IMAGE{common.flags}")
 

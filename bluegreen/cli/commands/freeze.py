@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 from contextlib import suppress
 from datetime import UTC, datetime, timedelta
@@ -17,7 +18,7 @@ from bluegreen.cli.output.screen import Screen
 from bluegreen.core.spec import JSON
 from bluegreen.core.spec.restriction_check import DESCRIPTION_MAX
 from bluegreen.core.units import UnitError, duration_s
-from bluegreen.deployment.stores.calendars import FREEZE, freeze_name, freeze_object, hold_line
+from bluegreen.deployment.stores.calendars import FREEZE, LocalCalendarStore, freeze_name, freeze_object, hold_line
 from bluegreen.errors import BackendError, CommandError
 from bluegreen.manifests.calendars import calendar_of, calendars_in_files
 from bluegreen.manifests.kinds.windows import TIME_EXAMPLES, DeclaredCalendar, parse_time
@@ -29,7 +30,7 @@ _NAMESPACE_HELP = "Kubernetes namespace. Default: all namespaces, whatever the n
 @click.command("freeze")
 @click.option("--why", metavar="TEXT", help="The reason, which every waiting rollout shows. Required without -f.")
 @click.option("--until", metavar="TIME", help=_UNTIL_HELP)
-@click.option("--for", "duration", metavar="DURATION", help="Length of the freeze, such as 90m or 48h.")
+@click.option("--for", "duration", metavar="DURATION", help="Length of the freeze, such as 90m, 12h or 2d.")
 @click.option(
     "-f", "--file", "files", metavar="FILE", multiple=True, help="Install this file's ReleaseCalendars on one machine."
 )
@@ -66,7 +67,9 @@ async def freeze(
         from bluegreen.deployment.stores.cluster_calendars import ClusterCalendarStore  # slow to import
 
         assert isinstance(store, ClusterCalendarStore)
-        await store.require_namespace(common.namespace)
+        if not await store.require_namespace(common.namespace):
+            problem = f"this account may not get namespaces, so it cannot check that {common.namespace} exists"
+            echo(f"warning: {problem}; a freeze of a misspelled namespace holds nothing", err=True)
     await store.save(body)
     ending = f"until {end:%a %Y-%m-%d %H:%M:%S} UTC" if end else "with no end"
     screen.echo(f"Froze {_scope(common)}, {ending}: {reason}")
@@ -94,7 +97,12 @@ async def unfreeze(common: CommonOptions, screen: Screen, files: tuple[str, ...]
     names = [entry.calendar.name for entry in _calendars_in(common, files, "delete")] if files else []
     removed = [name for name in names or [freeze_name(common.namespace)] if await store.remove(name)]
     for name in names:
-        screen.echo(f"{'Removed' if name in removed else 'There is no'} calendar {name} for {_scope(common)}")
+        assert isinstance(store, LocalCalendarStore)
+        others = store.files_with(name)
+        if name in removed or not others:
+            screen.echo(f"{'Removed' if name in removed else 'There is no'} calendar {name} for {_scope(common)}")
+        for path in others:
+            screen.echo(f"Calendar {name} is in {path}, which freeze -f did not install: edit or delete that file")
     if not names:
         screen.echo(f"{'Ended the' if removed else 'There is no'} freeze of {_scope(common)}")
     _result(common, screen, removed=removed, stillHeld=await _holds(common, screen, "Still held"))
@@ -112,8 +120,9 @@ def _end(until: str | None, duration: str | None) -> datetime | None:
     if until is not None and duration is not None:
         raise click.UsageError("pass either --until or --for, not both")
     if duration is not None:
+        in_hours = re.sub("^([0-9]{1,4})d", lambda days: f"{int(days[1]) * 24}h", duration)
         try:
-            end = (now + timedelta(seconds=duration_s(duration))).replace(microsecond=0)
+            end = (now + timedelta(seconds=duration_s(in_hours))).replace(microsecond=0)
         except UnitError as error:
             raise click.UsageError(f"--for: {error}; {error.remedy}") from None
     elif until is not None:
@@ -123,6 +132,8 @@ def _end(until: str | None, duration: str | None) -> datetime | None:
             raise click.UsageError(f"--until: {until!r} is not a date or a time; {TIME_EXAMPLES}") from None
     else:
         return None
+    if end.year >= 9000:
+        raise click.UsageError("--until: the year must be from 1970 to 8999; omit --until for a freeze with no end")
     if end <= now:
         raise click.UsageError(f"the freeze would end in the past, at {end:%Y-%m-%d %H:%M:%S} UTC")
     return end

@@ -12,7 +12,7 @@ import click
 from attrs import evolve
 
 from bluegreen.cli.exit_codes import Exit
-from bluegreen.cli.lookup import copy_notice, find, find_any, hold_notices, store_of
+from bluegreen.cli.lookup import all_rollouts, copy_notice, find, find_any, hold_notices, store_of
 from bluegreen.cli.options import LOCAL, CommonOptions, command, timeout_option
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.plain import echo
@@ -103,9 +103,13 @@ async def list_(common: CommonOptions, screen: Screen) -> Exit:
 
     IMAGE and AVAILABLE describe the revision with live traffic. PHASE is Down if that traffic reaches no replica.
 
+    On a cluster, the list includes the Rollout objects that bluegreen's controller manages.
+
     Example: bluegreen list
     """
-    handles = await store_of(common).all()
+    handles, incomplete = await all_rollouts(common)
+    if incomplete:
+        echo(incomplete, err=True)
     rows = [await _row(handle) for handle in handles]
     if screen.output is not OutputFormat.TEXT:
         screen.data(rows)

@@ -12,6 +12,7 @@ from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.lookup import backend_line, find, find_any
 from bluegreen.cli.options import CommonOptions, reconciling_command, timeout_option
 from bluegreen.cli.output.screen import Screen
+from bluegreen.cli.release.aborted_undo import warn_of_aborted_undo
 from bluegreen.cli.release.release_command import current_revision, release_command, save_and_follow
 from bluegreen.core import commands
 from bluegreen.core.spec import RevisionId
@@ -104,6 +105,8 @@ async def abort(
 
     After a release has finished, traffic returns to the previous revision, if that revision is still running.
 
+    If the release was an undo or a revert, the revision that was undone gets the traffic, and the command warns.
+
     Example: bluegreen abort shop --why "errors at the checkout"
     """
     order = partial(OperatorCommand, "abort", reason=why)
@@ -183,18 +186,25 @@ async def _act(
     `confirmation` is printed once the command is saved.
     """
     handle = await find_any(common, name)
-    if handle.is_controlled:
-        from bluegreen.cli.release.controlled import released_revision, request_and_follow  # slow to import
-
-        target = await _revision_id(handle, revision) if revision else await released_revision(handle, goal)
-        return await request_and_follow(common, screen, handle, order_for(target), goal, timeout_s)
+    order: OperatorCommand | None = None
 
     async def save(engine: Engine) -> RevisionId:
+        nonlocal order
         order = order_for(await _revision_id(handle, revision) if revision else await current_revision(handle, engine))
         await send_command(handle, order.name, order.revision, gate=order.gate, reason=order.reason)
         return order.revision
 
-    return await save_and_follow(common, screen, handle, save, confirmation, goal, timeout_s)
+    if handle.is_controlled:
+        from bluegreen.cli.release.controlled import released_revision, request_and_follow  # slow to import
+
+        target = await _revision_id(handle, revision) if revision else await released_revision(handle, goal)
+        order = order_for(target)
+        code = await request_and_follow(common, screen, handle, order, goal, timeout_s)
+    else:
+        code = await save_and_follow(common, screen, handle, save, confirmation, goal, timeout_s)
+    if order is not None and order.name == "abort":
+        await warn_of_aborted_undo(common, handle, order.revision)
+    return code
 
 
 async def _revision_id(handle: RolloutHandle, number_or_id: str) -> RevisionId:

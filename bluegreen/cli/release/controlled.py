@@ -67,8 +67,10 @@ async def request_and_follow(
     if isinstance(receipt, ApprovalReceipt):
         verb = "approves" if receipt.approved else "rejects"
         screen.echo(f"Created RolloutApproval {receipt.name}: {receipt.approver} {verb} gate {receipt.gate}.")
+        if receipt.is_repeated:
+            screen.echo(f"{receipt.approver} has already approved this gate in this attempt. Each user counts once.")
         goal = evolve(goal, rollback=not receipt.approved and receipt.gate != WINDOW_GATE)
-    else:
+    elif not receipt.no_effect:
         screen.echo(f"Sent the {order.name} request for revision {order.revision}.")
     with StopSignal(timeout_s) as stop:
         follower = Follower(handle, await RolloutObject.read(handle), screen, stop)

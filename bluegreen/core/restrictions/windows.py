@@ -27,7 +27,7 @@ GATE_STEPS: Final = 100
 Each step evaluates every schedule, so this is divided by their number: a slow decision delays a controller's others.
 """
 SEARCH_STEPS: Final = 20_000
-"""Maximum number of closed periods that `next_opening` steps over."""
+"""Maximum number of closed periods that `verify` steps over."""
 
 
 @frozen
@@ -61,14 +61,11 @@ def closure(calendars: Sequence[Calendar], now: datetime) -> Closure | None:
     return max((found for calendar in calendars for found in _closures(calendar, now)), key=_end, default=None)
 
 
-def next_opening(calendars: Sequence[Calendar], now: datetime) -> datetime | None:
-    """Return the first time from `now` on at which promotions are allowed, or None if the search finds none."""
-    moment, is_open = _search(calendars, now, SEARCH_STEPS)
-    return moment if is_open else None
+def search_opening(calendars: Sequence[Calendar], now: datetime, steps: int) -> tuple[datetime | None, bool]:
+    """Step over closed periods. Return the time reached, or None for never, and whether it is known to be open.
 
-
-def _search(calendars: Sequence[Calendar], now: datetime, steps: int) -> tuple[datetime | None, bool]:
-    """Step over closed periods. Return the time reached, or None for never, and whether it is known to be open."""
+    The search gives up after `steps` periods, or beyond `HORIZON`.
+    """
     moment = now
     limit = now + HORIZON
     for _ in range(steps):
@@ -164,7 +161,7 @@ class WindowGate:
         if closed is None:
             return None
         schedules = sum(bool(window.schedule) for calendar in calendars for window in calendar.windows)
-        moment, is_open = _search(calendars, now, max(GATE_STEPS // max(schedules, 1), 2))
+        moment, is_open = search_opening(calendars, now, max(GATE_STEPS // max(schedules, 1), 2))
         message = f"promotion is {closed.reason}"
         if moment is None:
             return CannotSay(f"{message}; no opening is scheduled")

@@ -98,6 +98,10 @@ def _schedule_faults(window: Window) -> Iterator[_Fault]:
     try:
         if len(window.schedule.split()) != 5 or len(window.schedule) > DESCRIPTION_MAX:
             raise CronSimError("wrong number of fields")
+        remedy = (
+            "use minutes 0-59, hours 0-23, days 1-31 that the month has, months 1-12 and weekdays 0-7 or mon to sun"
+        )
+        remedy += "; a range cannot wrap around, so write fri-mon as fri,sat,sun,mon" if "-" in window.schedule else ""
         next(CronSim(window.schedule, datetime(2000, 1, 1, tzinfo=UTC)))
     except (CronSimError, ValueError, StopIteration) as error:
         yield "schedule", f"invalid cron schedule: {str(error).lower() or 'it matches no date'}", remedy

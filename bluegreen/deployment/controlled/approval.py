@@ -4,6 +4,9 @@ from __future__ import annotations
 
 from typing import Final
 
+from attrs import evolve
+
+from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import Forbidden, NotInstalled, Refused
 from bluegreen.backends.kubernetes.client.kinds import ROLLOUT_APPROVAL, Kind
 from bluegreen.core import commands
@@ -37,14 +40,19 @@ def rule_for(order: OperatorCommand, rollout: Rollout | None, record: Record) ->
     return rule
 
 
+async def kubernetes_user(api: Api) -> str:
+    """Return the name under which the API server knows this client."""
+    review = await api.create(_SELF_REVIEW, "", {})
+    return str(review["status"]["userInfo"]["username"])
+
+
 async def create_approval(
     current: RolloutObject, order: OperatorCommand, rule: ApprovalRule, *, is_declared: bool
 ) -> ApprovalReceipt:
     """Create the RolloutApproval for the current attempt. `is_declared` is False if `rule` is only assumed."""
     _check_open(current, order, rule)
     metadata = current.body["metadata"]
-    review = await current.api.create(_SELF_REVIEW, "", {})
-    approver = str(review["status"]["userInfo"]["username"])
+    approver = await kubernetes_user(current.api)
     spec = {
         "rollout": metadata["name"],
         "revision": order.revision,
@@ -66,7 +74,9 @@ async def create_approval(
         raise PermanentBackendError(problem, remedy=remedy) from error
     needed = rule.min_approvals if is_declared else None
     name = created["metadata"]["name"]
-    return ApprovalReceipt(current.record.attempt, name, rule.gate, approver, order.name == "approve", needed)
+    receipt = ApprovalReceipt(current.record.attempt, name, rule.gate, approver, order.name == "approve", needed)
+    # A repeated approval is still created, because the earlier object may have been deleted or may no longer count.
+    return evolve(receipt, is_repeated=receipt.approved and approver in receipt.approvers(current.record))
 
 
 def _check_open(current: RolloutObject, order: OperatorCommand, rule: ApprovalRule) -> None:

@@ -26,16 +26,20 @@ _RECORDED = "The controller has recorded the request."
 class RequestReceipt:
     """A request in the Rollout's status. `id` is empty if none was needed, because the same one was made before.
 
-    `record_json` is the record that the request was validated against.
+    `record_json` is the record that the request was validated against. `no_effect` explains why nothing was sent, if
+    the request would change nothing and no other one waits.
     """
 
     attempt: int
     id: str = ""
     record_json: str = ""
     has_argo_form: bool = False
+    no_effect: str = ""
 
     async def confirmation(self, current: RolloutObject) -> str | None:
         """Return a sentence that confirms the request, or None while it waits. Raises `IllegalCommand` if ignored."""
+        if self.no_effect:
+            return self.no_effect
         if not self.id:
             _, results = carry_out_requests(current.body, current.record, datetime.now(UTC))
             return None if any(result.changed for result in results) else _RECORDED
@@ -68,7 +72,10 @@ class RequestReceipt:
 
 @frozen
 class ApprovalReceipt:
-    """A RolloutApproval named `name`. `needed` is the rule's `minApprovals`, or None if the rule cannot be read."""
+    """A RolloutApproval named `name`. `needed` is the rule's `minApprovals`, or None if the rule cannot be read.
+
+    `is_repeated` is True if the same user had approved before.
+    """
 
     attempt: int
     name: str
@@ -76,6 +83,7 @@ class ApprovalReceipt:
     approver: str
     approved: bool
     needed: int | None
+    is_repeated: bool = False
 
     async def confirmation(self, current: RolloutObject) -> str | None:
         """Return a sentence that confirms the decision, or None while the controller has not counted it.
@@ -83,7 +91,7 @@ class ApprovalReceipt:
         Raises `IllegalCommand` if the controller reports that the decision does not count.
         """
         record = current.record
-        if self.approved and self.approver in (approvers := self._approvers(record)):
+        if self.approved and self.approver in (approvers := self.approvers(record)):
             count = f"{len(approvers)} of {self.needed}" if self.needed else str(len(approvers))
             noun = "approval" if (self.needed or len(approvers)) == 1 else "approvals"
             return f"Gate {self.gate} has {count} {noun}: {', '.join(approvers)}."
@@ -101,7 +109,8 @@ class ApprovalReceipt:
             if status.get("phase") == "Ignored":
                 raise IllegalCommand(f"RolloutApproval {self.name} does not count: {status.get('message')}")
 
-    def _approvers(self, record: Record) -> list[str]:
+    def approvers(self, record: Record) -> list[str]:
+        """Return the users whose approval of this gate and attempt is in the record."""
         key = (stored_text.APPROVER_PREFIX + self.gate, self.attempt)
         return sorted({entry.by for entry in record.approvals if (entry.gate, entry.attempt) == key})
 

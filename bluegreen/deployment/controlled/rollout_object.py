@@ -47,10 +47,9 @@ class RolloutObject:
             raise NoSuchRollout(f"Rollout {handle.name} was deleted")
         record = record_in(body)
         if record is None or is_written_by_argo(body):
-            raise NotManaged(
-                f"{handle.name} is a Rollout object that bluegreen's controller does not manage: start that "
-                "controller, or use kubectl argo rollouts if Argo's controller manages it"
-            )
+            argo = ", or use kubectl argo rollouts if Argo's controller manages it" if handle.has_plugin else ""
+            problem = f"{handle.name} is a Rollout object that bluegreen's controller does not manage"
+            raise NotManaged(f"{problem}: start that controller{argo}")
         return RolloutObject(api, handle.kind, body, record)
 
     @property

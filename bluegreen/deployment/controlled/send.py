@@ -2,24 +2,32 @@
 
 from __future__ import annotations
 
+import asyncio
 import secrets
 from contextlib import suppress
 from datetime import UTC, datetime
+from typing import Final
 
+from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import Forbidden
 from bluegreen.controller.status.client_requests import argo_fields, carry_out_requests
 from bluegreen.controller.status.command_requests import CommandRequest
 from bluegreen.controller.status.parser import conditions_in
 from bluegreen.controller.status.record_condition import record_text
 from bluegreen.core.history import WHY_MAX
+from bluegreen.core.record import Record
 from bluegreen.core.spec import Rollout
+from bluegreen.core.stored_text import FIRST_DEPLOYMENT
 from bluegreen.deployment.commands import OperatorCommand, cannot_reject
-from bluegreen.deployment.controlled.approval import create_approval, rule_for
+from bluegreen.deployment.controlled.approval import create_approval, kubernetes_user, rule_for
 from bluegreen.deployment.controlled.receipt import Receipt, RequestReceipt
 from bluegreen.deployment.controlled.rollout_object import RolloutObject, server_message
 from bluegreen.deployment.run import user
 from bluegreen.deployment.stores.base import RolloutHandle
-from bluegreen.errors import Conflict, PermanentBackendError, SpecError
+from bluegreen.errors import BluegreenError, Conflict, PermanentBackendError, SpecError
+
+USER_NAME_S: Final = 1.0
+"""How long, in seconds, a request waits for the Kubernetes user name."""
 
 
 async def send_to_controller(handle: RolloutHandle, order: OperatorCommand) -> Receipt:
@@ -33,9 +41,10 @@ async def send_to_controller(handle: RolloutHandle, order: OperatorCommand) -> R
             return await create_approval(current, order, rule, is_declared=rollout is not None)
         if order.name == "reject":
             raise cannot_reject(order.gate)
+    by = await _requester((await RolloutObject.read(handle)).api)
     while True:
         try:
-            return await _leave_request(await RolloutObject.read(handle), order, rollout)
+            return await _leave_request(await RolloutObject.read(handle), order, rollout, by)
         except Conflict:
             continue
         except Forbidden as error:
@@ -43,13 +52,31 @@ async def send_to_controller(handle: RolloutHandle, order: OperatorCommand) -> R
             raise PermanentBackendError(problem, remedy="the role rollout-promoter has the permission") from error
 
 
-async def _leave_request(current: RolloutObject, order: OperatorCommand, rollout: Rollout | None) -> Receipt:
+async def _requester(api: Api) -> str:
+    """Return the Kubernetes user name, or the operating system's if the API server does not provide it at once."""
+    with suppress(BluegreenError, TimeoutError, KeyError, TypeError):
+        async with asyncio.timeout(USER_NAME_S):
+            return await kubernetes_user(api)
+    return user()
+
+
+def _no_effect(order: OperatorCommand, record: Record) -> str:
+    waiver = record.waived()
+    if order.name != "promote-full" or waiver is None:
+        return f"The {order.name} request has no effect, because the release is already in the requested state."
+    attempt = "a first deployment" if waiver.why == FIRST_DEPLOYMENT else "this attempt"
+    return (
+        f"The request has no effect: {attempt} already skips what --full does, and --full skips no approval or window."
+    )
+
+
+async def _leave_request(current: RolloutObject, order: OperatorCommand, rollout: Rollout | None, by: str) -> Receipt:
     """Add the request to those that wait, unless it would have no effect. Raises `Conflict` if the object changed."""
     record = current.record
     now = datetime.now(UTC)
     attempt = record.attempt if order.attempt is None else order.attempt
     reason = order.reason[:WHY_MAX]
-    request = CommandRequest(secrets.token_hex(4), order.name, order.revision, attempt, order.gate, user(), reason)
+    request = CommandRequest(secrets.token_hex(4), order.name, order.revision, attempt, order.gate, by, reason)
     fields = argo_fields(request, record) if request.is_for(record) else {}
     change = {**fields, "conditions": [*conditions_in(current.body), request.condition(now)]}
     requested = {**current.body, "status": {**current.body["status"], **change}}
@@ -58,6 +85,7 @@ async def _leave_request(current: RolloutObject, order: OperatorCommand, rollout
     if result.error is not None:
         raise result.error
     if not result.changed:
-        return RequestReceipt(attempt)
+        others_wait = any(other.changed for other in results)
+        return RequestReceipt(attempt, no_effect="" if others_wait else _no_effect(order, record))
     await current.patch_status(change)
     return RequestReceipt(attempt, request.id, record_text(current.body), has_argo_form=bool(fields))

@@ -150,6 +150,10 @@ class RolloutStore(Protocol):
         """Return a read-only handle to the named rollout if a controller manages it, otherwise None."""
         return None
 
+    async def all_controlled(self) -> list[RolloutHandle] | None:
+        """Return the rollouts that bluegreen's controller manages, or None if Rollout objects cannot be listed."""
+        return None
+
     def handle_for(self, rollout: Rollout) -> RolloutHandle:
         """Return a handle to the rollout, which does not have to be in the store yet."""
 

@@ -77,3 +77,7 @@ class LocalCalendarStore(CalendarStore):
 
     async def remove(self, name: str) -> bool:
         return self._files.remove(name)
+
+    def files_with(self, name: str) -> list[Path]:
+        """Return the files that declare a calendar with this name, including those that `save` did not write."""
+        return self._files.files_with(name)

@@ -18,7 +18,16 @@ from bluegreen.backends import kubernetes
 from bluegreen.backends.kubernetes import Connection
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import AlreadyExists, Forbidden, NotFound
-from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, POD, ROLLOUTS, SERVICE, Kind, Object, labels_of
+from bluegreen.backends.kubernetes.client.kinds import (
+    HASH_LABEL,
+    POD,
+    ROLLOUT,
+    ROLLOUTS,
+    SERVICE,
+    Kind,
+    Object,
+    labels_of,
+)
 from bluegreen.backends.kubernetes.preflight import object_warnings
 from bluegreen.backends.kubernetes.rollout_client import RolloutClient
 from bluegreen.backends.kubernetes.services import creatable_fields, create_service, service_names
@@ -85,6 +94,17 @@ class ClusterRolloutStore(RolloutStore):
                 await (await self.connection()).api.get(kind, namespace, plain)
                 return ControlledRollout(self, kind, plain, namespace)
         return None
+
+    async def all_controlled(self) -> list[RolloutHandle] | None:
+        api = (await self.connection()).api
+        namespace = await self.namespace()
+        handles: list[RolloutHandle] | None = None
+        for kind in ROLLOUTS:
+            with suppress(NotFound, Forbidden):
+                bodies, _ = await api.list(kind, namespace)
+                names = [body["metadata"]["name"] for body in bodies if _has_controller(body)]
+                handles = [*(handles or ()), *(ControlledRollout(self, kind, name, namespace) for name in names)]
+        return handles
 
     def handle_for(self, rollout: Rollout) -> RolloutHandle:
         return ClusterRollout(self, rollout.name, rollout.namespace)
@@ -190,6 +210,14 @@ class ClusterRolloutStore(RolloutStore):
         local = evolve(rollout.policy.local, folder="")  # A local directory has no meaning in a cluster.
         rollout = evolve(rollout, policy=evolve(rollout.policy, local=local))
         return evolve(rollout, namespace=await self.namespace()) if rollout.namespace == DEFAULT else rollout
+
+
+def _has_controller(body: Object) -> bool:
+    """Return True if bluegreen's controller manages this Rollout object."""
+    from bluegreen.controller.argo.takeover import is_written_by_argo  # slow to import
+    from bluegreen.controller.status.record_condition import record_text
+
+    return bool(record_text(body)) and not is_written_by_argo(body)
 
 
 def _new_service(declared: ManifestObject, rollout: Rollout, stable: str) -> Object:
@@ -318,6 +346,11 @@ class ControlledRollout(ClusterRollout):
 
     async def driver(self) -> str:
         return "its controller"
+
+    @property
+    def has_plugin(self) -> bool:
+        """True if `kubectl argo rollouts` works on this kind of Rollout."""
+        return self.kind == ROLLOUT
 
     async def api(self) -> Api:
         """Return the client for the cluster, which has the user's own permissions."""

@@ -37,13 +37,15 @@ class ClusterCalendarStore(CalendarStore):
                 calendars = [entry for entry in calendars if entry.selects(namespace, labels)]
         return calendars, list(listed.invalid)
 
-    async def require_namespace(self, namespace: str) -> None:
-        """Raise `CommandError` if the namespace is known not to exist. A freeze of it would hold nothing."""
+    async def require_namespace(self, namespace: str) -> bool:
+        """Raise `CommandError` if the namespace is known not to exist. Return False if that cannot be checked."""
         try:
-            with suppress(Forbidden):
-                await namespace_labels(self._api, namespace)
+            await namespace_labels(self._api, namespace)
+        except Forbidden:
+            return False
         except NotFound:
             raise CommandError(f"the cluster has no namespace {namespace}; nothing was frozen") from None
+        return True
 
     async def save(self, body: Mapping[str, JSON]) -> None:
         if not await is_installed(self._api):

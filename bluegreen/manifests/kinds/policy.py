@@ -16,7 +16,7 @@ from bluegreen.manifests.analysis.metric_rules import SettingsByMetric, default_
 from bluegreen.manifests.kinds.approvals import approvals
 from bluegreen.manifests.kinds.hooks import hooks
 from bluegreen.manifests.kinds.notify import notify
-from bluegreen.manifests.kinds.windows import windows
+from bluegreen.manifests.kinds.windows import policy_windows
 from bluegreen.manifests.schema.fields import (
     Field,
     Reader,
@@ -215,7 +215,7 @@ POLICY: Mapping[str, Reader] = {
     "gates": _gates,
     "approvals": approvals,
     "notify": notify,
-    "windows": windows,
+    "windows": policy_windows,
     "hooks": hooks,
     "metrics": metric_settings,
 }

@@ -74,7 +74,7 @@ def parse_time(value: str, zone: tzinfo, *, is_end: bool = False) -> datetime:
     """Parse a date, or a date and time, and return it in UTC. A value without an offset is a local time in `zone`.
 
     A date means the start of that day, or with `is_end` the start of the next day. Raises `ValueError` if the value is
-    invalid.
+    invalid. A time beyond the range of `datetime` becomes its first or last time, which validation then refuses.
     """
     if not re.fullmatch(TIME_PATTERN, value):
         raise ValueError("not a date or a time")
@@ -84,7 +84,7 @@ def parse_time(value: str, zone: tzinfo, *, is_end: bool = False) -> datetime:
             parsed += timedelta(days=1)
         return parsed.replace(tzinfo=parsed.tzinfo or zone, microsecond=0).astimezone(UTC)
     except OverflowError:
-        raise ValueError("the date is out of range") from None
+        return datetime.max.replace(tzinfo=UTC) if value.startswith("9") else datetime.min.replace(tzinfo=UTC)
 
 
 def windows(at: Field) -> tuple[Window, ...]:
@@ -92,6 +92,17 @@ def windows(at: Field) -> tuple[Window, ...]:
     read = items(at, _window)
     if len(read) < len(at.value):
         raise Unreadable  # later errors would have the wrong index
+    return read
+
+
+def policy_windows(at: Field) -> tuple[Window, ...]:
+    """Read a policy's windows, and warn about a `deny` without an end. In a calendar, that is an ordinary freeze."""
+    read = windows(at)
+    for index, window in enumerate(read):
+        if window.kind is WindowKind.DENY and not window.schedule and window.end is None:
+            message = "this deny window has no end, so once it is active, every promotion needs an override"
+            remedy = "add to, or a schedule and a duration; for a temporary hold, use bluegreen freeze"
+            at.descend((index,)).warn(message, remedy, rule="window-never-ends")
     return read
 
 

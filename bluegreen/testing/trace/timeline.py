@@ -81,7 +81,8 @@ def timeline_lines(
 
     `begins_at` is the wall-clock time at which the simulation started. If it is given, the rows show wall-clock times.
     """
-    cells = [("time", "phase", "live traffic", "available", "why")]
+    zone = f" ({begins_at.tzinfo})" if begins_at and begins_at.tzinfo else ""
+    cells = [(f"time{zone}", "phase", "live traffic", "available", "why")]
     for row in timeline_rows(moments, names):
         why = f"{row.who}: {row.why}" if row.who else row.why
         at = format_clock(row.at.total_seconds())

@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 import pytest
@@ -71,6 +72,22 @@ def test_both_commands_can_be_repeated_and_unfreeze_leaves_other_calendars(tmp_p
     assert invoke(state, "unfreeze", "-f", str(file)) == {**scope, "removed": ["holidays"], "stillHeld": []}
 
 
+def test_a_freeze_can_last_for_days(tmp_path: Path) -> None:
+    before = datetime.now(UTC).replace(microsecond=0)
+    end = datetime.fromisoformat(str(invoke(tmp_path, "freeze", "--why", "x", "--for", "2d12h")["until"]))
+    assert before <= end - timedelta(hours=60) <= datetime.now(UTC)
+
+
+def test_unfreeze_names_the_file_of_a_calendar_that_it_did_not_install(tmp_path: Path) -> None:
+    company = tmp_path / "calendars" / "company.yaml"
+    company.parent.mkdir()
+    company.write_text(HOLIDAYS)
+    output = CliRunner().invoke(program, ["unfreeze", "-f", str(company), "--state-dir", str(tmp_path)]).output
+    assert f"Calendar holidays is in {company}" in output
+    assert "There is no" not in output
+    assert company.exists()
+
+
 @pytest.mark.parametrize(
     ("words", "error"),
     [
@@ -80,6 +97,7 @@ def test_both_commands_can_be_repeated_and_unfreeze_leaves_other_calendars(tmp_p
         (("--why", "x", "--for", "2"), "write 2s"),
         (("--why", "x", "--for", "2h", "--until", "2090-01-01"), "not both"),
         (("--why", "x", "--until", "9500-01-01"), "from 1970 to 8999"),
+        (("--why", "x", "--until", "9999-12-31"), "omit --until"),
     ],
 )
 def test_bad_options_freeze_nothing(tmp_path: Path, words: tuple[str, ...], error: str) -> None:

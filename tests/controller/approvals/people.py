@@ -99,7 +99,7 @@ class Users:
 
     async def run(self, user, *words, code=0):
         async with logged_in(self.kubectl, user):
-            environment = {"KUBECONFIG": str(self.kubectl.cluster.folder / f"as-{user}.kubeconfig"), "LOGNAME": user}
+            environment = {"KUBECONFIG": str(self.kubectl.cluster.folder / f"as-{user}.kubeconfig"), "LOGNAME": "os"}
         arguments = [*words, "--backend", "kubernetes", "-n", "shop"]
         result = await asyncio.to_thread(CliRunner().invoke, program, arguments, env=environment)
         sys.stdout.write(f"[{user}] $ bluegreen {' '.join(words)}\n{result.output}[exit {result.exit_code}]\n")
@@ -107,8 +107,8 @@ class Users:
         return result.stdout if "json" in words else result.output
 
     def plugin(self, user, *words):
-        """Run Argo's kubectl plugin."""
-        self.kubectl.shell(f"{find('kubectl-argo-rollouts')} --as {user} -n shop {' '.join(words)}")
+        """Run Argo's kubectl plugin, and return its output."""
+        return self.kubectl.shell(f"{find('kubectl-argo-rollouts')} --as {user} -n shop {' '.join(words)}")
 
     def add_minimal_approver(self):
         """Let min get the Rollout, create approvals and approve the gate `business`, and nothing else."""

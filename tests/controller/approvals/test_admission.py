@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import re
 import sys
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from pathlib import Path
@@ -212,6 +213,11 @@ async def a_promoter_promotes(users, shop):
     assert "cannot be rejected" in await users.run("pat", "approve", "shop", "--gate", "promotion", "--reject", code=2)
     assert "rollout-promoter" in await users.run("sam", "abort", "shop", code=6)
     assert record_text(await shop.get()) == before
+    assert re.search("shop/shop +Paused", await users.run("ann", "list"))
+    assert "use kubectl argo rollouts" in await users.run("pat", "undo", "shop", code=2)
+    output = await users.run("pat", "abort", "shoop", code=6)
+    assert "choose from: shop/shop" in output
+    assert "bluegreen rbac" not in output
     assert "To continue: bluegreen promote shop/shop" in await users.run("pat", "status", "shop", code=4)
     await users.run("pat", "promote", "shop")
     assert await shop.live() == "v2"
@@ -263,9 +269,13 @@ async def approvers_reject_and_approve(users, shop, folder):
     await users.run("ann", "approve", "shop", "--gate", "business", "--reject", "--why", "wrong prices")
     assert "use retry" in await users.run("ann", "approve", "shop", "--gate", "business", code=2)
     assert "(0 of 2)" in await users.run("pat", "promote", "shop", "--full", code=4)
+    assert "The request has no effect" in await users.run("pat", "promote", "shop", "--full", code=4)
     await shop.promote()
     await shop.becomes("Paused")
     assert "has 1 of 2 approvals" in await users.run("ann", "approve", "shop", "--gate", "approval/business", code=4)
+    assert "ann has already approved" in await users.run("ann", "approve", "shop", "--gate", "business", code=4)
+    message = "Paused - BlueGreenPause: waiting for approval of gate business (1 of 2, by ann)"
+    assert message in users.plugin("ann", "status", "shop", "--watch=false")
     assert await shop.live() == "v2"
     await users.run("min", "approve", "shop", "--gate", "business", "--why", "looks right", code=4)
     entries = await history(shop)

@@ -66,6 +66,7 @@ WARNINGS = {
     "held-not-aborted": case(evolve(rollout_with(), progress_deadline_abort=False), "never-ready"),
     "no-verdict": case(rollout_with([ERRORS]), "no-data"),
     "freezes": case(with_policy(on_failure=OnFailure.FREEZE)),
+    "window-opening-unknown": case(with_policy(windows=(Window(WindowKind.DENY, "* * * * *", 60),))),
     "window-closes-for-good": case(with_policy(windows=(Window(WindowKind.ALLOW, end=LAST_DAY),))),
     "nothing-measured-before": case(rollout_with([evolve(JOB, dry_run=True)], [ERRORS])),
     "live-with-no-data": case(rollout_with([], [ERRORS]), "no-data"),

@@ -120,7 +120,7 @@ def _forbidden(text: str, permission: str) -> BackendError:
     if '"system:anonymous"' in text:
         return Unauthorized(f"{text} (no credentials were sent: log in)")
     if '" cannot ' in text:
-        remedy = f"the account's Role lacks {permission}; bluegreen rbac prints all required permissions"
+        remedy = f"the account's Role lacks {permission}; bluegreen rbac prints the Role for use without a controller"
         return Forbidden(text, remedy=remedy)
     if "exceeded quota" in text:
         return OverQuota(text)

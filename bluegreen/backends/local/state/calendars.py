@@ -7,6 +7,7 @@ import json
 import os
 import tempfile
 from collections.abc import Mapping
+from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, TypeAlias
 
@@ -87,6 +88,15 @@ class CalendarFiles:
         except FileNotFoundError:
             return False
         return True
+
+    def files_with(self, name: str) -> list[Path]:
+        """Return the readable files that declare a calendar with this name."""
+        found: list[Path] = []
+        for path in self._stamps():
+            with suppress(PermanentBackendError):
+                if any(entry.calendar.name == name for entry in _read(path)):
+                    found.append(path)
+        return found
 
     def _path(self, name: str) -> Path:
         return self.folder / f"{name}.json"

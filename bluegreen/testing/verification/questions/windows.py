@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from datetime import UTC, datetime
 
-from bluegreen.core.restrictions.windows import closure, next_opening
+from bluegreen.core.restrictions.windows import HORIZON, SEARCH_STEPS, closure, search_opening
 from bluegreen.core.spec import WindowKind
 from bluegreen.core.spec.windows import Calendar
 from bluegreen.testing.verification.report import FROM_MANIFEST, Answer, AnswerBuilder, Evidence
@@ -22,9 +22,17 @@ def check_windows(evidence: Evidence) -> Iterator[Answer]:
     now = datetime.now(UTC) if assumptions.guessed("begins") else assumptions.begins
     calendars = (Calendar("", windows),)
     closed = closure(calendars, now)
-    opening = next_opening(calendars, now)
-    if closed and opening is None:
-        message = "The release window never opens, so every promotion needs an override."
+    opening, is_open = search_opening(calendars, now, SEARCH_STEPS)
+    if closed and opening and not is_open and opening <= now + HORIZON:
+        message = (
+            f"The release window stays closed at least until {closed.local_time(opening)}. The search ended there, "
+            f"after {SEARCH_STEPS:,} closed periods, so the window may or may not open later."
+        )
+        yield OPENS.warning("window-opening-unknown", message, "use fewer, longer periods, such as one for each day")
+        return
+    if not is_open:
+        outlook = "does not open within five years" if opening else "never opens"
+        message = f"The release window {outlook}, so every promotion needs an override."
         remedy = "add an allow window that is not over and that no deny window covers, or end the deny window"
         yield OPENS.fault("window-never-opens", message, remedy)
         return
