@@ -98,13 +98,15 @@ class ClusterRolloutStore(RolloutStore):
     async def all_controlled(self) -> list[RolloutHandle] | None:
         api = (await self.connection()).api
         namespace = await self.namespace()
-        handles: list[RolloutHandle] | None = None
+        kinds: dict[str, Kind] | None = None
         for kind in ROLLOUTS:
             with suppress(NotFound, Forbidden):
                 bodies, _ = await api.list(kind, namespace)
-                names = [body["metadata"]["name"] for body in bodies if _has_controller(body)]
-                handles = [*(handles or ()), *(ControlledRollout(self, kind, name, namespace) for name in names)]
-        return handles
+                found = {body["metadata"]["name"]: kind for body in bodies if _has_controller(body)}
+                kinds = found | (kinds or {})  # the first kind wins, as in `controlled`
+        if kinds is None:
+            return None
+        return [ControlledRollout(self, kinds[name], name, namespace) for name in sorted(kinds)]
 
     def handle_for(self, rollout: Rollout) -> RolloutHandle:
         return ClusterRollout(self, rollout.name, rollout.namespace)

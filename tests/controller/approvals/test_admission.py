@@ -216,7 +216,7 @@ async def a_promoter_promotes(users, shop):
     assert re.search("shop/shop +Paused", await users.run("ann", "list"))
     assert "use kubectl argo rollouts" in await users.run("pat", "undo", "shop", code=2)
     output = await users.run("pat", "abort", "shoop", code=6)
-    assert "choose from: shop/shop" in output
+    assert re.search("choose from: .*shop/shop", output)
     assert "bluegreen rbac" not in output
     assert "To continue: bluegreen promote shop/shop" in await users.run("pat", "status", "shop", code=4)
     await users.run("pat", "promote", "shop")
