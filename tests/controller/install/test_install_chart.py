@@ -76,7 +76,7 @@ def test_an_upgrade_renews_the_definitions_and_keeps_the_rollouts(kubectl: Kubec
     names = [one["metadata"]["name"] for one in bluegreen_crds()]
     kubectl("delete", "crd", "--ignore-not-found", *names)  # what another test has left
     kubectl.shell(f"helm install bluegreen {RELEASED / release / 'chart.tgz'} -n bluegreen --create-namespace", "helm")
-    kubectl("wait", "crd", *names, "--for=condition=Established", "--timeout=100s")
+    kubectl("wait", "crd", "rollouts.bluegreen.dev", "--for=condition=Established", "--timeout=100s")
     spec = "{strategy: {blueGreen: {activeService: shop}}}"
     head = "apiVersion: bluegreen.dev/v1alpha1, kind: Rollout, metadata: {name: shop}"
     kubectl("create", "-f-", given=f"{{{head}, spec: {spec}}}")
