@@ -42,7 +42,7 @@ def test_random_templates_render_as_in_gotpl():
 
 
 def test_the_page_lists_every_function_and_each_has_a_test_case():
-    table = [line for line in PAGE.split("## Functions")[1].splitlines() if line.startswith("|")]
+    table = [line for line in PAGE.split("## Functions")[1].split("\n## ")[0].splitlines() if line.startswith("|")]
     assert sorted(re.findall(r"`(\w+)`", "".join(table))) == sorted(FUNCTIONS)
     used = set(re.findall(r"\w+", " ".join(case["template"] for case in RECORDED if case["go"])))
     assert FUNCTIONS.keys() <= used

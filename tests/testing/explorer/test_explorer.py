@@ -85,8 +85,8 @@ def test_other_rollouts_break_no_promise_either(fields: dict[str, Any], bounds: 
 # It bites.
 
 
-def _gates_are_open(original: Callable[..., Any], plan: Plan, stage: Stage) -> Any:
-    return None if stage is Stage.PRE_PROMOTION else original(plan, stage)
+def _gates_are_open(original: Callable[..., Any], plan: Plan, stage: Stage, *only: Any) -> Any:
+    return None if stage is Stage.PRE_PROMOTION else original(plan, stage, *only)
 
 
 def _what_is_asked_for_is_there(plan: Plan, revision: Any) -> int:

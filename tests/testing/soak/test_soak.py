@@ -84,7 +84,9 @@ def test_every_field_that_decides_is_other_than_its_default_in_some_run() -> Non
     strategies = _differing(plain.strategy, [one.strategy for one in rollouts])
     assert strategies == {one.name for one in fields(BlueGreen)} - {"active_service", *CLUSTERS}
     policies = _differing(plain.policy, [one.policy for one in rollouts])
-    assert policies == {one.name for one in fields(RolloutPolicy)} - {"local", "declared_gates", "sources"}
+    undrawn = {"local", "declared_gates", "sources", "notify"}
+    undrawn |= {"approvals", "windows"}  # the model checker searches these, with the command `freeze`
+    assert policies == {one.name for one in fields(RolloutPolicy)} - undrawn
     assert {len(one.policy.routers) for one in rollouts} == {1, 2, 3}
 
 

@@ -37,6 +37,10 @@ ALWAYS_THE_SAME = {
     "Rollout.restart_at",
     "RolloutPolicy.declared_gates",
     "RolloutPolicy.sources",
+    "RolloutPolicy.notify",
+    # These can hold a release for ever, which would fail the property tests that users already have.
+    "RolloutPolicy.approvals",
+    "RolloutPolicy.windows",
     "BlueGreen.active_service",
     "Analysis.values",
 }
