@@ -15,7 +15,7 @@ from __future__ import annotations
 import asyncio
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
-from contextlib import aclosing
+from contextlib import aclosing, suppress
 from itertools import groupby
 from typing import Any, Final
 
@@ -23,6 +23,7 @@ from attrs import frozen
 
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, POD, REPLICA_SET, ROLLOUT, SERVICE, Kind, Object
+from bluegreen.errors import Conflict
 from tests.cluster.node.pod import PREFIX
 from tests.controller.waiting import There, until
 
@@ -78,8 +79,18 @@ class Shop:
             await self.becomes("Healthy")
 
     async def promote(self) -> None:
-        """`kubectl argo rollouts promote`."""
-        await self._ask(pauseConditions=None)
+        """Wait for a pause, and end it as `kubectl argo rollouts promote` does.
+
+        That command changes nothing unless the Rollout is paused, and a Rollout leaves its pause for a moment while a
+        route is repaired. So the patch is conditional on the version that showed the pause.
+        """
+        while True:
+            found = await self.until(self.kind, _is_paused, "it has a pause condition")
+            version = found["shop"]["metadata"]["resourceVersion"]
+            patch = {"metadata": {"resourceVersion": version}, "status": {"pauseConditions": None}}
+            with suppress(Conflict):
+                await self.api.patch(self.kind, self.namespace, "shop", patch, part="status")
+                return
 
     async def promote_fully(self) -> None:
         """`kubectl argo rollouts promote --full`."""
@@ -219,6 +230,10 @@ class Shop:
         found, _ = await self.api.list(REPLICA_SET, self.namespace)
         running = {_version(one): f"{one['spec']['replicas']} {one['status']}" for one in found}
         return f"{status}, {running}, live {await self.live()!r}"
+
+
+def _is_paused(rollouts: There) -> bool:
+    return bool(rollouts.get("shop", {}).get("status", {}).get("pauseConditions"))
 
 
 def _asked(revisions: There) -> Counter[str]:
