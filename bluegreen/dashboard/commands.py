@@ -41,7 +41,7 @@ _SENT: Final = {
 
 @frozen
 class PressResult:
-    """What to show after a command was saved. `is_delayed` is True if nothing seems to be running to carry it out."""
+    """The reply to a saved command. `is_delayed` is True if nothing seems to be running to carry it out."""
 
     text: str
     is_delayed: bool = False

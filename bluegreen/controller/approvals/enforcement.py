@@ -1,4 +1,4 @@
-"""Checks that the admission policies for approvals are in force. Without them, any user can claim any name."""
+"""Checks that the admission policies for approvals are enforced. Without them, any user can claim any name."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ async def enforced_since(api: Api) -> datetime:
     """Return the time from which the API server has checked every new RolloutApproval.
 
     Raises `PermanentBackendError` if a policy or a binding is missing or has been edited. An edit that was reverted
-    counts too, because Kubernetes does not record for how long it was in force.
+    counts too, because Kubernetes does not record how long the edit lasted.
     """
     times = list[datetime]()
     for expected in _EXPECTED:

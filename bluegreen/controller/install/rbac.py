@@ -65,7 +65,7 @@ _CONTROLLER: Final[Rights] = {
 }
 APPROVALS: Final = "approvals"
 ADMISSION_RIGHTS: Final[Rights] = dict.fromkeys(
-    (ADMISSION_POLICY, ADMISSION_BINDING), f"{READ}: check that the admission policies for approvals are in force"
+    (ADMISSION_POLICY, ADMISSION_BINDING), f"{READ}: check that the admission policies for approvals are enforced"
 )
 FEATURES: Final[Mapping[str, str]] = {
     "istio": "routers of kind `istio`",

@@ -26,7 +26,7 @@ log = logging.getLogger("bluegreen")
 
 @frozen
 class ConfigLocation:
-    """Where the configurations are.
+    """The locations of the notification configurations.
 
     The central one is in the first of the `central` namespaces that has the ConfigMap. `watched` are the namespaces to
     watch, where "" means all. With `self_service`, a ConfigMap in any other namespace applies to that namespace.

@@ -68,7 +68,7 @@ class _Version:
 
 @define
 class _Unchecked:
-    """What has not been checked yet for one Rollout."""
+    """The changes of one Rollout that have not been checked yet."""
 
     events: deque[RolloutEvent] = field(factory=lambda: deque(maxlen=PENDING_MAX))
     """The Events that wait for the next status."""

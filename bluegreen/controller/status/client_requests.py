@@ -70,7 +70,7 @@ class RequestFields:
 
 @frozen
 class RequestResult:
-    """What became of one request. `id` is empty for Argo's fields. A request without `error` may have no effect."""
+    """The result of one request. `id` is empty for Argo's fields. A request without `error` may have no effect."""
 
     id: str
     changed: bool

@@ -1,7 +1,8 @@
 """The gates that restrict who may promote and when: approvals and the release window.
 
 Unlike other gates, they also apply to a first deployment and to `promote --full`, and they must keep passing until the
-first router has moved. They never hold a return to a revision that was stable.
+first router has moved. They do not hold a return to a revision that was stable, unless that revision has failed since,
+was undone and is newer than the stable one, or may be another template with the same ID (`may_be_another_template`).
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""What a command sent to a controller, and how to find out whether the controller has recorded it."""
+"""The receipt for a request to a controller, and the check that the controller has recorded the request."""
 
 from __future__ import annotations
 

@@ -24,7 +24,7 @@ ITEM_COST: Final = 16
 
 
 class RenderBudget:
-    """What one rendering may still use. Each method raises `ExpressionFailed` when a limit is exceeded.
+    """The remaining budget of one rendering. Each method raises `ExpressionFailed` when a limit is exceeded.
 
     A function whose result can be much larger than its arguments calls `spend` before it builds the result.
     """
