@@ -126,6 +126,7 @@ async def hide_the_buttons_of_a_new_release(tab: Tab, cli: Cli, manifest: Manife
     assert await tab.value("document.activeElement.id") == "summary", "Enter does not promote the new revision"
     assert not await tab.value("document.querySelector('button.primary').checkVisibility()")
     before = history(cli)
+    await tab.value("performance.now = () => 0")  # a button that moves from here on has always just moved
     await tab.value("document.querySelector('.changed button').click(); document.querySelector('.primary').click()")
     assert await tab.value(shows("Nothing was sent, because the page changed"))
     assert history(cli) == before
@@ -139,8 +140,7 @@ async def abort_with_a_hostile_reason(tab: Tab, cli: Cli, url: str) -> None:
     await asyncio.to_thread(cli, "pause", "shop")
     await tab.until(shows("spec.paused is set"))
     assert await tab.value("document.activeElement.value") == HOSTILE, "an update keeps the focus and the text"
-    # From here on, every button has always just moved.
-    await tab.value("performance.now = () => 0; trackingButtons(() => byId('summary').style.marginTop = '40px')")
+    await tab.value("trackingButtons(() => byId('summary').style.marginTop = '40px')")  # the clock is still stopped
     await tab.press("Enter")
     await tab.until("document.querySelector('#summary .badge').innerText == 'Degraded'")
     await tab.until(f"{shows('Abort requested.')} && {LIVE}")
