@@ -8,7 +8,7 @@ from enum import StrEnum
 
 from attrs import field, frozen
 
-from bluegreen.core.spec.values import JSON, keys_only, without_models
+from bluegreen.core.spec.values import JSON, convert_enums, keys_only, without_models
 
 
 class OnNoData(StrEnum):
@@ -28,7 +28,7 @@ class Direction(StrEnum):
     EITHER = "either"
 
 
-@frozen
+@frozen(field_transformer=convert_enums)
 class Comparison:
     """A statistical comparison of the new revision's values with the active revision's.
 
@@ -74,7 +74,7 @@ class PodTemplateHash(StrEnum):
     LATEST = "Latest"
 
 
-@frozen
+@frozen(field_transformer=convert_enums)
 class Arg:
     """An analysis argument whose value is resolved at measurement time.
 
@@ -88,7 +88,7 @@ class Arg:
     secret: SecretKeyRef | None = None
 
 
-@frozen
+@frozen(field_transformer=convert_enums)
 class Metric:
     """A metric of an analysis, with its query, its schedule and its pass and fail conditions.
 

@@ -9,7 +9,7 @@ from attrs import field, frozen
 
 from bluegreen.core.spec.analysis import SecretKeyRef
 from bluegreen.core.spec.notify import NotifyRule, as_tuple
-from bluegreen.core.spec.values import JSON, keys_only, without_models
+from bluegreen.core.spec.values import JSON, convert_enums, keys_only, without_models
 from bluegreen.core.spec.windows import Window
 
 
@@ -37,7 +37,7 @@ class OnDeadline(StrEnum):
     HOLD = "hold"
 
 
-@frozen
+@frozen(field_transformer=convert_enums)
 class ApprovalRule:
     """A gate that passes when `min_approvals` different users have approved the release with a RolloutApproval.
 
@@ -100,7 +100,7 @@ class HookPoint(StrEnum):
     ON_ABORT = "onAbort"
 
 
-@frozen
+@frozen(field_transformer=convert_enums)
 class Hook:
     """An extra step of a release, such as a migration. It runs once per attempt, even if the engine restarts.
 
@@ -160,7 +160,7 @@ def _defaults_in(sources: Mapping[str, PolicySource]) -> Mapping[str, PolicySour
     return {name: source for name, source in sources.items() if source is not PolicySource.ROLLOUT}
 
 
-@frozen
+@frozen(field_transformer=convert_enums)
 class RolloutPolicy:
     """The settings of a rollout that Argo's Rollout has no fields for, such as routers, hooks and draining.
 

@@ -13,7 +13,7 @@ from attrs import evolve, field, frozen
 
 from bluegreen.core.spec.analysis import Analysis, Metric
 from bluegreen.core.spec.policy import RolloutPolicy
-from bluegreen.core.spec.values import JSON, RevisionId, keys_only, without_models
+from bluegreen.core.spec.values import JSON, RevisionId, convert_enums, keys_only, without_models
 from bluegreen.errors import Problem, SpecError
 
 if TYPE_CHECKING:
@@ -42,7 +42,7 @@ class ScaleDown(StrEnum):
     PROGRESSIVELY = "progressively"
 
 
-@frozen
+@frozen(field_transformer=convert_enums)
 class WorkloadRef:
     """A reference to a workload, such as a Deployment, whose pod template the Rollout uses instead of its own."""
 

@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Mapping
 from datetime import date
+from enum import EnumType
 from typing import Any, NewType, TypeAlias
+
+from attrs import Attribute
 
 RevisionId = NewType("RevisionId", str)
 """The ID that the workloads adapter assigns to a revision. On Kubernetes, it is the pod template hash."""
@@ -35,6 +39,22 @@ def without_models(value: JSON) -> JSON:
         for key, item in fields.items()
         if item is not None
     }
+
+
+def convert_enums(cls: type, fields: list[Attribute[Any]]) -> list[Attribute[Any]]:
+    """Make each enum field of an attrs class convert a string to the member with that value (a `field_transformer`).
+
+    A string equals its member, so it passes validation, but code that compares members with `is` would ignore it.
+    """
+    names = vars(sys.modules[cls.__module__])
+
+    def converting(field: Attribute[Any]) -> Attribute[Any]:
+        enum = names.get(str(field.type).removesuffix(" | None"))
+        if not isinstance(enum, EnumType):
+            return field
+        return field.evolve(converter=lambda value: enum(value) if value in tuple(enum) else value)
+
+    return [converting(field) for field in fields]
 
 
 def keys_only(value: object) -> str:

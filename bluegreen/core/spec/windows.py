@@ -7,6 +7,8 @@ from enum import StrEnum
 
 from attrs import frozen
 
+from bluegreen.core.spec.values import convert_enums
+
 
 class WindowKind(StrEnum):
     """Whether a window allows promotions or denies them. Where the two overlap, `deny` wins."""
@@ -15,7 +17,7 @@ class WindowKind(StrEnum):
     DENY = "deny"
 
 
-@frozen
+@frozen(field_transformer=convert_enums)
 class Window:
     """A period in which promotions are allowed or denied.
 
