@@ -160,7 +160,7 @@ def _notify_warnings(rollout: Rollout, home: str) -> Iterator[Problem]:
 def _find(name: str, started: Launch) -> Path | None:
     """Resolve a program name to a file, preferring an executable one. Return None if there is no such file."""
     folders = [""] if "/" in name else started.env.get("PATH", os.defpath).split(":")
-    files = [file for folder in folders if (file := Path(started.folder, folder, name)).is_file()]
+    files = [file for folder in folders if os.path.isfile(file := Path(started.folder, folder, name))]
     return next((file for file in files if os.access(file, os.X_OK)), next(iter(files), None))
 
 

@@ -214,3 +214,8 @@ def test_a_missing_program_of_notify_is_a_warning(home: Path) -> None:
     policy = RolloutPolicy(local=LocalSpec(folder=str(home)), notify=rules)
     problems, [warning] = check(rollout(box={"command": ["./good"]}, policy=policy), lowest_port=1024)
     assert (problems, warning.rule, warning.path) == ([], "cannot-start", ("spec", "policy", "notify", 2, "command", 0))
+
+
+def test_a_path_entry_that_cannot_be_searched_is_skipped_as_a_shell_does(home: Path) -> None:
+    unusable = "/" + "x" * 300  # unlike a permission error, this also applies to root
+    assert warnings(home, "good", env=[{"name": "PATH", "value": f"{unusable}:{home}"}]) == []
