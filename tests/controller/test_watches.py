@@ -14,8 +14,10 @@ from bluegreen.backends.kubernetes.cache.reflector import RELIST_S
 from bluegreen.backends.kubernetes.client.api import WATCH_S
 from bluegreen.backends.kubernetes.client.kinds import ENDPOINT_SLICE, SERVICE, Kind, Object
 from bluegreen.backends.kubernetes.client.request_info import ApiRequest
+from bluegreen.controller.approvals.decisions import RolloutApprovals
 from bluegreen.controller.controller import Controller
 from bluegreen.controller.reconcilers.rollout.reconciler import Reconciler
+from bluegreen.controller.status.record_condition import record_in
 from bluegreen.testing import virtual_time
 from tests.controller.simulated.api import SimulatedApi
 from tests.controller.simulated.life import Team
@@ -125,6 +127,30 @@ def test_a_rollout_that_comes_again_while_the_last_one_of_its_name_is_given_up_i
             assert team.rollout("shop-0")["status"]["availableReplicas"] == spec["replicas"]
 
     virtual_time.run(main())
+
+
+@pytest.mark.search
+def test_approvals_are_checked_against_the_attempt_that_the_same_reconcile_has_started(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    """Otherwise an approval that arrives during that reconcile is reported as ignored, although it counts."""
+    attempts = set[tuple[int, int]]()
+
+    async def main() -> None:
+        async def sync(_approvals: RolloutApprovals, _rollout: object, record: Any) -> None:
+            if stored := record_in(team.rollout("shop-0")):
+                attempts.add((record.attempt if record else 0, stored.attempt))
+
+        monkeypatch.setattr(RolloutApprovals, "sync", sync)
+        server = Server()
+        team = Team(server, Random(0), 1)
+        async with leading(SimulatedApi(server)):
+            await asyncio.sleep(60)
+            team.mend("shop-0")
+            await asyncio.sleep(60)
+
+    virtual_time.run(main())
+    assert attempts == {(1, 1), (2, 2)}
 
 
 def test_what_no_watch_has_told_of_is_found_and_put_right_in_the_end() -> None:
