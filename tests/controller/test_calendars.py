@@ -7,7 +7,7 @@ import json
 import logging
 import subprocess
 import sys
-from collections.abc import Callable
+from collections.abc import AsyncIterator, Callable
 from pathlib import Path
 from typing import Any
 
@@ -68,27 +68,36 @@ async def eventually(condition: Callable[[], object]) -> None:
             await asyncio.sleep(0.1)
 
 
-async def test_the_controller_follows_freezes_and_namespace_labels(cluster: Cluster, world: World) -> None:
-    install_calendars(cluster)
-    api = world.api
-    namespace = world.namespace
-    shop = await world.deploy("v1", strategy={"scaleDownDelaySeconds": 0})
-    assert f"only namespace {namespace}" in bluegreen(cluster.kubeconfig, "freeze", "--why", "outage", "-n", namespace)
+@pytest.fixture
+async def own_world(own_cluster: Cluster, tmp_path: Path) -> AsyncIterator[World]:
+    """A controller on its own cluster, because every controller of a cluster reacts to a change of any calendar."""
+    install_calendars(own_cluster)
+    access = tmp_path / "kubeconfig"
+    access.write_text(account(own_cluster, "controller"))
+    options = ManagerOptions(str(access), instance="test", metrics_port=0, leader_elect=False)
+    async with connect(kubeconfig=str(own_cluster.kubeconfig)) as api:
+        with beside(run_manager(options)):
+            yield World(api, "default", "test")
+
+
+async def test_the_controller_follows_freezes_and_namespace_labels(own_cluster: Cluster, own_world: World) -> None:
+    admin = own_cluster.kubeconfig
+    api = own_world.api
+    namespace = own_world.namespace
+    shop = await own_world.deploy("v1", strategy={"scaleDownDelaySeconds": 0})
+    assert f"only namespace {namespace}" in bluegreen(admin, "freeze", "--why", "outage", "-n", namespace)
     await shop.release("v2")
     await shop.becomes("Progressing", "(outage)")
 
     selector = {"matchLabels": {"frozen": namespace}}
     spec = {"windows": [{"kind": "deny", "description": "year end"}], "namespaceSelector": selector}
     await api.create(RELEASE_CALENDAR, "", {"metadata": {"name": namespace}, "spec": spec})
-    try:
-        await api.patch(NAMESPACE, "", namespace, {"metadata": {"labels": selector["matchLabels"]}})
-        assert "Still held: promotion is denied by" in bluegreen(cluster.kubeconfig, "unfreeze", "-n", namespace)
-        await shop.becomes("Progressing", "(year end)")
-        assert await shop.live() == "v1"
-        await api.patch(NAMESPACE, "", namespace, {"metadata": {"labels": {"frozen": None}}})
-        await shop.shows("v2")
-    finally:
-        await api.delete(RELEASE_CALENDAR, "", namespace)
+    await api.patch(NAMESPACE, "", namespace, {"metadata": {"labels": selector["matchLabels"]}})
+    assert "Still held: promotion is denied by" in bluegreen(admin, "unfreeze", "-n", namespace)
+    await shop.becomes("Progressing", "(year end)")
+    assert await shop.live() == "v1"
+    await api.patch(NAMESPACE, "", namespace, {"metadata": {"labels": {"frozen": None}}})
+    await shop.shows("v2")
 
 
 @pytest.mark.parametrize(
