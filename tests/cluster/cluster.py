@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import ssl
+import time
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import closing
@@ -97,13 +98,24 @@ class Cluster:
         return True
 
     def define(self, definitions: Iterable[Mapping[str, Any]]) -> None:
-        """Makes these kinds known. Those that are stay as they are."""
+        """Create the CRDs that are missing, and wait until all of them are established."""
+        paths = []
         for one in definitions:
+            paths.append(f"{DEFINITIONS}/{one['metadata']['name']}")
             try:
                 self.ask("POST", DEFINITIONS, json.dumps(one))
             except OSError:
-                if not self.has(f"{DEFINITIONS}/{one['metadata']['name']}"):
+                if not self.has(paths[-1]):
                     raise
+        deadline_s = time.monotonic() + 100
+        for path in paths:
+            while not self._is_established(path):
+                assert time.monotonic() < deadline_s, f"{path} is not established"
+                time.sleep(0.05)
+
+    def _is_established(self, path: str) -> bool:
+        conditions = self.ask("GET", path).get("status", {}).get("conditions") or ()
+        return any((entry["type"], entry["status"]) == ("Established", "True") for entry in conditions)
 
     def ask(self, method: str, path: str, body: str = "", *, content: str = "application/yaml") -> Any:
         """One request by the admin, from wherever this thread is: YAML or JSON in, what JSON says out.

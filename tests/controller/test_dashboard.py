@@ -12,6 +12,7 @@ import pytest
 from bluegreen.backends.kubernetes.client.kinds import ANALYSIS_TEMPLATE, CONFIG_MAP, ROLLOUT, ROLLOUT_POLICY
 from bluegreen.backends.kubernetes.configmap_records import RECORD_LABEL
 from bluegreen.controller.approvals import decisions, enforcement
+from bluegreen.controller.approvals.rules import APPROVALS
 from bluegreen.controller.manager import ManagerOptions, run_manager
 from bluegreen.dashboard.buttons import Button
 from bluegreen.dashboard.cluster import Permissions
@@ -58,6 +59,7 @@ async def promote_and_approve(world: World, admin: str, approver: str) -> Shop:
         await world.api.patch(ROLLOUT_POLICY, "shop", "shop", {"spec": {"approvals": [{"gate": "business"}]}})
         await shop.release("v2")
         overview = await page_with(listed, "Needs action 1 shop shop Ready to promote", "shop:v1 → shop:v2")
+    await shop.until(ROLLOUT, lambda found: APPROVALS in str(found["shop"]["status"]), "the controller has the rule")
     promote = form_of(overview, "promote")
     page = await page_with(f"{approver}rollouts/shop/shop", "success threshold 1", "Ready to promote")
     assert "Promote, Abort: you need the role rollout-promoter in namespace shop." in text_of(page)

@@ -11,16 +11,18 @@ import asyncio
 import logging
 from collections.abc import Callable, Coroutine, Generator, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from json import dumps
 from pathlib import Path
 from typing import Any, Final
+from unittest.mock import patch
 from uuid import uuid4
 
 import pytest
 import yaml
 from attrs import frozen
 
+from bluegreen.backends.kubernetes.cache.informer import Informers
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.kinds import (
     INSTANCE,
@@ -31,12 +33,13 @@ from bluegreen.backends.kubernetes.client.kinds import (
     Kind,
     Object,
 )
+from bluegreen.controller.controller import Controller
 from bluegreen.controller.install import bluegreen_crds
 from bluegreen.controller.install.rbac import controller_rules
 from bluegreen.controller.manager import ManagerOptions, run_manager
 from tests.cluster.cluster import Cluster
 from tests.controller.shop import ACTIVE, PREVIEW, Shop, template
-from tests.controller.waiting import There, until
+from tests.controller.waiting import WITHIN_S, There, until
 
 RBAC: Final = "rbac.authorization.k8s.io"
 QUOTA: Final = Kind("v1", "ResourceQuota", "resourcequotas")
@@ -63,6 +66,7 @@ class Minding:
 
     instance: str
     faults: Faults
+    cache: Informers
 
 
 @pytest.fixture(scope="session")
@@ -77,14 +81,25 @@ def access(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Path:
 @pytest.fixture(scope="module")
 def minding(cluster: Cluster, access: Path) -> Iterator[Minding]:
     """The controller of a module's tests."""
-    one, log = Minding(f"test-{uuid4().hex[:8]}", Faults()), logging.getLogger("bluegreen")
-    options = ManagerOptions(str(access), instance=one.instance, qps=1000, metrics_port=0, leader_elect=False)
-    log.addHandler(one.faults)
+
+    def create_controller(*arguments: Any, **keywords: Any) -> Controller:
+        created.set_result(Controller(*arguments, **keywords))
+        return created.result()
+
+    created: Future[Controller] = Future()
+    faults = Faults()
+    log = logging.getLogger("bluegreen")
+    instance = f"test-{uuid4().hex[:8]}"
+    options = ManagerOptions(str(access), instance=instance, qps=1000, metrics_port=0, leader_elect=False)
+    log.addHandler(faults)
     log.setLevel(logging.INFO)
-    with cluster.network.entered(), beside(run_manager(options)):
-        yield one
+    with cluster.network.entered(), ExitStack() as stack:
+        with patch("bluegreen.controller.manager.Controller", create_controller):
+            stack.enter_context(beside(run_manager(options)))
+            controller = created.result(WITHIN_S)
+        yield Minding(instance, faults, controller.informers)
     log.setLevel(logging.NOTSET)
-    log.removeHandler(one.faults)
+    log.removeHandler(faults)
 
 
 @contextmanager
@@ -129,6 +144,8 @@ class World:
     api: Api
     namespace: str
     instance: str
+    cache: Informers | None = None
+    """The controller's cache, if it runs in this process."""
 
     async def deploy(self, version: str | None = "v1", **declared: Any) -> Shop:
         """A shop whose first version is healthy; None: its template stands elsewhere. See `declare`."""
@@ -172,12 +189,27 @@ class World:
         await self.until(QUOTA, lambda found: found["none"].get("status", {}).get("used"), "the quota counts")
 
     async def make(self, kind: Kind, name: str, *, labels: Object | None = None, **body: Any) -> Object:
-        """A new object."""
-        return await self.api.create(kind, self.namespace, {"metadata": {"name": name, "labels": labels or {}}, **body})
+        """Create an object. For a policy, also wait until the controller has it: no release waits for a policy."""
+        metadata = {"name": name, "labels": labels or {}}
+        created = await self.api.create(kind, self.namespace, {"metadata": metadata, **body})
+        if kind is ROLLOUT_POLICY:
+            await self.until_cached(created)
+        return created
+
+    async def until_cached(self, policy: Object) -> None:
+        """Wait until the controller has this version of a RolloutPolicy. Do nothing if its cache is unknown."""
+        metadata = policy["metadata"]
+        async with asyncio.timeout(WITHIN_S):
+            while self.cache:
+                policies = self.cache.synced(ROLLOUT_POLICY, self.namespace)
+                cached = policies and policies.get(self.namespace, metadata["name"])
+                if cached and cached["metadata"]["resourceVersion"] == metadata["resourceVersion"]:
+                    return
+                await asyncio.sleep(0.01)
 
 
 @pytest.fixture
 def world(api: Api, namespace: str, minding: Minding) -> Generator[World]:
     """A namespace for this test, which fails when the controller has a fault that concerns it."""
-    yield World(api, namespace, minding.instance)
+    yield World(api, namespace, minding.instance, minding.cache)
     assert not [one for one in minding.faults.found if namespace in one]

@@ -114,9 +114,10 @@ async def team(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator
         install(kubectl)
         options = ManagerOptions(str(kubectl.login(tmp_path)), instance="test", metrics_port=0, leader_elect=False)
         async with logged_in(kubectl, "admin") as api:
+            # The controller starts last, so that it cannot see the Rollout without its policy.
+            shop = await World(api, "shop", "test").declare(template("v1"), policy={"approvals": BUSINESS})
             with beside(run_manager(options)):
-                world = World(api, "shop", "test")
-                yield Team(kubectl, await world.declare(template("v1"), policy={"approvals": BUSINESS}))
+                yield Team(kubectl, shop)
 
 
 async def test_traffic_moves_only_after_verified_approvals(team: Team, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -23,8 +23,8 @@ EXAMPLE = yaml.safe_load((Path(__file__).parents[3] / "examples" / "defaults.yam
 
 
 async def change(world: World, name: str, **spec: Any) -> None:
-    """Edits a RolloutPolicy."""
-    await world.api.patch(ROLLOUT_POLICY, world.namespace, name, {"spec": spec})
+    """Edit a RolloutPolicy, and wait until the controller has the edit."""
+    await world.until_cached(await world.api.patch(ROLLOUT_POLICY, world.namespace, name, {"spec": spec}))
 
 
 async def noted(shop: Shop) -> Any:
