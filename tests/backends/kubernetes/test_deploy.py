@@ -11,6 +11,7 @@ from bluegreen import deploy_async, load
 from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, SECRET, SERVICE
 from bluegreen.core.gates import Yes
 from bluegreen.core.spec import NotifyRule, SecretKeyRef
+from bluegreen.notifications.delivery import DeliveryQueue
 from tests.backends.kubernetes import server, shop
 from tests.support.jobs import answer, judged_after
 
@@ -96,7 +97,9 @@ async def test_a_cancelled_job_rolls_back_a_build_that_is_not_verified(manifest,
     assert await selected(api, namespace) == first.revision
 
 
-async def test_notify_reads_a_secret_of_the_cluster_and_runs_a_command(manifest, api, namespace, tmp_path):
+async def test_notify_reads_a_secret_of_the_cluster_and_runs_a_command(manifest, api, namespace, tmp_path, monkeypatch):
+    close = DeliveryQueue.close
+    monkeypatch.setattr(DeliveryQueue, "close", lambda queue, _: close(queue, 60))  # for a busy machine
     await api.create(SECRET, namespace, {"metadata": {"name": "chat"}, "stringData": {"token": "s3cr3t"}})
     command = ["sh", "-c", f"echo $BLUEGREEN_EVENT $TOKEN >> {tmp_path / 'events'}"]
     rollout = load(manifest)

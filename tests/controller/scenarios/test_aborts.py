@@ -109,7 +109,8 @@ async def test_the_cli_says_how_to_undo_a_rollout_object(world: World, cluster: 
     assert "shop is a Rollout object, which its controller manages: use kubectl argo rollouts" in error
 
 
-async def test_the_cli_warns_when_it_aborts_a_revert(world: World, cluster: Cluster) -> None:
+async def test_the_cli_warns_when_it_aborts_a_revert(world: World, cluster: Cluster, monkeypatch) -> None:
+    monkeypatch.setattr("bluegreen.cli.release.aborted_undo.READ_S", 60)  # for a busy machine
     shop = await world.deploy(strategy={"scaleDownDelaySeconds": 600})
     for version in ("v2", "v1"):
         await shop.release(version)

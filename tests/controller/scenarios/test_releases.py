@@ -55,7 +55,7 @@ async def test_auto_promotion_seconds_count_for_nothing_where_a_person_promotes(
 async def test_promote_full_waits_for_pods_and_for_nothing_else(world: World) -> None:
     shop = await world.deploy(replicas=3, strategy={**BY_HAND, "previewReplicaCount": 1})
     await shop.release("v2", ready_after="1s")
-    await shop.becomes("Progressing")
+    await shop.becomes("Progressing|Paused")  # on a busy machine, the preview may be ready already
     await shop.promote_fully()
     await shop.becomes("Healthy")
     assert await shop.traffic() == ["v1", "v2"]

@@ -1,5 +1,7 @@
 """Earlier versions: how fast they are live again, how long they run on, and which are remembered."""
 
+import time
+
 import pytest
 
 from bluegreen.backends.kubernetes.client.kinds import REPLICA_SET
@@ -37,9 +39,13 @@ async def test_within_the_rollback_window_a_version_that_was_scaled_down_needs_n
 
 
 async def test_the_last_version_runs_on_for_the_scale_down_delay(world: World) -> None:
-    shop = await world.deploy(strategy={"scaleDownDelaySeconds": 3})
-    await shop.upgrade("v2")
-    await shop.runs(v1=1, v2=1)
+    shop = await world.deploy(strategy={**BY_HAND, "scaleDownDelaySeconds": 3})
+    await shop.release("v2")
+    await shop.becomes("Paused")
+    promoted_s = time.time()
+    await shop.promote()
+    await shop.until(REPLICA_SET, lambda found: any(not rs["spec"]["replicas"] for rs in found.values()), "v1 goes")
+    assert time.time() - promoted_s >= 3
     await shop.runs(v2=1)
 
 
