@@ -10,7 +10,7 @@ from bluegreen.controller.status.command_requests import request_types
 from bluegreen.controller.status.record_condition import condition_of
 from bluegreen.core import commands
 from bluegreen.core.record import Paused, PauseReason
-from bluegreen.deployment.controlled.follow import ending_of
+from bluegreen.deployment.controlled.follow import ending_of, status_lines
 from bluegreen.deployment.controlled.receipt import RequestReceipt
 from bluegreen.deployment.controlled.rollout_object import RolloutObject
 from bluegreen.engine.job.end_condition import Goal, Until
@@ -20,7 +20,7 @@ from tests.controller.objects import declared, status_now
 from tests.controller.status.test_client_requests import waiting
 from tests.controller.status.test_command_requests import with_requests
 from tests.deployment.test_hand_over import Scripted
-from tests.support.worlds import V2, healthy
+from tests.support.worlds import V1, V2, healthy
 
 
 def seen(play, body=None, api=None):
@@ -78,3 +78,15 @@ def test_run_waits_for_a_window_only_if_it_will_open(opens, code):
     api = Scripted()
     api.status["conditions"] = [condition_of(dump_record(evolve(play.memory, phase=phase)), now)]
     assert api.release(timeout_s=5).exit_code == code
+
+
+@pytest.mark.parametrize("wrong", ["", "spec.policy.approvals.0.minApproval: unknown field"])
+def test_the_result_of_an_abort_says_once_where_the_traffic_is_even_if_the_spec_is_invalid(wrong):
+    play = healthy(scale_down_delay_seconds=600)
+    play.apply("v2")
+    play.go(60)
+    play.command(commands.abort, why="prod is down")
+    play.go(10)
+    text = "\n".join(status_lines(seen(play, declared(play.rollout, status_now(play, wrong=wrong)))))
+    assert text.count(f"all traffic is on revision {V1}") == 1
+    assert not wrong or f"Degraded: InvalidSpec: {wrong}\n" in text

@@ -18,7 +18,7 @@ from bluegreen.core.record import RECOVERING, Degraded, Healthy, Paused, PauseRe
 from bluegreen.core.spec import RevisionId
 from bluegreen.core.stored_text import WINDOW_GATE
 from bluegreen.deployment.commands import OperatorCommand, send_command
-from bluegreen.deployment.controlled.follow import Follower, status_line
+from bluegreen.deployment.controlled.follow import Follower, status_lines
 from bluegreen.deployment.controlled.receipt import ApprovalReceipt
 from bluegreen.deployment.controlled.rollout_object import RolloutObject
 from bluegreen.deployment.observe import read_state
@@ -87,7 +87,7 @@ async def report_status(common: CommonOptions, screen: Screen, handle: RolloutHa
     with StopSignal(timeout_s) as stop:
         follower = Follower(handle, await RolloutObject.read(handle), screen, stop)
         ending = await follower.until_goal(Goal(), quiet=True)
-    screen.echo(status_line(follower.last))
+    screen.echo("\n".join(status_lines(follower.last)))
     return await _conclude(common, screen, handle, follower.last, ending)
 
 

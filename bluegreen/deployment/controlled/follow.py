@@ -33,7 +33,7 @@ class Follower:
         self._handle = handle
         self._progress = progress
         self._stop = stop
-        self._shown = ""
+        self._shown: list[str] = []
 
     async def until_recorded(self, receipt: Receipt) -> Ending | None:
         """Wait until the controller has recorded a command. Return how the command ends if that does not happen.
@@ -61,10 +61,11 @@ class Follower:
         clock = asyncio.get_running_loop().time
         seen_s = clock()
         while True:
-            line = status_line(self.last)
-            if line != self._shown and not quiet:
-                self._shown = line
-                self._progress.echo(line)
+            lines = [] if quiet else status_lines(self.last)
+            for line in lines:
+                if line not in self._shown:
+                    self._progress.echo(line)
+            self._shown = lines
             if (ending := ending_of(goal, self.last)).code is not None:
                 return ending
             if self._stop.received:
@@ -91,14 +92,21 @@ class Follower:
         return None
 
 
-def status_line(current: RolloutObject) -> str:
-    """Return the rollout's name, phase and message. The status message of a pause does not say what it waits for."""
+def status_lines(current: RolloutObject) -> list[str]:
+    """Return the rollout's name, phase and message, completed from the record.
+
+    The status message of a pause does not say what it waits for. That of an invalid spec replaces the message of an
+    abort or a failure, which says where the traffic is.
+    """
     status = current.status
     phase = current.record.phase
     name = current.body["metadata"]["name"]
     if isinstance(phase, Paused | Promoting) and phase.reason and status.phase != Degraded.__name__:
-        return hand_over.paused_line(name, phase)
-    return ": ".join(filter(None, (name, status.phase, status.message)))
+        return [hand_over.paused_line(name, phase)]
+    lines = [": ".join(filter(None, (name, status.phase, status.message)))]
+    if isinstance(phase, Degraded) and status.message.startswith(INVALID_SPEC):
+        lines.append(f"{name}: Degraded ({phase.reason}): {phase.message or phase.why}")
+    return lines
 
 
 def ending_of(goal: Goal, current: RolloutObject) -> Ending:

@@ -299,6 +299,7 @@ async def an_abort_works_while_the_spec_is_invalid(users, shop):
     result = await users.run("pat", "abort", "shop", "-o", "json")
     assert json.loads(result)["stable"] == (await shop.status())["blueGreen"]["activeSelector"]
     assert await shop.live() == "v2"
+    assert "all traffic is on revision" in await users.run("pat", "status", "shop", code=3)
 
 
 async def kubectl_and_argos_plugin_retry_and_abort(users, shop):
