@@ -8,7 +8,7 @@ from click.testing import CliRunner
 
 from bluegreen.cli.program import program
 from bluegreen.controller.install import ARGO_SERVICE, service_monitor
-from bluegreen.controller.install.rbac import CONTROLLER, FEATURES
+from bluegreen.controller.install.rbac import APPROVER_ROLE, CONTROLLER, FEATURES, user_roles
 from tests.controller.install.rights_table import rights_table
 from tests.controller.installed import CONTROLLER as NAME
 from tests.controller.installed import RBAC_PAGE, printed
@@ -62,3 +62,8 @@ def test_a_service_monitor_gives_the_metrics_argos_job() -> None:
     wanted = spec["selector"]["matchLabels"].items()
     assert [one["metadata"]["name"] for one in objects if wanted <= one["metadata"]["labels"].items()] == [NAME]
     assert spec["endpoints"][0]["relabelings"] == [{"targetLabel": "job", "replacement": ARGO_SERVICE}]
+
+
+def test_each_cluster_role_for_users_can_list_calendars_for_the_note_about_a_freeze() -> None:
+    for role in (*user_roles(), *user_roles(roles=APPROVER_ROLE)):
+        assert any("releasecalendars" in rule["resources"] and "list" in rule["verbs"] for rule in role["rules"])
