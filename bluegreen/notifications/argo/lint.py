@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import UTC, datetime
+from itertools import islice
 from typing import Final
+
+from attrs import evolve
 
 from bluegreen.core.spec import JSON
 from bluegreen.errors import did_you_mean
@@ -16,11 +19,14 @@ from bluegreen.notifications.argo.example import PHASES, example_values, unknown
 from bluegreen.notifications.argo.messages import FieldPath, MessageTemplate, dotted
 from bluegreen.notifications.argo.names import CONFIG_MAP_NAME, EVENT_TRIGGERS, SECRET_NAME
 from bluegreen.notifications.argo.subscriptions import (
+    Subscription,
     annotated_subscriptions,
     default_subscription_problems,
+    expanded,
+    subscriptions_of,
     unknown_names,
 )
-from bluegreen.notifications.argo.values import InvalidEntry
+from bluegreen.notifications.argo.values import VALUES_MAX, InvalidEntry
 
 _NOW: Final = datetime(2026, 1, 15, 9, 35, tzinfo=UTC)
 _CANARY_TRIGGERS: Final = ("on-rollout-step-completed", "on-experiment-", "on-traffic-weight-updated", "on-skip-steps")
@@ -51,13 +57,19 @@ def lint_notifications(objects: Sequence[Field]) -> Iterator[str]:
     for rollout in (at for at in objects if configs and at.child("kind").value == "Rollout"):
         annotations = rollout.descend(("metadata", "annotations"))
         subscriptions, problems = annotated_subscriptions(_strings(annotations))
-        for problem in (*problems, *unknown_names(subscriptions, configs)):
+        problems += unknown_names(subscriptions, configs)
+        for config in configs:
+            own = subscriptions_of(evolve(config, subscriptions=[]), {}, subscriptions)
+            problems += _undefined_requests(own, config)
+        for problem in problems:
             _report(annotations, problem)
 
 
 def config_problems(config: NotificationConfig) -> list[ConfigProblem]:
     """Return all mistakes in a configuration, including those that only rendering its templates shows."""
     problems = [*config.problems, *default_subscription_problems(config), *_trigger_problems(config)]
+    subscriptions = (subscription for item in config.subscriptions for subscription in expanded(config, item))
+    problems += _undefined_requests(islice(subscriptions, VALUES_MAX), config)
     used = {True: set[str](), False: set[str]()}
     for name, conditions in config.triggers.items():
         used[name.startswith(_CANARY_TRIGGERS)].update(name for item in conditions or () for name in item.send)
@@ -65,6 +77,21 @@ def config_problems(config: NotificationConfig) -> list[ConfigProblem]:
         if template and name not in used[True] - used[False]:
             problems += _template_problems(f"template.{name}", template, config)
     return list(dict.fromkeys(problems))
+
+
+def _undefined_requests(subscriptions: Iterable[Subscription], config: NotificationConfig) -> Iterator[ConfigProblem]:
+    """Yield a problem for each subscription to a webhook whose templates define no request. Argo then sends a GET."""
+    for key, trigger, name in dict.fromkeys((item.key, item.trigger, item.service) for item in subscriptions):
+        service = config.services.get(name)
+        if service is None or service.type != "webhook" or trigger.startswith(_CANARY_TRIGGERS):
+            continue
+        for condition in config.triggers.get(trigger) or ():
+            templates = [config.templates.get(template) for template in condition.send]
+            # A template that is missing or invalid has been reported already.
+            if templates and all(template and template.part(("webhook", name)) is None for template in templates):
+                message = f"trigger {trigger} sends only a GET to {name}, because its templates lack webhook.{name}"
+                remedy = f"add webhook.{name}, with a method and a body, to template.{condition.send[-1]}"
+                yield ConfigProblem(key, message, remedy)
 
 
 def _trigger_problems(config: NotificationConfig) -> Iterator[ConfigProblem]:

@@ -86,6 +86,25 @@ def test_a_common_mistake_is_reported_once_at_its_key(key, text, expected):
     assert expected in str(problem)
 
 
+@pytest.mark.parametrize(("send", "warns"), [("[plain]", True), ("[done, plain]", False), ("[missing]", False)])
+def test_a_subscription_to_a_webhook_gets_a_warning_if_no_template_defines_the_request(tmp_path, send, warns):
+    data = {
+        **GOOD,
+        "template.plain": "{message: aborted, webhook: {other: {method: POST}}}",
+        "service.webhook.other": "url: https://other.example",
+        "trigger.on-rollout-aborted": f"- send: {send}",
+        "defaultTriggers": "[on-rollout-aborted]",
+        "subscriptions": "- {recipients: [ci, 'slack:a'], triggers: [on-rollout-aborted, on-rollout-step-completed]}",
+    }
+    rollout = yaml.safe_load(ROLLOUT)
+    names = ("ci", "on-deployed.ci", "on-rollout-aborted.other", "on-rollout-aborted.slack")
+    rollout["metadata"]["annotations"] = {f"{SUBSCRIBE}{name}": "" for name in names}
+    warnings = json.loads(lint(tmp_path, data, rollout, options=("-ojson",)).stdout)["warnings"]
+    found = [(item["path"][-1], item["message"]) for item in warnings if item["rule"] == "notification-subscription"]
+    message = "trigger on-rollout-aborted sends only a GET to ci, because its templates lack webhook.ci"
+    assert found == ([("subscriptions", message), (f"{SUBSCRIBE}ci", message)] if warns else [])
+
+
 def test_a_key_that_does_not_parse_is_an_error_with_its_line(tmp_path):
     result = lint(tmp_path, {"template.x": "message: '{{ if }}'", "trigger.x": ["not", "text"]}, options=("-ojson",))
     assert result.exit_code == 2
