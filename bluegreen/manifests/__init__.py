@@ -156,6 +156,7 @@ def read_analysis(path: StrPath, args: Mapping[str, str], *more: StrPath) -> Ana
 def read_run(one: Mapping[str, JSON]) -> Analysis:
     """Load the analysis from an AnalysisRun object that an API server returned. Its status is ignored."""
     problems = ProblemList()
+    problems.from_cluster = True
     name = str((one.get("metadata") or {}).get("name", ""))
     plain = {"apiVersion": "argoproj.io/v1alpha1", "kind": "AnalysisRun", "metadata": {"name": name}}
     spec = {key: value for key, value in (one.get("spec") or {}).items() if key != "terminate"}

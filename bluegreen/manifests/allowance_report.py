@@ -31,8 +31,9 @@ def report_allowances(objects: Sequence[Field]) -> None:
                 message = f"a reason is required to suppress the lint rule {allowance.rule}"
                 obj.problems.warn(at.document.source, at.path, mark, message, f"write {allowance.rule}: REASON")
             elif not allowance.used:
+                place = "an annotation" if obj.problems.from_cluster else f"line {mark.line + 1}"
                 message = (
-                    f"line {mark.line + 1} suppresses lint rule {allowance.rule}, which reported nothing; "
+                    f"{place} suppresses lint rule {allowance.rule}, which reported nothing; "
                     "remove this suppression, unless it is needed with another backend or with other files"
                 )
                 obj.problems.note(at.document.source.name, message)

@@ -9,6 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from bluegreen.manifests import ManifestError, ManifestProblem, load, read_objects, read_run, read_text
+from bluegreen.manifests.calendars import calendar_of
 from tests.manifests.test_manifests_errors import MINIMAL, said_of
 
 OBJECTS = list(yaml.safe_load_all(MINIMAL))
@@ -50,6 +51,23 @@ def test_a_string_is_unchanged_in_a_file_and_from_the_api_server(string: str) ->
     rollout["spec"]["template"]["spec"]["containers"][0]["env"] = [{"name": "TEXT", "value": string}]
     for loaded in (read_text(json.dumps(rollout, ensure_ascii=False)), read_objects([rollout])):
         assert loaded.rollouts[0].template["spec"]["containers"][0]["env"][0]["value"] == string
+
+
+@pytest.mark.parametrize(
+    ("kind", "read", "spec"),
+    [
+        ("Rollout", lambda body: read_objects([body]), OBJECTS[0]["spec"]),
+        ("AnalysisRun", read_run, {"metrics": [{"name": "up", "provider": {"web": {"url": "http://shop.example"}}}]}),
+        ("ReleaseCalendar", calendar_of, {"windows": []}),
+    ],
+)
+def test_an_error_in_an_object_from_the_api_server_has_no_position_or_source_line(
+    kind: str, read: Any, spec: dict[str, Any]
+) -> None:
+    with pytest.raises(ManifestError) as caught:
+        read({**OBJECTS[0], "metadata": {"name": "shop"}, "spec": {**spec, "zzz": 1}})
+    assert str(caught.value).startswith(f"{kind} shop: spec.zzz: unknown field")
+    assert " | " not in str(caught.value)
 
 
 def test_an_analysis_run_from_the_api_server_keeps_its_numbers_and_strings() -> None:

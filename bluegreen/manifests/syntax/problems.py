@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
-from attrs import field, frozen
+from attrs import evolve, field, frozen
 
 from bluegreen.errors import Problem, SpecError
 from bluegreen.manifests.syntax.allowances import Allowances
@@ -32,8 +32,8 @@ class ManifestProblem(Problem):
     """An error, warning or note with its source position.
 
     The string form shows the position, the message, the source line and the remedy. `line` and `column` start at 1, and
-    line 0 means the whole file. `text` is the source line with secrets masked. `width` is the number of characters to
-    underline.
+    line 0 means the whole file, or an object from a cluster. `text` is the source line with secrets masked. `width` is
+    the number of characters to underline.
     """
 
     file: str = field(default="", kw_only=True)
@@ -95,7 +95,8 @@ class ProblemList:
         self.inserted = 0
         """The number of characters that arguments have inserted into analyses."""
         self.from_cluster = False
-        """Whether the input is objects from an API server, so that a remedy must not refer to files."""
+        """Whether the input is objects from an API server. The user has never seen their JSON text, so problems have
+        no position and no source line, and a remedy must not refer to files."""
 
     @property
     def full(self) -> bool:
@@ -205,7 +206,10 @@ class ProblemList:
             raise ManifestError(self._sorted(self._problems), self.warnings(), self._more, self.notes())
 
     def _sorted(self, problems: list[ManifestProblem]) -> tuple[ManifestProblem, ...]:
-        return tuple(sorted(problems, key=lambda problem: (self._files[problem.file], problem.line, problem.column)))
+        ordered = sorted(problems, key=lambda problem: (self._files[problem.file], problem.line, problem.column))
+        if self.from_cluster:
+            return tuple(evolve(problem, line=0, column=0, width=1, text="") for problem in ordered)
+        return tuple(ordered)
 
 
 def place_of(problem: ManifestProblem) -> str:
