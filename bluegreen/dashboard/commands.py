@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING, Final
 
-from attrs import frozen
+from attrs import evolve, frozen
 
 from bluegreen.core.record import Record
 from bluegreen.core.spec import RevisionId
@@ -37,6 +37,10 @@ _SENT: Final = {
     "retry": "Retry requested.",
 }
 """The confirmation for each button, by name."""
+_HELD: Final = (
+    "During a freeze or a closed window, the promotion stays saved. It goes live by itself when that ends, if a "
+    "supervisor or the controller is running. To cancel it, use Abort on the rollout's page."
+)
 
 
 @frozen
@@ -84,7 +88,16 @@ async def press(
         if not goal.rollback and not handle.is_controlled:  # a missing secret must not block a rollback
             await handle.check_secrets(await handle.declared())
         receipt = await send_command(handle, button.command, revision, attempt=attempt, gate=button.gate, reason=reason)
-    sent = _SENT[button.name]
+    result = await _carry_out(supervisor, handle, goal, receipt, _SENT[button.name])
+    if button.name == "promote" and source.holds(namespace):
+        return evolve(result, text=f"{result.text} {_HELD}")
+    return result
+
+
+async def _carry_out(
+    supervisor: FallbackSupervisor, handle: RolloutHandle, goal: Goal, receipt: Receipt | None, sent: str
+) -> PressResult:
+    """Wait for the controller to record a saved command, or run the rollout if nothing else does."""
     try:
         async with asyncio.timeout(READ_TIMEOUT_S):
             if receipt is not None:

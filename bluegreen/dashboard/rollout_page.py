@@ -9,6 +9,7 @@ from xml.etree.ElementTree import Element
 from attrs import evolve
 
 from bluegreen.core.record import Healthy, PauseReason, Record
+from bluegreen.core.stored_text import WINDOW_GATE
 from bluegreen.dashboard.page import (
     Fragment,
     Layout,
@@ -35,6 +36,7 @@ from bluegreen.reports.markup import add
 from bluegreen.reports.outline import history_grid, outline_of
 from bluegreen.views.availability import available_text
 from bluegreen.views.rollout import RevisionView, RolloutView
+from bluegreen.views.text import PENDING_PROMOTION
 
 
 class RolloutPage:
@@ -153,6 +155,8 @@ class RolloutPage:
                 "Promotions are blocked until the rollout is resumed, because spec.paused is set.",
                 "why paused",
             )
+        elif view.gate == WINDOW_GATE:
+            add(card, "p", f"{PENDING_PROMOTION} To cancel it, use Abort.", "why pending")
         if view.waived and view.phase != "Healthy":
             add(card, "p", f"Gates are waived: {view.waived}", "why waived")
         pair = add(card, "div", css="pair")

@@ -21,6 +21,8 @@ from bluegreen.backends.kubernetes.rbac_manifest import calendar_manifest
 from bluegreen.controller.declaration.calendars import CalendarCache
 from bluegreen.controller.install import bluegreen_crds
 from bluegreen.controller.manager import ManagerOptions, run_manager
+from bluegreen.deployment.stores.calendars import Freeze, freeze_name, freeze_object
+from bluegreen.deployment.stores.cluster_calendars import ClusterCalendarStore
 from bluegreen.manifests import load_path
 from tests.backends.kubernetes.test_rbac import allowed
 from tests.cli.support import ROOT
@@ -74,6 +76,8 @@ async def test_the_controller_follows_freezes_and_namespace_labels(cluster: Clus
     namespace = world.namespace
     shop = await world.deploy("v1", strategy={"scaleDownDelaySeconds": 0})
     assert f"only namespace {namespace}" in bluegreen(cluster.kubeconfig, "freeze", "--why", "outage", "-n", namespace)
+    shorter = ("freeze", "--why", "lunch", "--for", "1m", "-n", namespace)
+    assert "with no end: outage" in bluegreen(cluster.kubeconfig, *shorter, code=2)
     await shop.release("v2")
     await shop.becomes("Progressing", "(outage)")
 
@@ -89,6 +93,22 @@ async def test_the_controller_follows_freezes_and_namespace_labels(cluster: Clus
         await shop.shows("v2")
     finally:
         await api.delete(RELEASE_CALENDAR, "", namespace)
+
+
+async def test_each_of_several_simultaneous_freezes_is_checked_against_the_one_that_it_replaces(
+    cluster: Cluster, api: Api, namespace: str
+) -> None:
+    install_calendars(cluster)
+    store = ClusterCalendarStore(api)
+    checked: list[Freeze] = []
+    saves = (store.save_freeze(freeze_object(namespace, why, None), checked.append) for why in "abc")
+    try:
+        replaced = await asyncio.gather(*saves)
+        last = await store.freeze(freeze_name(namespace))
+        assert {*replaced, last} == {None, *(Freeze(why, None) for why in "abc")}
+        assert set(checked) == set(replaced) - {None}
+    finally:
+        await store.remove(freeze_name(namespace))
 
 
 @pytest.mark.parametrize(

@@ -6,6 +6,7 @@ import re
 from collections.abc import Sequence
 from contextlib import suppress
 from datetime import UTC, datetime, timedelta
+from functools import partial
 
 import click
 
@@ -18,7 +19,14 @@ from bluegreen.cli.output.screen import Screen
 from bluegreen.core.spec import JSON
 from bluegreen.core.spec.restriction_check import DESCRIPTION_MAX
 from bluegreen.core.units import UnitError, duration_s
-from bluegreen.deployment.stores.calendars import FREEZE, LocalCalendarStore, freeze_name, freeze_object, hold_line
+from bluegreen.deployment.stores.calendars import (
+    FREEZE,
+    Freeze,
+    LocalCalendarStore,
+    freeze_name,
+    freeze_object,
+    hold_line,
+)
 from bluegreen.errors import BackendError, CommandError
 from bluegreen.manifests.calendars import calendar_of, calendars_in_files
 from bluegreen.manifests.kinds.windows import TIME_EXAMPLES, DeclaredCalendar, parse_time
@@ -47,8 +55,9 @@ async def freeze(
 
     Previews still start and are analyzed. Aborts, rollbacks, scaling and promotions that have begun are not held.
 
-    Without --until or --for, the freeze lasts until `unfreeze`. Running the command again replaces the reason and the
-    end. In a cluster, the freeze is for all namespaces, unless you pass --namespace.
+    Without --until or --for, the freeze lasts until `unfreeze`. A new freeze replaces an active one, unless it would
+    end earlier: to shorten a freeze, run `unfreeze` first. In a cluster, the freeze is for all namespaces, unless you
+    pass --namespace.
 
     Example: bluegreen freeze --why "incident 4821" --for 2h
     """
@@ -70,9 +79,11 @@ async def freeze(
         if not await store.require_namespace(common.namespace):
             problem = f"this account may not get namespaces, so it cannot check that {common.namespace} exists"
             echo(f"warning: {problem}; a freeze of a misspelled namespace holds nothing", err=True)
-    await store.save(body)
-    ending = f"until {end:%a %Y-%m-%d %H:%M:%S} UTC" if end else "with no end"
-    screen.echo(f"Froze {_scope(common)}, {ending}: {reason}")
+    new = Freeze(reason, end)
+    replaced = await store.save_freeze(body, partial(_refuse_to_shorten, common, new))
+    screen.echo(f"Froze {_scope(common)}, {new}")
+    if replaced:
+        screen.echo(f"This replaces the freeze {replaced}")
     screen.echo(f"Promotions are held; aborts and rollbacks are not. To end it: bluegreen unfreeze{common.flags}")
     if common.backend != KUBERNETES and not await store_of(common).all():
         echo(f"warning: there are no rollouts in {store_of(common).where}; check --state-dir and --backend", err=True)
@@ -95,6 +106,7 @@ async def unfreeze(common: CommonOptions, screen: Screen, files: tuple[str, ...]
     """
     store = await calendar_store_of(common)
     names = [entry.calendar.name for entry in _calendars_in(common, files, "delete")] if files else []
+    ended = None if names else await store.freeze(freeze_name(common.namespace))
     removed = [name for name in names or [freeze_name(common.namespace)] if await store.remove(name)]
     for name in names:
         assert isinstance(store, LocalCalendarStore)
@@ -103,8 +115,10 @@ async def unfreeze(common: CommonOptions, screen: Screen, files: tuple[str, ...]
             screen.echo(f"{'Removed' if name in removed else 'There is no'} calendar {name} for {_scope(common)}")
         for path in others:
             screen.echo(f"Calendar {name} is in {path}, which freeze -f did not install: edit or delete that file")
-    if not names:
-        screen.echo(f"{'Ended the' if removed else 'There is no'} freeze of {_scope(common)}")
+    if removed and ended:
+        screen.echo(f"Ended the freeze of {_scope(common)}: {ended.why}")
+    elif not names:
+        screen.echo(f"{'Removed the expired' if removed else 'There is no'} freeze of {_scope(common)}")
     _result(common, screen, removed=removed, stillHeld=await _holds(common, screen, "Still held"))
     return Exit.OK
 
@@ -114,17 +128,38 @@ for _option in (*freeze.params, *unfreeze.params):
         _option.help = _NAMESPACE_HELP
 
 
+def _refuse_to_shorten(common: CommonOptions, new: Freeze, existing: Freeze) -> None:
+    if existing.outlasts(new):
+        raise CommandError(
+            f"there is already a freeze of {_scope(common)}, {existing}\n"
+            "The new freeze would end earlier, so nothing was changed. "
+            f"To shorten the freeze, first run: bluegreen unfreeze{common.flags}"
+        )
+
+
+def _length(duration: str) -> timedelta:
+    """Parse the value of --for, which is a Go duration that may start with a number of days."""
+    if re.fullmatch("[0-9.]+", duration):
+        raise click.UsageError(f"--for: {duration} needs a unit, as in 90m, 2h or 2d")
+    # A larger number of days is too long in any case.
+    in_hours = re.sub("^([0-9]+)d", lambda days: f"{min(float(days[1]), 1e6) * 24:.0f}h", duration)
+    try:
+        return timedelta(seconds=duration_s(in_hours))
+    except UnitError as error:
+        if "is too long" in str(error):
+            problem = f"is too long; {error.remedy}. Omit --for for a freeze with no end"
+        else:
+            problem = "is not a duration; use a value such as 90m, 2h or 2d"
+        raise click.UsageError(f"--for: {duration!r} {problem}") from None
+
+
 def _end(until: str | None, duration: str | None) -> datetime | None:
     """Return the end of a freeze, or None if it has none."""
     now = datetime.now(UTC)
     if until is not None and duration is not None:
         raise click.UsageError("pass either --until or --for, not both")
     if duration is not None:
-        in_hours = re.sub("^([0-9]{1,4})d", lambda days: f"{int(days[1]) * 24}h", duration)
-        try:
-            end = (now + timedelta(seconds=duration_s(in_hours))).replace(microsecond=0)
-        except UnitError as error:
-            raise click.UsageError(f"--for: {error}; {error.remedy}") from None
+        end = (now + _length(duration)).replace(microsecond=0)
     elif until is not None:
         try:
             end = parse_time(until, UTC, is_end=True)
@@ -151,6 +186,7 @@ def _calendars_in(common: CommonOptions, files: tuple[str, ...], verb: str) -> l
 
 async def _install(common: CommonOptions, screen: Screen, calendars: Sequence[DeclaredCalendar]) -> Exit:
     store = await calendar_store_of(common)
+    assert isinstance(store, LocalCalendarStore)
     for entry in calendars:
         await store.save(entry.body)
         screen.echo(f"Installed calendar {entry.calendar.name} in {store_of(common).where}")

@@ -15,7 +15,7 @@ from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.engine.job.end_condition import Ending
 from bluegreen.errors import driver_words
 from bluegreen.views.rollout import RevisionView, RolloutView, summary
-from bluegreen.views.text import format_duration, format_time
+from bluegreen.views.text import PENDING_PROMOTION, format_duration, format_time
 
 _STOPPED_EARLY = (Exit.INTERRUPTED, Exit.TERMINATED, Exit.TIMED_OUT)
 
@@ -110,8 +110,9 @@ def continuation_hints(common: CommonOptions, name: str, current: str, reason: s
         yield f"To approve: {approve}{revision}"
         yield f"To reject: {approve} --reject --why REASON{revision}"
     elif gate == WINDOW_GATE:
+        yield PENDING_PROMOTION
         yield f"To override the window: {approve} --why REASON{revision}"
     else:
         yield f"To continue: {approve}{revision}"
     if gate:
-        yield f"To abort: bluegreen abort {name}{revision}"
+        yield f"To {'cancel the promotion' if gate == WINDOW_GATE else 'abort'}: bluegreen abort {name}{revision}"

@@ -15,7 +15,7 @@ from attrs import frozen
 from bluegreen.core.spec import JSON, BlueGreen, Rollout, RolloutPolicy, Window, WindowKind
 from bluegreen.core.spec.windows import Calendar
 from bluegreen.core.units import UnitError, duration_s
-from bluegreen.errors import SpecError, did_you_mean
+from bluegreen.errors import SpecError, nearest
 from bluegreen.manifests.schema.fields import Field, Reader, Unreadable, fields, items
 from bluegreen.manifests.schema.object_meta import name_and_namespace
 from bluegreen.manifests.schema.readers import any_text, anything, choice, string_map, text
@@ -138,6 +138,10 @@ def _duration(at: Field) -> int:
     try:
         seconds = duration_s(at.value)
     except UnitError as error:
+        if at.value.isdecimal():
+            at.fail(str(error), "add a unit, as in 30m or 8h")
+        if re.fullmatch("[1-9][0-9]{4,}d", at.value):
+            at.fail("the duration is too long", "for a long period, use from and to instead of a schedule")
         days = re.fullmatch("([0-9]{1,4})d", at.value)
         at.fail(str(error), f"write {int(days[1]) * 24}h" if days else error.remedy)
     if seconds < 1:
@@ -150,9 +154,20 @@ def _time_zone(at: Field) -> str:
     try:
         ZoneInfo(name)
     except (LookupError, ValueError, OSError):
-        known = dict.fromkeys(sorted(available_timezones()) if at.problems.may_search() else ())
-        at.type_error("an IANA time zone", did_you_mean(name, known, "use a name such as Europe/Berlin or UTC"))
+        near = _similar_zone(name) if at.problems.may_search() else ""
+        remedy = f"did you mean {near}?" if near else "use a region name such as Europe/Berlin, or UTC"
+        at.type_error("an IANA time zone", remedy)
     return name
+
+
+def _similar_zone(name: str) -> str:
+    """Return the region that `name` misspells, or "".
+
+    Other similar names are hours apart: CEST and EST, GMT+2 and Etc/GMT+2, or Asia/Bangalore and Asia/Singapore.
+    """
+    regions = (zone for zone in sorted(available_timezones()) if "/" in zone and not zone.startswith("Etc/"))
+    near = nearest(name, dict.fromkeys(regions))
+    return near if nearest(name.rpartition("/")[2], {near.rpartition("/")[2]: None}) else ""
 
 
 def _time(at: Field, zone: str, *, is_end: bool) -> datetime | None:

@@ -2,16 +2,20 @@
 
 import asyncio
 import json
+import os
+import tempfile
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 import pytest
-from click.testing import CliRunner
+from click.testing import CliRunner, Result
 
 from bluegreen.backends.local.state.calendars import CalendarFiles
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.program import program
 from bluegreen.core.spec import BlueGreen, Rollout
+from bluegreen.deployment.stores.calendars import freeze_object
+from tests.cli.state.test_faults import NOBODY, as_nobody
 from tests.cli.support import Cli, Manifest, eventually
 
 HOLIDAYS = """
@@ -72,6 +76,63 @@ def test_both_commands_can_be_repeated_and_unfreeze_leaves_other_calendars(tmp_p
     assert invoke(state, "unfreeze", "-f", str(file)) == {**scope, "removed": ["holidays"], "stillHeld": []}
 
 
+def run(state_dir: Path, *words: str) -> Result:
+    return CliRunner().invoke(program, [*words, "--state-dir", str(state_dir)])
+
+
+@pytest.mark.parametrize(
+    ("end", "shown"), [((), "with no end"), (("--until", "2090-01-01"), "until Mon 2090-01-02 00:00:00 UTC")]
+)
+def test_a_freeze_replaces_another_only_if_it_does_not_end_earlier(
+    tmp_path: Path, end: tuple[str, ...], shown: str
+) -> None:
+    assert "This replaces" not in run(tmp_path, "freeze", "--why", "incident", *end).output
+    refused = run(tmp_path, "freeze", "--why", "lunch", "--for", "1m")
+    assert refused.exit_code == Exit.BAD_INPUT
+    assert f"{shown}: incident" in refused.stderr
+    assert f"first run: bluegreen unfreeze --state-dir {tmp_path}" in refused.stderr
+    assert f"replaces the freeze {shown}: incident" in run(tmp_path, "freeze", "--why", "audit", *end).stdout
+    assert f"{tmp_path}: audit" in run(tmp_path, "unfreeze").stdout
+
+
+def test_an_expired_freeze_is_not_active_and_a_damaged_one_has_no_end(tmp_path: Path) -> None:
+    file = tmp_path / "calendars" / "bluegreen-freeze.json"
+    file.parent.mkdir()
+    expired = json.dumps(freeze_object(None, "old", datetime(2020, 1, 1, tzinfo=UTC)))
+    file.write_text(expired)
+    assert "Removed the expired freeze" in run(tmp_path, "unfreeze").stdout
+    file.write_text(expired)
+    result = run(tmp_path, "freeze", "--why", "lunch", "--for", "1m")
+    assert (result.exit_code, "This replaces" in result.output) == (0, False)
+    file.write_text("{")
+    assert "invalid or unreadable" in run(tmp_path, "freeze", "--why", "lunch", "--for", "1h").stderr
+    assert "Ended the freeze" in run(tmp_path, "unfreeze").stdout
+
+
+def test_root_does_not_lock_a_user_out_and_a_permission_error_has_a_remedy(tmp_path: Path) -> None:
+    if os.geteuid():
+        pytest.skip("only root can give a directory to another user")
+    file = tmp_path / "holidays.yaml"
+    file.write_text(HOLIDAYS)
+    changes = (("freeze", "--why", "x"), ("unfreeze",))
+    with tempfile.TemporaryDirectory(dir="/tmp") as directory:  # pytest's own is private
+        home = Path(directory)
+        os.chown(home, NOBODY, NOBODY)
+        for state in (home, home / "new" / "state"):
+            for words in (*changes, ("freeze", "-f", str(file))):
+                assert f"{home} belongs to user nobody, not to root" in run(state, *words).stderr
+        assert list(home.iterdir()) == []
+
+        os.chown(home, 0, 0)
+        invoke(home, "freeze", "--why", "x")
+        os.chown(home, NOBODY, NOBODY)
+        for words in changes:
+            with as_nobody():
+                error = run(home, *words).stderr
+            assert f"cannot write to {home}/calendars: permission denied" in error
+            assert f"sudo chown -R nobody {home}/calendars" in error
+
+
 def test_a_freeze_can_last_for_days(tmp_path: Path) -> None:
     before = datetime.now(UTC).replace(microsecond=0)
     end = datetime.fromisoformat(str(invoke(tmp_path, "freeze", "--why", "x", "--for", "2d12h")["until"]))
@@ -94,7 +155,10 @@ def test_unfreeze_names_the_file_of_a_calendar_that_it_did_not_install(tmp_path:
         ((), "--why TEXT"),
         (("--why", "x", "--until", "2020-01-01"), "in the past"),
         (("--why", "x", "--until", "tomorrow"), "not a date or a time"),
-        (("--why", "x", "--for", "2"), "write 2s"),
+        (("--why", "x", "--for", "2"), "needs a unit, as in 90m, 2h"),
+        (("--why", "x", "--for", "99999999d"), "'99999999d' is too long"),
+        (("--why", "x", "--for", "9" * 400 + "d"), "is too long"),
+        (("--why", "x", "--for", "2d5"), "'2d5' is not a duration"),
         (("--why", "x", "--for", "2h", "--until", "2090-01-01"), "not both"),
         (("--why", "x", "--until", "9500-01-01"), "from 1970 to 8999"),
         (("--why", "x", "--until", "9999-12-31"), "omit --until"),

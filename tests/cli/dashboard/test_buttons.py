@@ -54,7 +54,7 @@ async def test_each_button_takes_effect_without_a_supervisor(cli: Cli, manifest:
     await page_with(url, "Promotion is denied by calendar bluegreen-freeze (<b>stocktaking</b>)")
     await press(page, "retry", "Retry")
     await press(page, "skip:prePromotionAnalysis", "Skip gate")
-    await page_with(page, "Window closed")
+    await page_with(page, "Window closed", "goes live by itself", "To cancel it, use Abort")
     override = form_of(await get(page), "override:window")
     status, text = await post(page, {**override, "reason": " "})
     assert (status, "Override window needs a reason" in text, manifest.live()) == (409, True, "shop:v1")

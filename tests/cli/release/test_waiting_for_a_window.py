@@ -1,12 +1,14 @@
 """What commands print and return while a window holds a release, and the guard on the attempt. In virtual time."""
 
 from datetime import timedelta
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 from attrs import evolve
 
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.core.spec import Window, WindowKind
+from bluegreen.dashboard.commands import press
 from bluegreen.deployment.commands import send_command
 from bluegreen.engine import Engine
 from bluegreen.errors import StaleCommand
@@ -33,12 +35,32 @@ def test_commands_print_how_to_override_a_window_and_the_history_has_the_reason(
             result = await machine(*words)
             assert result.code is (Exit.OK if words == ("get",) else code)
             assert "To override the window: bluegreen approve shop --gate window --why REASON" in result.text
+            assert "goes live by itself when the freeze or the closed window ends" in result.text
+            assert "To cancel the promotion: bluegreen abort shop" in result.text
             assert "bluegreen promote" not in result.text
             assert words[0] == "status" or ("the window opens" in result.text) == bool(end)
         assert (await machine("approve", "--gate", "window", "--reject")).code is Exit.BAD_INPUT
         assert (await machine("approve", "--gate", "window", "--why", "hotfix")).code is Exit.OK
         history = (await handle.stored()).record.history
         assert ("Approved window", "hotfix") in [(entry.what, entry.why) for entry in history]
+
+    play(main(), machine)
+
+
+@pytest.mark.parametrize("holds", [(), ("promotion is denied by calendar bluegreen-freeze",)])
+def test_the_promote_button_explains_what_happens_after_a_freeze(tmp_path, holds):
+    machine = Machine(tmp_path)
+
+    async def main():
+        for image in ("shop:v1", "shop:v2"):
+            await machine("run", "-f", machine.write(image=image, autoPromotionEnabled=False))
+        (handle,) = await machine.all()
+        record = (await handle.stored()).record
+        source = Mock(find=AsyncMock(return_value=handle), watched_row=lambda _: None, holds=lambda _: holds)
+        supervisor = Mock(run_if_needed=AsyncMock(return_value=None))
+        result = await press(source, supervisor, "default", "shop", "promote", record.current, record.attempt, "")
+        assert result.text.startswith("Promotion requested.")
+        assert ("goes live by itself" in result.text) == ("use Abort" in result.text) == bool(holds)
 
     play(main(), machine)
 

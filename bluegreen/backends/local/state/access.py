@@ -27,16 +27,21 @@ def require_writable(place: Place) -> None:
         directory = place.state_dir if is_new else place.folder
         owner = directory.stat().st_uid
         if owner != os.geteuid() and not (is_new and owner == 0):  # root may provide a directory for all users
-            name = user_name(owner)
-            raise PermanentBackendError(
-                f"{directory} belongs to user {name}, not to {user_name(os.geteuid())}; nothing was changed",
-                remedy=f"run this command as that user, for example with sudo -u {shlex.quote(name)}; "
-                "if that user restored or copied your state, change its owner with `chown -R`",
-            )
+            raise other_users_error(directory, owner)
     if (error := disk_error(place.folder)) and error.permanent:
         raise error
     if error := permission_error(place.database, os.R_OK | os.W_OK):
         raise error
+
+
+def other_users_error(directory: Path, owner: int, *, otherwise: str = "") -> PermanentBackendError:
+    """Return the error for a directory that belongs to another user. `otherwise` replaces the advice to use chown."""
+    name = user_name(owner)
+    otherwise = otherwise or "if that user restored or copied your state, change its owner with `chown -R`"
+    return PermanentBackendError(
+        f"{directory} belongs to user {name}, not to {user_name(os.geteuid())}; nothing was changed",
+        remedy=f"run this command as that user, for example with sudo -u {shlex.quote(name)}; {otherwise}",
+    )
 
 
 def original_of(place: Place) -> Path | None:

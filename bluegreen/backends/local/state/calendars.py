@@ -3,15 +3,19 @@
 from __future__ import annotations
 
 import asyncio
+import fcntl
 import json
 import os
+import shlex
 import tempfile
-from collections.abc import Mapping
-from contextlib import suppress
+from collections.abc import Generator, Mapping
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, TypeAlias
 
 from bluegreen.backends.last_observed import LastObserved
+from bluegreen.backends.local.state.access import other_users_error
+from bluegreen.backends.local.state.faults import user_name
 from bluegreen.core.spec import JSON, Rollout
 from bluegreen.core.spec.windows import Calendar
 from bluegreen.errors import PermanentBackendError, SpecError
@@ -66,13 +70,29 @@ class CalendarFiles:
                 errors.append(error)
         return calendars, errors
 
+    def saved(self, name: str) -> list[DeclaredCalendar]:
+        """Return what was saved with this name. Raises `PermanentBackendError` if the file cannot be read."""
+        path = self._path(name)
+        return _read(path) if os.path.lexists(path) else []
+
+    @contextmanager
+    def locked(self) -> Generator[None]:
+        """Create the folder, and keep other commands from saving a calendar until the block ends."""
+        with self._changing():
+            self.folder.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+            if not self.folder.is_dir():
+                self.folder.mkdir(exist_ok=True)
+                self.folder.chmod(0o755)  # several users may share a state directory
+                _sync(self.folder.parent)
+            descriptor = os.open(self.folder, os.O_RDONLY)
+            try:
+                fcntl.flock(descriptor, fcntl.LOCK_EX)
+                yield
+            finally:
+                os.close(descriptor)
+
     def save(self, body: Mapping[str, JSON]) -> None:
-        """Store a ReleaseCalendar durably, in place of one that was saved with the same name."""
-        self.folder.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-        if not self.folder.is_dir():
-            self.folder.mkdir(exist_ok=True)
-            self.folder.chmod(0o755)  # several users may share a state directory
-            _sync(self.folder.parent)
+        """Store a ReleaseCalendar durably, in place of one that was saved with the same name. Call it in `locked`."""
         with tempfile.TemporaryDirectory(prefix=".", dir=self.folder) as scratch:
             new = Path(scratch) / "new"
             new.write_text(json.dumps(body, indent=2, ensure_ascii=False) + "\n", encoding="utf-8")
@@ -84,7 +104,8 @@ class CalendarFiles:
     def remove(self, name: str) -> bool:
         """Remove the calendar that was saved with this name. Return False if there is none."""
         try:
-            self._path(name).unlink()
+            with self._changing():
+                self._path(name).unlink()
         except FileNotFoundError:
             return False
         return True
@@ -97,6 +118,34 @@ class CalendarFiles:
                 if any(entry.calendar.name == name for entry in _read(path)):
                     found.append(path)
         return found
+
+    @contextmanager
+    def _changing(self) -> Generator[None]:
+        """Refuse another user's state directory, and explain a permission error in the block."""
+        state_dir = self.folder.parent
+        nearest = _nearest_existing(state_dir)
+        owner = nearest.stat().st_uid
+        if owner not in (os.geteuid(), 0):  # root may provide a directory for all users
+            if nearest == state_dir:
+                raise other_users_error(state_dir, owner)
+            if os.geteuid() == 0:  # that user could not use a state directory that root has created
+                raise other_users_error(nearest, owner, otherwise=f"if {state_dir} is meant for root, create it first")
+        try:
+            yield
+        except PermissionError:
+            raise self._permission_error() from None
+
+    def _permission_error(self) -> PermanentBackendError:
+        folder = _nearest_existing(self.folder)
+        owner = folder.stat().st_uid
+        quoted = shlex.quote(str(folder))
+        remedy = f"run `chmod u+rwx {quoted}`"
+        if owner != os.geteuid():
+            remedy = f"run this command as user {user_name(owner)}, who owns {folder}"
+            if folder == self.folder:
+                user = shlex.quote(user_name(os.geteuid()).removeprefix("#"))
+                remedy += f", or run `sudo chown -R {user} {quoted}`"
+        return PermanentBackendError(f"cannot write to {self.folder}: permission denied", remedy=remedy)
 
     def _path(self, name: str) -> Path:
         return self.folder / f"{name}.json"
@@ -123,6 +172,10 @@ def _read(path: Path) -> list[DeclaredCalendar]:
         if not os.path.lexists(path):  # it has just been removed
             return []
         raise PermanentBackendError(first_problem(error), remedy="correct or remove the file") from None
+
+
+def _nearest_existing(path: Path) -> Path:
+    return next(found for found in (path, *path.parents) if os.path.exists(found))
 
 
 def _stamp(path: Path) -> tuple[int, ...]:
