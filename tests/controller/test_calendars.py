@@ -21,6 +21,8 @@ from bluegreen.backends.kubernetes.rbac_manifest import calendar_manifest
 from bluegreen.controller.declaration.calendars import CalendarCache
 from bluegreen.controller.install import bluegreen_crds
 from bluegreen.controller.manager import ManagerOptions, run_manager
+from bluegreen.deployment.stores.calendars import Freeze, freeze_name, freeze_object
+from bluegreen.deployment.stores.cluster_calendars import ClusterCalendarStore
 from bluegreen.manifests import load_path
 from tests.backends.kubernetes.test_rbac import allowed
 from tests.cli.support import ROOT
@@ -86,6 +88,7 @@ async def test_the_controller_follows_freezes_and_namespace_labels(own_cluster: 
     namespace = own_world.namespace
     shop = await own_world.deploy("v1", strategy={"scaleDownDelaySeconds": 0})
     assert f"only namespace {namespace}" in bluegreen(admin, "freeze", "--why", "outage", "-n", namespace)
+    assert "with no end: outage" in bluegreen(admin, "freeze", "--why", "lunch", "--for", "1m", "-n", namespace, code=2)
     await shop.release("v2")
     await shop.becomes("Progressing", "(outage)")
 
@@ -98,6 +101,17 @@ async def test_the_controller_follows_freezes_and_namespace_labels(own_cluster: 
     assert await shop.live() == "v1"
     await api.patch(NAMESPACE, "", namespace, {"metadata": {"labels": {"frozen": None}}})
     await shop.shows("v2")
+    await simultaneous_freezes_are_checked_against_those_that_they_replace(api, namespace)
+
+
+async def simultaneous_freezes_are_checked_against_those_that_they_replace(api: Api, namespace: str) -> None:
+    store = ClusterCalendarStore(api)
+    checked: list[Freeze] = []
+    saves = (store.save_freeze(freeze_object(namespace, why, None), checked.append) for why in "abc")
+    replaced = await asyncio.gather(*saves)
+    last = await store.freeze(freeze_name(namespace))
+    assert {*replaced, last} == {None, *(Freeze(why, None) for why in "abc")}
+    assert set(checked) == set(replaced) - {None}
 
 
 @pytest.mark.parametrize(
