@@ -62,6 +62,14 @@ WINDOW_GATE: Final = "window"
 APPROVAL_GATE_PREFIX: Final = "approval/"
 """The start of the name of an approval gate. The rest is the `gate` of its rule."""
 APPROVER_PREFIX: Final = "approver/"
-"""In `Record.approvals`, the start of the `gate` of one user's verified approval. The rest is the rule's `gate`."""
+"""In `Record.approvals`, the start of the `gate` of one user's verified approval. The rest is the rule's `gate`.
+
+An entry with `again` set no longer counts. The next approval replaces it, so the number of a gate's entries is the
+highest count that the gate has had.
+"""
+CANNOT_COUNT: Final = "cannot count approvals: "
+"""Part of a Paused phase's message while the approvals cannot be read or trusted. The cause follows."""
+WITHDRAWN: Final = "Withdrawn"
+"""A history entry for an approval that has stopped counting: followed by a space and the `gate` of its rule."""
 REJECTED: Final = "Rejected"
 """A history entry: followed by a space and the `gate` of an approval rule."""

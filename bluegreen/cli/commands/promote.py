@@ -65,7 +65,7 @@ async def promote(
 @revision_option
 @click.option("--gate", required=True, metavar="GATE", help="Name of the gate to approve.")
 @why_option
-@click.option("--reject", is_flag=True, help="Reject the release, which aborts it. The gate needs an approval rule.")
+@click.option("--reject", is_flag=True, help="Reject the release. The gate needs an approval rule.")
 @release_command
 async def approve(
     common: CommonOptions,
@@ -84,7 +84,8 @@ async def approve(
     of the gates that have started. --gate window overrides a closed release window or a freeze.
 
     If the policy has an approval rule for the gate, this creates a RolloutApproval in your Kubernetes user name. The
-    command exits with code 4 if the release still needs other users' approvals.
+    command exits with code 4 if the release still needs other users' approvals. A rejection aborts the release, except
+    with --gate window: that only prevents an override of the window in this attempt.
 
     Example: bluegreen approve shop --gate prePromotionAnalysis
     """

@@ -13,24 +13,27 @@ from attrs import frozen
 from bluegreen.backends.kubernetes.cache.informer import CacheLags, Informers
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import Forbidden, NotFound, NotInstalled
-from bluegreen.backends.kubernetes.client.kinds import ROLLOUT_APPROVAL, ROLLOUT_LABEL, Object
+from bluegreen.backends.kubernetes.client.kinds import ROLLOUT_APPROVAL, ROLLOUT_LABEL, ROLLOUTS, Object
 from bluegreen.controller.approvals.admission import ADMISSION_BINDING, ADMISSION_POLICY
 from bluegreen.controller.approvals.enforcement import INSTALL, created_at, enforced_since
 from bluegreen.controller.approvals.rules import UNKNOWN
 from bluegreen.controller.runtime.cached_client import CachedClient
 from bluegreen.controller.status.parser import format_time
+from bluegreen.controller.status.record_condition import record_in
 from bluegreen.core.json_values import printable
 from bluegreen.core.record import Healthy, Record
 from bluegreen.core.snapshot import ApprovalDecision, Unobserved
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.engine.clock import Clock
 from bluegreen.engine.events import Failed
-from bluegreen.errors import BackendError, PermanentBackendError
+from bluegreen.errors import BackendError, Conflict, PermanentBackendError, RecordError
 
 AGAIN_S = 5.0
 """Seconds between reads during a release, while the approvals cannot be watched."""
 REPORTS_MAX: Final = 10
 """The maximum number of objects that one reconcile updates, so that a flood of them cannot delay an abort."""
+_OTHER_ATTEMPT: Final = "the current release is attempt "
+"""The start of the status message of an approval that is ignored for good, even if its attempt starts later."""
 _WATCHED: Final = (ROLLOUT_APPROVAL, ADMISSION_POLICY, ADMISSION_BINDING)
 log = logging.getLogger("bluegreen")
 
@@ -85,13 +88,25 @@ class RolloutApprovals:
         statuses = ((body, self._status(body, since, rollout, record)) for body in approvals)
         due = [(body, status) for body, status in statuses if status != body.get("status")]
         try:
+            if any(_is_for_other_attempt(status) for _, status in due) and not await self._is_latest(record):
+                return AGAIN_S
             for body, status in due[:REPORTS_MAX]:
-                with suppress(NotFound):
+                with suppress(NotFound, Conflict):
                     await self._report(body, status)
         except BackendError as error:
             log.warning("%s/%s: cannot update a RolloutApproval: %s", rollout.namespace, rollout.name, error)
             return None if error.permanent else AGAIN_S
         return AGAIN_S if due else None
+
+    async def _is_latest(self, record: Record) -> bool:
+        """Return True if an uncached read shows the attempt in `record`. An approver may have seen a newer one."""
+        kind = next(kind for kind in ROLLOUTS if kind.version == self.owner["apiVersion"])
+        metadata = self.owner["metadata"]
+        try:
+            latest = record_in(await self.api.get(kind, metadata["namespace"], metadata["name"]))
+        except (NotFound, RecordError):
+            return False
+        return latest is not None and (latest.current, latest.attempt) == (record.current, record.attempt)
 
     def _client(self) -> Api:
         namespace = self.owner["metadata"]["namespace"]
@@ -120,6 +135,8 @@ class RolloutApprovals:
 
     def _distrust(self, body: Object, since: datetime) -> str:
         """Return why an approval does not count for any attempt, or an empty string."""
+        if _is_for_other_attempt(body.get("status") or {}):
+            return str(body["status"]["message"])
         if created_at(body) < since:
             return f"it was created before {format_time(since)}, when the admission policies took effect"
         uids = {owner["uid"] for owner in body["metadata"].get("ownerReferences") or () if owner["kind"] == "Rollout"}
@@ -137,23 +154,30 @@ class RolloutApprovals:
         gates = [rule.gate for rule in rollout.policy.approvals]
         why = self._distrust(body, since)
         if not why and not is_current:
-            why = f"the current release is attempt {record.attempt}, of revision {record.current}"
+            why = f"{_OTHER_ATTEMPT}{record.attempt}, of revision {record.current}"
         if not why and spec["gate"] not in gates:
             why = f"the rollout's approval gates are {', '.join(gates)}"
         return {"phase": "Ignored", "message": why} if why else {"phase": "Accepted"}
 
     async def _report(self, body: Object, status: Object) -> None:
+        """Write the status. Raises `Conflict` if `body` is out of date, because it may lack a final status."""
         metadata = body["metadata"]
+        version = {"resourceVersion": metadata["resourceVersion"]}
         place = (ROLLOUT_APPROVAL, metadata["namespace"], metadata["name"])
         if not metadata.get("ownerReferences"):
             owner = {key: self.owner[key] for key in ("apiVersion", "kind")}
             owner |= {key: self.owner["metadata"][key] for key in ("name", "uid")}
-            await self.api.patch(*place, {"metadata": {"ownerReferences": [owner]}})
-        await self.api.patch(*place, {"status": {"message": None, **status}}, part="status")
+            owned = await self.api.patch(*place, {"metadata": {**version, "ownerReferences": [owner]}})
+            version = {"resourceVersion": owned["metadata"]["resourceVersion"]}
+        await self.api.patch(*place, {"metadata": version, "status": {"message": None, **status}}, part="status")
         if why := status.get("message"):
             error = ApprovalIgnored(why, remedy="create a new approval if it is still needed")
             what = f"ignored RolloutApproval {metadata['name']} of {body['spec']['approver']}"
             self.on_event(self.owner, Failed(what, error, 0.0))
+
+
+def _is_for_other_attempt(status: Object) -> bool:
+    return str(status.get("message")).startswith(_OTHER_ATTEMPT)
 
 
 def _decision(spec: Object) -> ApprovalDecision:

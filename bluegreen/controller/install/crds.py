@@ -179,7 +179,7 @@ def approval_crd() -> Object:
         "revision": string("The ID of the revision that the decision is about.", 63, minLength=1),
         "attempt": {"description": "The number of the attempt to release that revision.", **_INTEGER, "minimum": 1},
         "gate": string("The gate, as named under approvals in the policy.", 63, minLength=1),
-        "decision": string("One rejection aborts the attempt.", 7, enum=["approve", "reject"]),
+        "decision": string("A rejection aborts the attempt, except for gate window.", 7, enum=["approve", "reject"]),
         "approver": string("Your user name, as kubectl auth whoami prints it.", 253, minLength=1),
     }
     spec = {

@@ -30,6 +30,7 @@ from bluegreen.core.gates import (
 )
 from bluegreen.core.python_gates import MUST_HOLD_SUFFIX, MissingGate
 from bluegreen.core.record import RECOVERING, Degraded, GateMemory, Healthy, Reason
+from bluegreen.core.restrictions.approvals import ApprovalGate
 from bluegreen.core.runs import AnalysisRun
 from bluegreen.core.snapshot import Key
 
@@ -320,6 +321,8 @@ def _apply_deadline(plan: Plan, gate: Gate, memory: GateMemory, answer: Answer) 
             return No(late, run.ended(plan.now, late) if run else None)
         case OnDeadline.CONTINUE:
             return Yes(f"{late}; continuing as configured", run.ended(plan.now, late) if run else None)
+        case OnDeadline.HOLD if isinstance(gate, ApprovalGate):  # it keeps its pause, because it still needs a user
+            return evolve(answer, reason=f"{late}; still waiting")
         case OnDeadline.HOLD:
             return CannotSay(f"{late}; still waiting", answer.tasks, run=run)
         case _:

@@ -59,22 +59,43 @@ def rejected_gates(plan: Plan) -> tuple[Gate, ...]:
 
 
 def note_decisions(plan: Plan) -> None:
-    """Add each new approval to the record and its history. Add a rejection to the history: it ends the attempt."""
-    record = plan.record
-    assert record.current is not None  # every attempt has a revision
+    """Keep the record's approvers equal to those who count, and add each change and each rejection to the history.
+
+    Nothing changes while the approvals cannot be read.
+    """
     for rule in plan.rollout.policy.approvals:
         gate = _approval_gate(plan, rule)
-        if gate.exemption:
+        if gate.exemption or not isinstance(gate.decisions, tuple):
             return
-        known = _recorded_approvers(plan, rule)
-        new = [approval for approval in gate.approvals if approval.approver not in known]
-        for approval in new[: max(APPROVERS_MAX - len(known), 0)]:
-            name = stored_text.APPROVER_PREFIX + rule.gate
-            stored = Approval(name, record.current, record.attempt, approval.approver, plan.now)
-            plan.remember(approvals=(*plan.record.approvals, stored))
-            plan.note(f"{stored_text.APPROVED} {rule.gate}", by=approval.approver, why=approval.reason)
+        _note_withdrawals(plan, gate)
+        _note_approvals(plan, gate)
         if gate.rejection and rule.gate != stored_text.WINDOW_GATE:
             plan.note(f"{stored_text.REJECTED} {rule.gate}", by=gate.rejection.approver, why=gate.rejection.reason)
+
+
+def _note_withdrawals(plan: Plan, gate: ApprovalGate) -> None:
+    counted = {approval.approver for approval in gate.approvals}
+    for entry in _approver_entries(plan, gate.rule):
+        if not entry.again and entry.by not in counted:
+            _replace_entry(plan, entry, evolve(entry, again=True))
+            why = f"the approval of {entry.by} was deleted or is now ignored"  # who caused that is unknown
+            plan.note(f"{stored_text.WITHDRAWN} {gate.rule.gate}", why=why)
+
+
+def _note_approvals(plan: Plan, gate: ApprovalGate) -> None:
+    record = plan.record
+    assert record.current is not None  # every attempt has a revision
+    name = stored_text.APPROVER_PREFIX + gate.rule.gate
+    known = {entry.by for entry in _approver_entries(plan, gate.rule) if not entry.again}
+    new = [approval for approval in gate.approvals if approval.approver not in known]
+    for approval in new[: max(APPROVERS_MAX - len(known), 0)]:
+        withdrawn = next((entry for entry in _approver_entries(plan, gate.rule) if entry.again), None)
+        _replace_entry(plan, withdrawn, Approval(name, record.current, record.attempt, approval.approver, plan.now))
+        plan.note(f"{stored_text.APPROVED} {gate.rule.gate}", by=approval.approver, why=approval.reason)
+
+
+def _replace_entry(plan: Plan, old: Approval | None, new: Approval) -> None:
+    plan.remember(approvals=(*(entry for entry in plan.record.approvals if entry is not old), new))
 
 
 def may_be_another_template(plan: Plan, revision: RevisionId | None) -> bool:
@@ -89,7 +110,7 @@ def may_be_another_template(plan: Plan, revision: RevisionId | None) -> bool:
 
 
 def _approval_gate(plan: Plan, rule: ApprovalRule) -> ApprovalGate:
-    was_complete = len(_recorded_approvers(plan, rule)) >= rule.min_approvals
+    was_complete = len(_approver_entries(plan, rule)) >= rule.min_approvals
     gate = ApprovalGate(rule, plan.snapshot.approvals, _rollback_exemption(plan), was_complete)
     if not isinstance(gate.decisions, tuple):
         return gate
@@ -98,8 +119,8 @@ def _approval_gate(plan: Plan, rule: ApprovalRule) -> ApprovalGate:
     return evolve(gate, decisions=tuple(own))
 
 
-def _recorded_approvers(plan: Plan, rule: ApprovalRule) -> set[str]:
-    return {entry.by for entry in plan.record.approvals if entry.gate == stored_text.APPROVER_PREFIX + rule.gate}
+def _approver_entries(plan: Plan, rule: ApprovalRule) -> list[Approval]:
+    return [entry for entry in plan.record.approvals if entry.gate == stored_text.APPROVER_PREFIX + rule.gate]
 
 
 def _rollback_exemption(plan: Plan) -> str:

@@ -66,7 +66,7 @@ class ApprovalGate:
         if self.decisions is None:
             return CannotSay("approvals need the Kubernetes controller, because only it can verify who approves")
         if isinstance(self.decisions, Unobserved):
-            return CannotSay(f"cannot count approvals: {self.decisions.error}")
+            return CannotSay(stored_text.CANNOT_COUNT + self.decisions.error)
         if rejection := self.rejection:
             return No(f"rejected by {rejection.approver}" + (f": {rejection.reason}" if rejection.reason else ""))
         approvers = [approval.approver for approval in self.approvals]

@@ -15,7 +15,7 @@ from bluegreen.controller.status.command_requests import REQUEST_PREFIX, request
 from bluegreen.controller.status.parser import conditions_in
 from bluegreen.controller.status.record_condition import record_text
 from bluegreen.core import stored_text
-from bluegreen.core.record import RECOVERING, Degraded, Healthy, Record
+from bluegreen.core.record import RECOVERING, Degraded, Healthy, Paused, Record
 from bluegreen.deployment.controlled.rollout_object import RolloutObject
 from bluegreen.errors import Conflict, IllegalCommand
 
@@ -74,7 +74,7 @@ class RequestReceipt:
 class ApprovalReceipt:
     """A RolloutApproval named `name`. `needed` is the rule's `minApprovals`, or None if the rule cannot be read.
 
-    `is_repeated` is True if the same user had approved before.
+    `is_repeated` is True if the record already counted the same user, so that it cannot show this object's effect.
     """
 
     attempt: int
@@ -91,35 +91,56 @@ class ApprovalReceipt:
         Raises `IllegalCommand` if the controller reports that the decision does not count.
         """
         record = current.record
-        if self.approved and self.approver in (approvers := self.approvers(record)):
+        approvers = self.approvers(record)
+        is_counted = self.approved and self.approver in approvers
+        is_accepted = (is_counted and not self.is_repeated) or await self._is_accepted(current)
+        if is_counted and is_accepted:
             count = f"{len(approvers)} of {self.needed}" if self.needed else str(len(approvers))
             noun = "approval" if (self.needed or len(approvers)) == 1 else "approvals"
             return f"Gate {self.gate} has {count} {noun}: {', '.join(approvers)}."
-        await self._check_not_ignored(current)
-        if not self.approved and self.gate == stored_text.WINDOW_GATE:
+        if is_accepted and not self.approved and self.gate == stored_text.WINDOW_GATE:
             return "The window can no longer be overridden in this attempt. The release continues when it opens."
         has_failed = isinstance(record.phase, Degraded) and record.phase.reason not in RECOVERING
         has_ended = record.attempt != self.attempt or isinstance(record.phase, Healthy) or has_failed
         return "" if has_ended else None
 
-    async def _check_not_ignored(self, current: RolloutObject) -> None:
-        with suppress(Forbidden, NotFound):
+    async def _is_accepted(self, current: RolloutObject) -> bool:
+        """Return True if the object has the status Accepted, or the user may not read it. Raises if it is Ignored."""
+        try:
             approval = await current.api.get(ROLLOUT_APPROVAL, current.body["metadata"]["namespace"], self.name)
-            status = approval.get("status") or {}
-            if status.get("phase") == "Ignored":
-                raise IllegalCommand(f"RolloutApproval {self.name} does not count: {status.get('message')}")
+        except Forbidden:
+            return True
+        except NotFound:
+            return False
+        status = approval.get("status") or {}
+        if status.get("phase") == "Ignored":
+            raise IllegalCommand(f"RolloutApproval {self.name} does not count: {status.get('message')}")
+        return bool(status)
 
     def approvers(self, record: Record) -> list[str]:
-        """Return the users whose approval of this gate and attempt is in the record."""
+        """Return the users whose approval of this gate and attempt the controller counts."""
         key = (stored_text.APPROVER_PREFIX + self.gate, self.attempt)
-        return sorted({entry.by for entry in record.approvals if (entry.gate, entry.attempt) == key})
+        entries = () if _cannot_count(record) else record.approvals
+        return sorted({entry.by for entry in entries if (entry.gate, entry.attempt) == key and not entry.again})
 
     def delay_notice(self, current: RolloutObject) -> str:
         """Explain that the decision has not been counted."""
+        message = current.record.phase.message
+        if _cannot_count(current.record):
+            return (
+                f"The controller reports: {message}. RolloutApproval {self.name} has not been counted. "
+                "Resolve that, and run this command again."
+            )
         return (
-            f"No controller has counted RolloutApproval {self.name} yet. Check that the controller is running, and "
-            f"that the policy has a rule for the gate {self.gate}. Its last message: {current.record.phase.message}"
+            f"No controller has counted RolloutApproval {self.name} yet. Check that the controller is running, that "
+            f"the admission policies for approvals are installed, and that the policy has a rule for the gate "
+            f"{self.gate}. The controller's last message: {message}"
         )
+
+
+def _cannot_count(record: Record) -> bool:
+    """Return True if the release is held because the controller cannot read or trust any approval."""
+    return isinstance(record.phase, Paused) and stored_text.CANNOT_COUNT in record.phase.message
 
 
 Receipt: TypeAlias = RequestReceipt | ApprovalReceipt

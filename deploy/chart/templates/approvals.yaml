@@ -39,7 +39,7 @@ spec:
               attempt: {description: The number of the attempt to release that revision., type: integer, format: int32, minimum: 1}
               gate: {description: 'The gate, as named under approvals in the policy.', type: string, maxLength: 63, minLength: 1}
               decision:
-                description: One rejection aborts the attempt.
+                description: A rejection aborts the attempt, except for gate window.
                 type: string
                 maxLength: 7
                 enum: [approve, reject]

@@ -79,6 +79,8 @@ class CachedDecision:
             return False
         if self.snapshot.outcomes or self.snapshot.running:
             return False
+        if self.snapshot.approvals is not None and before is not None and before.approvals != after.approvals:
+            return False  # a lagging cache would add a withdrawal that never happened to the history, or undo one
         allowed = SAVABLE_ACTIONS.get(type(after.phase))
         if allowed is None:
             return False
