@@ -17,9 +17,10 @@ import asyncio
 import logging
 from collections import deque
 from collections.abc import Awaitable, Callable, Mapping, Sequence
+from contextvars import ContextVar
 from typing import Final
 
-from attrs import field, frozen
+from attrs import define, field, frozen
 
 from bluegreen.errors import BackendError, BluegreenError
 from bluegreen.ports.masking import redacted
@@ -72,6 +73,32 @@ class Message:
     """Called exactly once, when the message has been delivered, has failed or has been dropped. It must not block."""
 
 
+@define
+class _Try:
+    """What a try is waiting for. Only the sender knows that, because a URL can be in a secret."""
+
+    receiver: str = "the receiver"
+    is_command: bool = False
+
+    def timed_out(self, timeout_s: float) -> str:
+        return f"{self.receiver} did not {'finish' if self.is_command else 'respond'} within {timeout_s:g} s"
+
+    def abandoned(self) -> str:
+        return (
+            f"{self.receiver} had not {'finished' if self.is_command else 'responded'} when bluegreen stopped sending"
+        )
+
+
+_CURRENT_TRY: Final[ContextVar[_Try | None]] = ContextVar("bluegreen_notification_try", default=None)
+
+
+def name_receiver(name: str, *, is_command: bool = False) -> None:
+    """Name the server or command that the current try waits for, for the warning if the try does not end in time."""
+    if current := _CURRENT_TRY.get():
+        current.receiver = name
+        current.is_command = is_command
+
+
 class DeliveryQueue:
     """A bounded queue of messages. It needs no start-up, and has no task while it is empty."""
 
@@ -91,6 +118,8 @@ class DeliveryQueue:
         self._warned_at: dict[str, float] = {}
         self._last_error: dict[str, str] = {}
         """Why the previous try of the message that is being sent failed, by receiver."""
+        self._tries: dict[str, _Try] = {}
+        """The latest try of the message that is being sent, by receiver."""
 
     def submit(self, message: Message) -> None:
         """Add a message and return immediately. Call this in the event loop's thread. It never raises.
@@ -130,9 +159,8 @@ class DeliveryQueue:
         pending = self._pending
         self._pending = {}
         for receiver, messages in pending.items():
-            error = (
-                self._last_error.pop(receiver, "") or "the receiver had not responded when bluegreen stopped sending"
-            )
+            abandoned = self._tries.pop(receiver, _Try()).abandoned()
+            error = self._last_error.pop(receiver, "") or _masked(abandoned, messages[0][0])
             for message, _ in messages:
                 self._finish(message, DeliveryResult(error))
 
@@ -143,6 +171,7 @@ class DeliveryQueue:
             if self._pending.get(receiver) is not messages:
                 return  # the queue was closed, and `send` suppressed the cancellation
             self._last_error.pop(receiver, None)
+            del self._tries[receiver]
             self._finish(messages.popleft()[0], result)
         del self._pending[receiver]
 
@@ -151,12 +180,14 @@ class DeliveryQueue:
         delays_s = iter(self._retry_delays_s)
         while True:
             started_at = clock.time()
+            current = self._tries[message.receiver] = _Try()
+            _CURRENT_TRY.set(current)
             try:
                 async with asyncio.timeout(self._timeout_s):
                     await message.send()
                 return DeliveryResult("", clock.time() - started_at)
             except Exception as error:
-                result = DeliveryResult(self._describe(error, message), clock.time() - started_at)
+                result = DeliveryResult(self._describe(error, message, current), clock.time() - started_at)
                 delay_s = next(delays_s, None)
                 if delay_s is None or not isinstance(error, BackendError) or error.permanent:
                     return result
@@ -166,15 +197,12 @@ class DeliveryQueue:
             self._last_error[message.receiver] = result.error
             await asyncio.sleep(delay_s)
 
-    def _describe(self, error: Exception, message: Message) -> str:
+    def _describe(self, error: Exception, message: Message, current: _Try) -> str:
         """Return the error as one masked line."""
         if isinstance(error, BluegreenError) and str(error):
-            if sum(map(len, message.secrets.values())) > SECRETS_MAX:
-                return "the error is not shown, because the receiver's secrets are too long to mask"
-            text = str(redacted(str(error), message.secrets))
-            return "".join(char if char.isprintable() else " " for char in text[:_ERROR_MAX])
+            return _masked(str(error), message)
         if isinstance(error, TimeoutError):
-            return f"the receiver did not respond within {self._timeout_s:g} s"
+            return _masked(current.timed_out(self._timeout_s), message)
         return f"the sender raised {type(error).__name__}"
 
     def _finish(self, message: Message, result: DeliveryResult) -> None:
@@ -197,3 +225,11 @@ class DeliveryQueue:
             return False
         self._warned_at[receiver] = now
         return True
+
+
+def _masked(error: str, message: Message) -> str:
+    """Return the error as one line, without the message's secrets."""
+    if sum(map(len, message.secrets.values())) > SECRETS_MAX:
+        return "the error is not shown, because the receiver's secrets are too long to mask"
+    text = str(redacted(error, message.secrets))
+    return "".join(char if char.isprintable() else " " for char in text[:_ERROR_MAX])

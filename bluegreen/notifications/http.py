@@ -11,6 +11,7 @@ from yarl import URL
 from bluegreen.errors import BackendError, PermanentBackendError
 from bluegreen.io.http_client import HttpClient, HttpFailure, HttpFailureKind, ServerResponse
 from bluegreen.io.proxy_environment import route_to
+from bluegreen.notifications.delivery import name_receiver
 
 _CONNECT_TIMEOUT_S: Final = 10.0
 _RESPONSE_MAX: Final = 2**20
@@ -22,6 +23,9 @@ _PERMANENT_FAILURES: Final = {
     HttpFailureKind.UNTRUSTED_CERTIFICATE: "add its certificate authority to the file that SSL_CERT_FILE names",
     HttpFailureKind.TOO_LARGE: "check the URL",
 }
+_NOT_SENT: Final = frozenset({HttpFailureKind.NOT_CONNECTED, HttpFailureKind.PROXY_REFUSED})
+"""The failures that occur before the request is sent. Each request has a new connection, so none is stale."""
+_MAY_HAVE_ARRIVED: Final = "the message is not sent again, because the receiver may have it"
 
 
 def http_url(text: str) -> URL | None:
@@ -70,6 +74,7 @@ async def _send_once(
     method: str, url: URL, headers: Mapping[str, str], body: bytes, *, verify: bool, read_body: bool
 ) -> ServerResponse:
     place = route_to(url)
+    name_receiver(place)
     if any(name.lower() == "authorization" for name in headers):
         url = url.with_user(None)
     client = HttpClient(keep_alive=False)
@@ -84,16 +89,35 @@ async def _send_once(
             headers={"User-Agent": "bluegreen", **headers},
             skip_auto_headers=("Content-Type",),
             ssl=verify,
+            middlewares=(_never_resend,),
             timeout=aiohttp.ClientTimeout(connect=_CONNECT_TIMEOUT_S),
         )
     except aiohttp.ConnectionTimeoutError:
         raise BackendError(f"{place} did not accept a connection within {_CONNECT_TIMEOUT_S:g} s") from None
     except HttpFailure as failure:
-        if failure.kind in _PERMANENT_FAILURES:
-            raise PermanentBackendError(str(failure), remedy=_PERMANENT_FAILURES[failure.kind]) from None
-        raise
+        if failure.kind in _NOT_SENT:
+            raise
+        remedy = _PERMANENT_FAILURES.get(failure.kind, _MAY_HAVE_ARRIVED)
+        raise PermanentBackendError(str(failure), remedy=remedy) from None
+    except _DisconnectedError:
+        message = f"{place} closed the connection before it responded"
+        raise PermanentBackendError(message, remedy=_MAY_HAVE_ARRIVED) from None
     finally:
         await client.close()
+
+
+class _DisconnectedError(Exception):
+    """The connection was lost after it was established."""
+
+
+async def _never_resend(request: aiohttp.ClientRequest, send: aiohttp.ClientHandlerType) -> aiohttp.ClientResponse:
+    """Replace the errors after which aiohttp would send a GET, PUT or DELETE a second time."""
+    try:
+        return await send(request)
+    except aiohttp.ClientConnectorError:
+        raise
+    except (aiohttp.ClientOSError, aiohttp.ServerDisconnectedError):
+        raise _DisconnectedError from None
 
 
 def _redirect_target(url: URL, response: ServerResponse) -> URL | None:

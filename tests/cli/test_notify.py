@@ -33,7 +33,7 @@ def test_each_event_is_sent_once_whichever_process_runs_the_release(
 
         paused = cli("run", "-f", manifest.write("shop:v2", **fields), code=Exit.PAUSED)
         assert "shop cannot send notifications: secret chat/gone not found" in paused.stderr
-        assert "notify[2] of default/shop: the receiver had not responded" in paused.stderr
+        assert f"notify[2] of default/shop: {receiver.url.removeprefix('http://')} had not responded" in paused.stderr
         assert "/events" not in paused.stdout + paused.stderr
 
         _, *command, option, state_dir = shlex.split(receiver.bodies("/events")[-1]["command"])

@@ -112,7 +112,7 @@ async def test_receivers_that_hang_delay_no_engine_and_are_abandoned_at_the_end(
         await deploy(shop(NotifyRule(url=f"{receiver.url}/slow"), hanging))
         await until(lambda: receiver.requests and pid.exists())
         assert not caplog.messages  # the engine has ended, and both messages are still being sent
-    assert sum("had not responded" in message for message in caplog.messages) == 2
+    assert sum("when bluegreen stopped sending" in message for message in caplog.messages) == 2
     await until(lambda: not os.path.exists(f"/proc/{int(pid.read_text())}"))
 
 

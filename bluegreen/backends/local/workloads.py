@@ -143,9 +143,20 @@ class LocalWorkloads:
             ready=len(ready),
             addresses=tuple(sorted(replica.address for replica in available)),
             template=row.template,
-            reasons=tuple(f"replica {replica.number} {replica.reason}" for replica in replicas if replica.reason),
+            reasons=tuple(
+                f"replica {replica.number} {why}" for replica in replicas if (why := _reason(replica, ready))
+            ),
             cannot_start=_crash_report(self._place.name, failed[0]) if failed else "",
         )
+
+
+def _reason(replica: ReplicaRow, ready: list[ReplicaRow]) -> str:
+    """Return why a replica is not ready, or "". An exit is visible before the supervisor has recorded its cause."""
+    if replica.reason == "is starting" and replica.crashes and replica.output:  # the first restart is immediate
+        cause = replica.output.partition("\n")[0].removesuffix("; its last output:")
+        return f"{cause}, and is starting again"
+    has_exited = replica.ready_since is not None and not replica.leaving and replica not in ready
+    return replica.reason or ("has exited" if has_exited else "")
 
 
 def _crash_report(name: str, replica: ReplicaRow) -> str:

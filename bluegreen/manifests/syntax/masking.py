@@ -36,6 +36,12 @@ CHAT_WEBHOOK = re.compile(
         | chat\.googleapis\.com ) / (?P<secret> [^\s"',}\]]+ )"""
 )
 """The URL of a chat service's incoming webhook. Its path is the credential."""
+# In the settings of a notification, the path and query of any URL may be the credential. The scheme may be missing.
+_URL_PATH = re.compile(
+    r"""(?x) (?: :/++ [^\s/?\#"']*+ | (?<![\w./:-]) [\w-]++ (?: [.:] [\w-]++ )++ ) [/?\#]
+        (?P<secret> (?: [^\s"',}\]]++ | [,}\]]++ (?! [\s"'] | $ ) )++ )"""
+)
+_NOTIFICATION_KEY = re.compile(r"""(?<![\w.-]) (?: notify | webhook | service\.[\w.-]++ ) ["']? \s*+ :""", re.VERBOSE)
 
 _SECRET_KIND = re.compile(r"""\b kind ["']? : \s*+ ["']? Secret ["']? \s*+ (?: [\#,}] | $ )""", re.VERBOSE)
 _AFTER_FIELD_NAME = re.compile(r"^\s*+(?:[\w.-]++:(?:\s++|$))?+(?P<secret>.*)")
@@ -54,6 +60,28 @@ def secret_lines(lines: Sequence[str]) -> set[int]:
     starts = [0, *(index for index, line in enumerate(lines) if line.startswith("---")), len(lines)]
     documents = (range(start, end) for start, end in pairwise(starts))
     return {index for part in documents if any(_SECRET_KIND.search(lines[at]) for at in part) for index in part}
+
+
+def notification_lines(lines: Sequence[str]) -> set[int]:
+    """Return the indexes of the lines of each `notify` list, `webhook`, and service in Argo's ConfigMap."""
+    found = set[int]()
+    key_column: int | None = None
+    for index, line in enumerate(lines):
+        content = line.lstrip(" \t-")
+        column = len(line) - len(content)
+        if key_column is not None and (column > key_column or content.strip()[:1] in ("", "#")):
+            found.add(index)
+        elif _NOTIFICATION_KEY.search(line):
+            found.add(index)
+            key_column = column
+        else:
+            key_column = None
+    return found
+
+
+def masked_urls(text: str) -> str:
+    """Return the text with the path and query of each URL masked, so that only the host and port remain."""
+    return _masked(text, (_URL_PATH,))
 
 
 def masked_secret_line(line: str) -> str:

@@ -9,7 +9,14 @@ from attrs import field, frozen
 
 from bluegreen.errors import Problem, SpecError
 from bluegreen.manifests.syntax.allowances import Allowances
-from bluegreen.manifests.syntax.masking import masked_line, masked_message, masked_secret_line, secret_lines
+from bluegreen.manifests.syntax.masking import (
+    masked_line,
+    masked_message,
+    masked_secret_line,
+    masked_urls,
+    notification_lines,
+    secret_lines,
+)
 from bluegreen.manifests.syntax.source import Mark, Source
 
 Path = tuple[str | int, ...]
@@ -86,6 +93,7 @@ class ProblemList:
         self._files: dict[str, int] = {}
         self._lines: dict[tuple[str, int], str] = {}
         self._secret_lines: dict[str, set[int]] = {}
+        self._notification_lines: dict[str, set[int]] = {}
         self._seen: set[object] = set()
         self._more = False
         self._searches = 0
@@ -172,6 +180,8 @@ class ProblemList:
         if text:
             message = _without_secret_at(source.lines[mark.line], text, mark.column, message)
             path = _without_secret_key(source.lines[mark.line], text, mark.column, path)
+        if "notify" in path or mark.line in self._notification_lines.get(source.name, ()):
+            message = masked_urls(message)
         position = {"line": line, "column": column, "width": mark.width}
         target.append(
             ManifestProblem(path, masked_message(message), remedy, rule, file=source.name, text=text, **position)
@@ -182,9 +192,13 @@ class ProblemList:
             return ""
         if source.name not in self._secret_lines:
             self._secret_lines[source.name] = secret_lines(source.lines)
+            self._notification_lines[source.name] = notification_lines(source.lines)
         if (source.name, line) not in self._lines:
             mask = masked_secret_line if line in self._secret_lines[source.name] else masked_line
-            self._lines[source.name, line] = _CONTROL.sub("\ufffd", mask(source.lines[line]))
+            text = mask(source.lines[line])
+            if line in self._notification_lines[source.name]:
+                text = masked_urls(text)
+            self._lines[source.name, line] = _CONTROL.sub("\ufffd", text)
         return self._lines[source.name, line]
 
     def errors(self) -> tuple[ManifestProblem, ...]:

@@ -15,6 +15,7 @@ from bluegreen.core.release_variables import expand_variables, hook_variables
 from bluegreen.core.spec import JSON, NotifyRule, SecretKeyRef
 from bluegreen.errors import PermanentBackendError
 from bluegreen.io.processes import as_bytes, base_environment, environment_bytes
+from bluegreen.notifications.delivery import name_receiver
 from bluegreen.notifications.policy.events import TEXT_MAX, text_of
 
 _STDERR_MAX: Final = 2**16
@@ -27,6 +28,7 @@ async def run_command(
 
     Raises `PermanentBackendError` if it fails, because a program that has run may have sent its message.
     """
+    name_receiver(f"the command {rule.command[0]}", is_command=True)
     variables = {**hook_variables(data), "BLUEGREEN_EVENT": data["event"]}
     del variables["BLUEGREEN_HOOK"]
     # Free text is never expanded into the arguments, where a shell could interpret it.

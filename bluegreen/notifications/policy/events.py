@@ -31,6 +31,8 @@ _ROLLED_BACK: Final = "is rolled back"
 _ROLLING_BACK: Final = "is being rolled back"
 _SWITCHING: Final = re.compile(r"rolling traffic back to (revision \S+) \(waiting for [^;]*\)")
 """The part of a status message about a switch that has just begun. It is out of date when a notification is read."""
+_OUTPUT: Final = re.compile(r"(?P<lines>(?:(?<!\n)\n++ {4}.*)+)(?P<rest>\n+)?")
+"""A program's output in a status message: indented lines, which another sentence may follow."""
 
 
 @frozen
@@ -92,9 +94,15 @@ def text_of(data: JSON) -> str:
 
     Mask the fields first, because a secret that is cut off can no longer be recognized.
     """
-    sentence = printable(data["message"])
+    sentence = printable(_OUTPUT.sub(_quoted_output, data["message"]))
     sentence = sentence if len(sentence) <= TEXT_MAX else f"{sentence[: TEXT_MAX - 3]}..."
     return f"{sentence}\nTo continue: {printable(data['command'])}" if data["command"] else sentence
+
+
+def _quoted_output(match: re.Match[str]) -> str:
+    """Put a program's output on one line, so that it stays distinct from the text around it."""
+    lines = " | ".join(filter(None, map(str.strip, match["lines"].splitlines())))
+    return f' "{lines}"' + (". " if match["rest"] else "")
 
 
 def events_in(change: RecordChange) -> Iterator[ReleaseEvent]:
