@@ -1,5 +1,7 @@
 """How a command reads a controller's answer, in states that a real controller shows too briefly or not at all."""
 
+import asyncio
+
 import pytest
 from attrs import evolve
 
@@ -7,16 +9,20 @@ from bluegreen.backends.kubernetes.client.kinds import ROLLOUT
 from bluegreen.codec import dump_record
 from bluegreen.controller.status.client_requests import apply_client_requests
 from bluegreen.controller.status.command_requests import request_types
-from bluegreen.controller.status.record_condition import condition_of
+from bluegreen.controller.status.record_condition import condition_of, record_in
 from bluegreen.core import commands
 from bluegreen.core.record import Paused, PauseReason
+from bluegreen.deployment.commands import OperatorCommand
 from bluegreen.deployment.controlled.follow import ending_of
 from bluegreen.deployment.controlled.receipt import RequestReceipt
 from bluegreen.deployment.controlled.rollout_object import RolloutObject
+from bluegreen.deployment.controlled.send import _leave_request
 from bluegreen.engine.job.end_condition import Goal, Until
 from bluegreen.engine.job.exit_code import Exit
 from bluegreen.errors import IllegalCommand
 from tests.controller.objects import declared, status_now
+from tests.controller.simulated import play as simulated
+from tests.controller.simulated.api import SimulatedApi
 from tests.controller.status.test_client_requests import waiting
 from tests.controller.status.test_command_requests import with_requests
 from tests.deployment.test_hand_over import Scripted
@@ -44,6 +50,30 @@ async def test_a_request_that_an_older_controller_passed_over_is_withdrawn():
     assert not request_types(api.rollout)
     with pytest.raises(IllegalCommand, match="too old"):
         await evolve(passed_over, has_argo_form=False).confirmation(current)
+
+
+@pytest.mark.search
+@pytest.mark.parametrize("command", ["abort", "promote"])
+def test_a_request_keeps_waiting_while_the_controller_can_only_report_an_invalid_spec(command):
+    async def scene(play):
+        def read():
+            body = play.team.rollout(simulated.NAME)
+            return RolloutObject(SimulatedApi(play.server), ROLLOUT, body, record_in(body))
+
+        play.team.release(simulated.NAME)
+        await asyncio.sleep(1.5)  # the controller now has progress of the release that it has not written
+        play.team.change(simulated.NAME, {"spec": {"replicas": -1}})  # no fallback spec can be built from this
+        receipt = await _leave_request(read(), OperatorCommand(command, read().record.current), None, "ann")
+        await asyncio.sleep(5)
+        assert "InvalidSpec" in play.status("message")
+        assert await receipt.confirmation(read()) is None
+        play.team.change(simulated.NAME, {"spec": {"replicas": 2}})
+        await asyncio.sleep(20)
+        assert await receipt.confirmation(read()) == "The controller has recorded the request."
+        assert [entry.by for entry in read().record.history if entry.by] == ["ann (unverified)"]
+        assert play.status("phase") == {"abort": "Degraded", "promote": "Healthy"}[command]
+
+    simulated.play(scene)
 
 
 async def test_a_request_that_the_controller_ignored_is_an_error():

@@ -19,6 +19,7 @@ from bluegreen.controller.argo.canary import was_aborted_for_canary
 from bluegreen.controller.declaration.policy_defaults import DEFAULTS
 from bluegreen.controller.reconcilers.rollout.spec_resolver import ResolvedSpec
 from bluegreen.controller.status import RECORD, WARNINGS, invalid, status_of
+from bluegreen.controller.status.command_requests import request_types
 from bluegreen.controller.status.kstatus import other_types, status_for_kind
 from bluegreen.controller.status.parser import conditions_in
 from bluegreen.controller.status.record_condition import as_stored, condition_of, needs_write, record_in, record_text
@@ -180,7 +181,11 @@ class StatusStore:
 
     async def _write(self, status: dict[str, Any], record: Record | None, version: str) -> None:
         conditions = [condition for condition in status["conditions"] if condition["type"] != RECORD]
-        if record is not None:
+        if record is not None and request_types({"status": status}):
+            # A client withdraws a request that outlasts a change of the record, as an older controller has skipped it.
+            # So changes that are only in memory stay there until the write that records the request.
+            conditions.append(condition_of(self.record_json, self._now()))
+        elif record is not None:
             text, _ = self._parsed = as_stored(record)
             conditions.append(condition_of(text, self._now()))
         status = {**status, "conditions": conditions}
