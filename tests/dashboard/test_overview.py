@@ -10,6 +10,7 @@ from bluegreen.core import commands
 from bluegreen.core.snapshot import Unobserved
 from bluegreen.core.spec import OnFailure, Window, WindowKind
 from bluegreen.core.spec.windows import Calendar
+from bluegreen.dashboard.buttons import buttons_for
 from bluegreen.dashboard.overview import Overview
 from bluegreen.dashboard.rollout_page import RolloutPage
 from bluegreen.dashboard.rows import RolloutRow, row_of_view, unreadable_row
@@ -31,9 +32,13 @@ def row_of(play: Play, name: str = "shop") -> RolloutRow:
     return evolve(row_of_view(view_in(play), play.record), name=name)
 
 
+def card_of(play: Play, **changes: object) -> str:
+    view = evolve(view_in(play), **changes)
+    return RolloutPage(None, "default", "shop", "/key/", "")._summary(row_of(play), view).html
+
+
 def summary_of(play: Play) -> str:
-    card = RolloutPage(None, "default", "shop", "/key/", "")._summary(row_of(play), view_in(play))
-    return text_of(f"<main>{card.html}</main>")
+    return text_of(f"<main>{card_of(play)}</main>")
 
 
 def frozen_for_two_hours() -> Release:
@@ -68,12 +73,17 @@ def test_an_approval_needs_action_and_so_does_a_freeze_without_an_end() -> None:
     buttons = ["approve:approval/business", "reject:approval/business", "abort"]
     assert shown(restricted("approval")) == ("Needs action", "Needs approval", buttons)
     assert shown(restricted("window")) == ("Needs action", "Window closed", ["override:window", "abort"])
-    assert shown(frozen_for_two_hours()) == ("In progress", "Window closed", ["override:window", "abort"])
+    play = frozen_for_two_hours()
+    assert shown(play) == ("In progress", "Window closed", ["override:window", "abort"])
+    play.command(commands.approve, V2, gate="window")
+    assert shown(play) == ("In progress", "Override saved", ["abort"])
 
 
 def test_only_a_wait_with_a_known_end_shows_one() -> None:
     assert "This wait ends" in summary_of(frozen_for_two_hours())
-    assert "This wait ends" in summary_of(Release(auto_promotion_seconds=900).release("v2"))
+    play = Release(auto_promotion_seconds=900).release("v2")
+    assert "This wait ends" in summary_of(play)
+    assert "This wait ends" not in card_of(play, at=play.now + timedelta(hours=1)), "no supervisor has ended it"
     play = Release(pre_promotion_analysis=analysis(metric(count=200, interval_seconds=600))).release("v2")
     measure(play, success_rate=[[1.0]])
     assert view_in(play).until is not None
@@ -81,15 +91,23 @@ def test_only_a_wait_with_a_known_end_shows_one() -> None:
 
 
 def test_the_buttons_precede_the_text_that_changes_during_a_release() -> None:
-    text = summary_of(frozen_for_two_hours())
+    play = frozen_for_two_hours()
+    text = summary_of(play)
     assert text.index("Confirm: abort") < text.index("Promotion is denied")
+    assert f"live traffic stays on or returns to revision 1 ({V1}), v1." in text
+    assert "Reason Confirm: override window" in text
+    assert card_of(play).count(" required") == 1, "only the override needs a reason"
+    assert f'data-release="{V2}/2"' in card_of(play).partition(">")[0]
 
 
 def test_a_rollback_names_its_target_and_warns_if_that_was_just_undone() -> None:
     play = Release().release("v2")
     assert f"Live traffic returns to revision 1 ({V1}), v1. Reason" in summary_of(play)
+    assert "Roll back from " in summary_of(play)
+    assert not buttons_for(play.record)[0].warning
     play.release("v1")
     assert f"Live traffic returns to revision 2 ({V2}), v2. That revision was just undone." in summary_of(play)
+    assert "may have been undone" in buttons_for(play.record)[0].warning, "the overview has no revision numbers"
 
 
 def test_the_stable_revision_is_shown_while_its_router_cannot_be_observed() -> None:

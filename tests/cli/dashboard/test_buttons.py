@@ -32,10 +32,11 @@ def analysed(result: Path) -> dict[str, Any]:
     return {"strategy": strategy, "more": [{**head, "spec": {"metrics": [metric]}}]}
 
 
-async def press(page: str, button: str, *texts: str) -> None:
-    """Press a button as soon as the page has these texts."""
+async def press(page: str, button: str, *texts: str) -> str:
+    """Press a button as soon as the page has these texts, and return the text of the resulting page."""
     status, text = await post(page, {**form_of(await page_with(page, *texts), button), "reason": "tested"})
     assert status == 200, text
+    return text
 
 
 async def test_each_button_takes_effect_without_a_supervisor(cli: Cli, manifest: Manifest, tmp_path: Path) -> None:
@@ -53,7 +54,7 @@ async def test_each_button_takes_effect_without_a_supervisor(cli: Cli, manifest:
     await asyncio.to_thread(cli, "freeze", "--why", "<b>stocktaking</b>")
     await page_with(url, "Promotion is denied by calendar bluegreen-freeze (<b>stocktaking</b>)")
     await press(page, "retry", "Retry")
-    await press(page, "skip:prePromotionAnalysis", "Skip gate")
+    assert "Request to skip the gate saved." in await press(page, "skip:prePromotionAnalysis", "Skip gate")
     await page_with(page, "Window closed")
     override = form_of(await get(page), "override:window")
     status, text = await post(page, {**override, "reason": " "})

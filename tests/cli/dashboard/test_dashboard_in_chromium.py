@@ -24,6 +24,10 @@ MANUAL = {"autoPromotionEnabled": False, "scaleDownDelaySeconds": 600}
 HOSTILE = '</td></script><script>document.title="owned"</script><img src=x onerror=alert(1)>"\'&amp;' + "w" * 80
 FOCUSED = "document.activeElement.textContent"
 SETTLED = "all('form button').every(button => performance.now() - (movedAt.get(button) ?? -Infinity) > SETTLE_MS)"
+MOVES_UNGUARDED = """
+    movedAt.delete(document.activeElement);
+    trackingButtons(() => byId('summary').style.marginTop = '80px');
+    !movedAt.has(document.activeElement)"""
 
 
 def shows(text: str) -> str:
@@ -121,6 +125,7 @@ async def refuse_a_foreign_origin(tab: Tab, cli: Cli, page: str) -> None:
 async def hide_the_buttons_of_a_new_release(tab: Tab, cli: Cli, manifest: Manifest, page: str) -> None:
     await tab.open(page, width=375, scheme="dark")
     await tab_to(tab, "Promote")
+    assert await tab.value(MOVES_UNGUARDED), "a button that keeps the focus can be pressed at once"
     await release(cli, manifest, HOSTILE)
     await tab.until(f"{shows('Changed to revision')} && {shows('Ready to promote')}")
     assert await tab.value("document.activeElement.id") == "summary", "Enter does not promote the new revision"

@@ -20,6 +20,7 @@ def test_the_abort_of_an_undo_names_the_undone_revision_and_the_way_back(tmp_pat
             await machine("pause")
         await machine("undo", "--timeout", "10")
         assert machine.live().id == (bad if in_progress else good)
+        assert _undone_revision(machine.worlds["shop"].stored.record, {}) == bad, "also while an abort is unrecorded"
         assert (await machine("abort")).code is Exit.OK
         warning = capsys.readouterr().err
         assert f"live traffic goes to revision 2 ({bad}), which had been undone" in warning
@@ -29,6 +30,7 @@ def test_the_abort_of_an_undo_names_the_undone_revision_and_the_way_back(tmp_pat
         await machine("resume")
         await machine("retry", "shop", "--revision", good)
         assert machine.live().id == good
+        assert "warning" not in capsys.readouterr().err, "only an abort warns"
 
     play(main(), machine)
 

@@ -183,6 +183,7 @@ async def test_users_promote_abort_retry_and_approve_under_the_admission_policie
     monkeypatch.setattr(enforcement, "PROPAGATION_S", 0)
     users = Users(kubectl)
     users.add_minimal_approver()
+    monkeypatch.setattr("bluegreen.cli.release.aborted_undo.READ_S", 60)
     login = str(kubectl.login(tmp_path, namespace="one"))
     options = ManagerOptions(login, instance="test", metrics_port=0, leader_elect=False)
     async with logged_in(kubectl, "admin") as api:
@@ -204,6 +205,7 @@ async def test_users_promote_abort_retry_and_approve_under_the_admission_policie
             await only_an_approver_overrides_the_window(users, shop)
             await an_abort_works_while_the_spec_is_invalid(users, shop)
             await kubectl_and_argos_plugin_retry_and_abort(users, shop)
+            await the_abort_of_a_revert_warns(users, shop)
 
 
 async def a_promoter_promotes(users, shop):
@@ -213,7 +215,12 @@ async def a_promoter_promotes(users, shop):
     assert "cannot be rejected" in await users.run("pat", "approve", "shop", "--gate", "promotion", "--reject", code=2)
     assert "rollout-promoter" in await users.run("sam", "abort", "shop", code=6)
     assert record_text(await shop.get()) == before
-    assert re.search("shop/shop +Paused", await users.run("ann", "list"))
+    output = await users.run("ann", "list")
+    assert re.search("shop/shop +Paused", output)
+    assert "cannot see rollouts that run without the controller" in output
+    for words in (("list",), ("undo", "shoop")):  # min may list nothing, which is not the same as no rollouts
+        assert "cannot list resource" in await users.run("min", *words, code=6)
+    assert "no image was given" in await users.run("admin", "set", "image", "shop", code=2)
     assert "use kubectl argo rollouts" in await users.run("pat", "undo", "shop", code=2)
     output = await users.run("pat", "abort", "shoop", code=6)
     assert re.search("choose from: .*shop/shop", output)
@@ -269,7 +276,9 @@ async def approvers_reject_and_approve(users, shop, folder):
     await users.run("ann", "approve", "shop", "--gate", "business", "--reject", "--why", "wrong prices")
     assert "use retry" in await users.run("ann", "approve", "shop", "--gate", "business", code=2)
     assert "(0 of 2)" in await users.run("pat", "promote", "shop", "--full", code=4)
-    assert "The request has no effect" in await users.run("pat", "promote", "shop", "--full", code=4)
+    output = await users.run("pat", "promote", "shop", "--full", code=4)
+    assert "The request has no effect" in output
+    assert "Sent the" not in output
     await shop.promote()
     await shop.becomes("Paused")
     assert "has 1 of 2 approvals" in await users.run("ann", "approve", "shop", "--gate", "approval/business", code=4)
@@ -309,6 +318,13 @@ async def kubectl_and_argos_plugin_retry_and_abort(users, shop):
     await shop.becomes("Paused")
     users.plugin("pat", "abort", "shop")
     await shop.becomes("Degraded", "RolloutAborted")
+
+
+async def the_abort_of_a_revert_warns(users, shop):
+    await shop.release("v1")
+    await shop.becomes("Healthy|Paused")
+    assert "which had been undone" in await users.run("pat", "abort", "shop")
+    assert await shop.live() == "v2"
 
 
 async def test_installing_again_with_kubectl_or_helm_does_not_count_as_an_edit(
