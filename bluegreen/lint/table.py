@@ -315,8 +315,9 @@ RULES: Final = (
     Rule(
         "notification-subscription",
         "the keys `subscriptions` and `defaultTriggers`, and the Rollouts' subscription annotations",
-        "the subscription names an unknown trigger or service, or no trigger",
-        "correct the name, or add the key to the ConfigMap",
+        "the subscription names an unknown trigger or service, or no trigger; or it names a webhook for which the "
+        "trigger's templates define no request",
+        "correct the name, or add the key to the ConfigMap; add `webhook.NAME` to a template",
     ),
     Rule(
         "not-in-files",
