@@ -160,6 +160,8 @@ class Machine(RolloutStore):
             {"apiVersion": "argoproj.io/v1alpha1", "kind": "Rollout", **meta, "spec": spec},
             {"apiVersion": "v1", "kind": "Service", **meta, "spec": service},
         ]
+        if preview := strategy.get("previewService"):
+            documents.append({"apiVersion": "v1", "kind": "Service", "metadata": {"name": preview}, "spec": service})
         path = self.folder / f"{name}.yaml"
         path.write_text(yaml.safe_dump_all(documents))
         return str(path)

@@ -23,7 +23,7 @@ from bluegreen.core.spec import JSON
 from bluegreen.core.stored_text import APPROVAL_GATE_PREFIX, WINDOW_GATE
 from bluegreen.deployment.observe import RolloutReader, read_state
 from bluegreen.deployment.stores.base import RolloutHandle
-from bluegreen.engine.job.end_condition import Goal
+from bluegreen.engine.job.end_condition import status_ending
 from bluegreen.engine.job.signals import StopSignal
 from bluegreen.errors import BluegreenError
 from bluegreen.views.availability import has_unknown_replicas, live_revision, outage
@@ -208,7 +208,7 @@ async def status(common: CommonOptions, screen: Screen, name: str | None, timeou
             while True:
                 began_s = clock()
                 state = await reader.read()
-                ending = Goal().ending(state)
+                ending = status_ending(state)
                 driver = state.driver
                 if driver is not None or unsupervised_since_s is None:
                     unsupervised_since_s = clock()

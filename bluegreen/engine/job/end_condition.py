@@ -18,7 +18,7 @@ from datetime import datetime, timedelta
 from enum import StrEnum
 from typing import Protocol
 
-from attrs import frozen
+from attrs import evolve, frozen
 
 from bluegreen.core.actions import Forget, Point, Retire
 from bluegreen.core.decide import Decision
@@ -34,7 +34,7 @@ from bluegreen.core.record import (
     Record,
     Retained,
 )
-from bluegreen.core.snapshot import Observed, Snapshot
+from bluegreen.core.snapshot import Observed, Slot, Snapshot
 from bluegreen.core.spec import HookPoint, RevisionId, Rollout
 from bluegreen.engine.job.exit_code import Exit
 from bluegreen.engine.job.state import RolloutState
@@ -119,6 +119,19 @@ def ending_of(goal: Goal, rollout: Rollout, decision: Decision, snapshot: Snapsh
     if ending.code is not None and goal.revision not in (None, template):
         return Ending(Exit.DEGRADED, f"revision {goal.revision} was superseded by revision {template}")
     return ending
+
+
+def status_ending(state: RolloutState) -> Ending:
+    """Decide whether `status` can exit. It waits for the same result as `run`, but not for any part of a scale-down.
+
+    The preview route leaves an aborted revision only when that is scaled down, which can be long after the failure.
+    """
+    decision = state.decision
+    if decision is not None and state.driver is None and isinstance(decision.record.phase, Degraded):
+        moves = [action for action in decision.actions if isinstance(action, Point) and action.slot is Slot.PREVIEW]
+        actions = tuple(action for action in decision.actions if action not in moves)
+        state = evolve(state, decision=evolve(decision, actions=actions))
+    return Goal().ending(state)
 
 
 def release_failed(record: Record, snapshot: Snapshot) -> bool:
