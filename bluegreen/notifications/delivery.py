@@ -75,7 +75,10 @@ class Message:
 
 @define
 class _Try:
-    """What a try is waiting for. Only the sender knows that, because a URL can be in a secret."""
+    """The host or command of one delivery attempt, for timeout warnings.
+
+    The sending function sets it with `name_receiver`, because the URL may be in a secret that is read when sending.
+    """
 
     receiver: str = "the receiver"
     is_command: bool = False

@@ -10,12 +10,12 @@ INDENT = "    "
 """The prefix of a log line that is quoted in a message."""
 
 _UNITS = (("d", 86400), ("h", 3600), ("m", 60), ("s", 1))
-# The lookbehind excludes `--revision ID` in a suggested command, because that option needs the ID.
 WINDOW_HINT = "Waiting for the window to open. To promote earlier, use bluegreen approve --gate window"
 PENDING_PROMOTION = (
     "The promotion is pending: the release goes live by itself when the freeze or the closed window ends, "
     "if a supervisor or the controller is running."
 )
+# The lookbehind excludes `--revision ID` in a suggested command, because that option needs the ID.
 _REVISION = re.compile(r"(?<![\w-])([Rr]evision) (\w+)(?![\w-])")
 _HOOK_FAILED = r"gate \w+/\S+ failed: (?:exit code|killed by signal) \d+:"
 TERMINAL_CODES = re.compile(r"\x1b\[[0-?]*[ -/]*[@-~]|\x1b\][^\x07\x1b\n]*(?:\x07|\x1b\\)|\x1b\(B")
