@@ -53,7 +53,6 @@ servers: $(READY) ## the tests with Prometheus, InfluxDB, Graphite, PostgreSQL, 
 
 programs: $(READY) ## build the test cluster's programs with Go: several minutes, once
 	@.ci/debian
-	@$(BIN)/python -m tests.cluster.conda nginx traefik
 	@$(BIN)/python -m tests.cluster build
 
 cluster: programs ## the tests on a real Kubernetes and Istio, as root

@@ -31,11 +31,12 @@ from benchmarks.rollout_objects import PROMOTIONS, all_reach, deploy, promotions
 from bluegreen.backends import kubernetes
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.controller.install import bluegreen_crds
+from tests.cluster.cache import Missing
 from tests.cluster.cluster import READS
 from tests.cluster.control_plane import ControlPlane, control_plane
 from tests.cluster.network import Network, new_network
 from tests.cluster.process import Processes
-from tests.cluster.programs import Missing, find
+from tests.cluster.programs import find
 
 CONCURRENT_RELEASES: Final = 300
 PER_NAMESPACE: Final = 300

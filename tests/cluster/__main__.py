@@ -11,9 +11,11 @@ import subprocess
 import sys
 from collections.abc import Sequence
 from contextlib import ExitStack, suppress
+from pathlib import Path
 from typing import Final
 
-from tests.cluster import programs
+from tests.cluster import conda, programs
+from tests.cluster.cache import Missing, kept
 from tests.cluster.control_plane import control_plane, prepare
 from tests.cluster.mesh import mesh
 from tests.cluster.network import new_network
@@ -25,19 +27,25 @@ The cluster is up, until you type Ctrl-C. Its files are in {folder}
 """
 
 
+def compiled(module: str) -> Path:
+    """Build a Go module's programs unless they are there, and return their folder."""
+    if not kept(module, programs.MODULES / module).exists():
+        print(f"== building the test cluster's {module}: some minutes, once", file=sys.stderr)
+    return programs.build(module)
+
+
 def build(*modules: str) -> None:
-    """Makes whatever is not there yet, and says so before the long parts."""
+    """Install Kubernetes, build these Go modules, and prepare the database with which each cluster begins."""
+    conda.install(conda.PACKAGES)
     for module in modules:
-        if not programs.kept(module, programs.MODULES / module).exists():
-            print(f"== building the test cluster's {module}: some minutes, once", flush=True)
-        programs.build(module)
+        compiled(module)
     prepare()
     prepare(argo=True)
 
 
 def up(*, with_mesh: bool) -> None:
     """Runs a cluster until somebody ends it."""
-    build("kubernetes", *(["istiod"] if with_mesh else []))
+    build(*(["istiod"] if with_mesh else []))
     with ExitStack() as stack:
         cluster = stack.enter_context(control_plane(stack.enter_context(new_network()), argo=True))
         path, python = programs.find("kubectl").parent, sys.executable
@@ -55,7 +63,7 @@ def lend(command: Sequence[str]) -> int:
     """
     with ExitStack() as stack:
         env = dict(os.environ)
-        with suppress(programs.Missing):
+        with suppress(Missing):
             cluster = stack.enter_context(control_plane(stack.enter_context(new_network()), argo=True))
             env["BLUEGREEN_CLUSTER"] = str(cluster.folder)
         return subprocess.run(command, env=env, check=False).returncode
@@ -66,6 +74,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(prog="python -m tests.cluster", description="The test cluster, by hand.")
     verbs = parser.add_subparsers(dest="verb", required=True)
     verbs.add_parser("build", help="fetch and build its programs, if they are not there yet: some minutes, once")
+    verbs.add_parser("newest", help="build the newest Kubernetes, and print its folder for KUBEBUILDER_ASSETS")
     playing = verbs.add_parser("up", help="a cluster to play with, and to run tests on, until Ctrl-C")
     playing.add_argument("--mesh", action="store_true", help="with Istio and its ingress gateway")
     lending = verbs.add_parser(
@@ -77,12 +86,17 @@ def main() -> None:
     try:
         if asked.verb == "lend":
             sys.exit(lend(asked.command))
-        build("kubernetes", "argo", "istiod", "helm") if asked.verb == "build" else up(with_mesh=asked.mesh)
+        elif asked.verb == "newest":
+            print(compiled("kubernetes"))
+        elif asked.verb == "build":
+            build("argo", "istiod")
+        else:
+            up(with_mesh=asked.mesh)
     except KeyboardInterrupt:
         print("The cluster is gone." if asked.verb == "up" else "Stopped.")
-    except programs.Missing as missing:
+    except Missing as missing:
         print(f"There is no test cluster: {missing}")
-        sys.exit(asked.verb == "up")
+        sys.exit(asked.verb != "build")
     except RuntimeError as error:
         print(error, file=sys.stderr)
         sys.exit(2)  # 1 is for the tests that have failed

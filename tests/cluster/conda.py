@@ -19,12 +19,19 @@ from typing import Final
 
 import pytest
 
-from tests.cluster.programs import Missing, kept, once
+from tests.cluster.cache import Missing, kept, once
 from tests.cluster.skipping import skipping
 
+KUBERNETES: Final = "1.34.3"
 PACKAGES: Final[Mapping[str, tuple[str, str]]] = {
     "actionlint": ("actionlint=1.7.12", "bin/actionlint"),
     "caddy": ("caddy=2.11.2", "bin/caddy"),  # the oldest version that the local backend supports
+    "etcd": ("etcd=3.4.16", "bin/etcd"),
+    "helm": ("kubernetes-helm=4.2.0", "bin/helm"),
+    "kube-apiserver": (f"kubernetes-server={KUBERNETES}", "bin/kube-apiserver"),
+    "kube-controller-manager": (f"kubernetes-server={KUBERNETES}", "bin/kube-controller-manager"),
+    "kube-proxy": (f"kubernetes-server={KUBERNETES}", "bin/kube-proxy"),
+    "kubectl": (f"kubernetes-client={KUBERNETES}", "bin/kubectl"),
     "nginx": ("nginx=1.31.1", "sbin/nginx"),  # bin/nginx is a wrapper script that adds options
     "traefik": ("traefik=3.7.1", "bin/traefik"),
 }
@@ -58,7 +65,8 @@ def install(programs: Iterable[str]) -> None:
 
 
 def _prefix(program: str) -> Path:
-    return kept(f"conda-{program}", PACKAGES[program][0])
+    package = PACKAGES[program][0]
+    return kept(f"conda-{package.partition('=')[0]}", package)
 
 
 def _create(prefix: Path, package: str) -> None:

@@ -14,10 +14,11 @@ from typing import Final
 from attrs import frozen
 
 from tests.cluster import commands, crds
+from tests.cluster.cache import kept, once
 from tests.cluster.cluster import DEFINITIONS, USERS, Cluster, token
 from tests.cluster.network import Network, new_network
 from tests.cluster.process import Processes, answers
-from tests.cluster.programs import find, kept, on_path, once
+from tests.cluster.programs import find, on_path
 
 AUDIT: Final = """\
 apiVersion: audit.k8s.io/v1

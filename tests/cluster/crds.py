@@ -9,7 +9,8 @@ from typing import Final
 
 import yaml
 
-from tests.cluster.programs import MODULES, go, kept, once
+from tests.cluster.cache import kept, once
+from tests.cluster.programs import MODULES, go
 
 SHIPPED: Final[Mapping[str, Mapping[str, str]]] = {
     "istiod": {

@@ -18,12 +18,12 @@ import pytest
 
 from bluegreen.backends.kubernetes.cache.informer import Informers
 from bluegreen.backends.kubernetes.client.api import Api, connect
+from tests.cluster.cache import Missing
 from tests.cluster.cluster import Cluster
 from tests.cluster.control_plane import ControlPlane, control_plane
 from tests.cluster.mesh import Mesh
 from tests.cluster.mesh import mesh as istio
 from tests.cluster.network import Network, new_network
-from tests.cluster.programs import Missing
 from tests.cluster.skipping import skipping
 from tests.cluster.traefik import Traefik
 from tests.cluster.traefik import traefik as running_traefik

@@ -13,9 +13,10 @@ from typing import Final
 
 from attrs import frozen
 
+from tests.cluster.cache import Missing
 from tests.cluster.cluster import Cluster
 from tests.cluster.process import Processes, answers
-from tests.cluster.programs import Missing, find
+from tests.cluster.programs import find
 
 ADDRESS: Final = "10.244.255.1"
 PORT: Final = 15081

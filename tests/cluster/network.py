@@ -12,7 +12,8 @@ from typing import Final
 
 from attrs import frozen
 
-from tests.cluster.programs import Missing, on_path
+from tests.cluster.cache import Missing
+from tests.cluster.programs import on_path
 
 PODS: Final = "10.244.0.0/16"
 SERVICES: Final = "10.0.0.0/16"

@@ -1,18 +1,18 @@
-"""The cluster's programs: those that the environment names, or built once from their own modules, and kept."""
+"""The cluster's programs: those that the environment names, from conda-forge, or built once from a Go module."""
 
 from __future__ import annotations
 
-import fcntl
-import hashlib
 import os
-import platform
 import re
 import shutil
 import subprocess
 import sys
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
+
+from tests.cluster import conda
+from tests.cluster.cache import Missing, kept, once
 
 MODULES: Final = Path(__file__).parent / "go"
 PROGRAMS: Final[Mapping[str, str]] = {
@@ -22,27 +22,27 @@ PROGRAMS: Final[Mapping[str, str]] = {
     "kube-proxy": "kubernetes",
     "kubectl": "kubernetes",
     "istiod": "istiod",
-    "helm": "helm",
     "kubectl-argo-rollouts": "argo",
     "rollouts-controller": "argo",
 }
-"""Each program, and the module that it is built from."""
+"""Each program, and the module that it can be built from. The module `kubernetes` is the newest supported version,
+which is used only where `KUBEBUILDER_ASSETS` names its folder."""
 PATH: Final = f"{os.environ.get('PATH', os.defpath)}:/usr/sbin:/sbin"
 """Where the system's programs are, for whoever is not root, too."""
 BUILD: Final = f"type {sys.executable} -m tests.cluster build (some minutes, once)"
 
 
-class Missing(Exception):
-    """Something that the cluster needs is not on this machine. The message says how to get it."""
-
-
 def find(program: str) -> Path:
-    """A program's path: in the folder that `KUBEBUILDER_ASSETS` names, or else as it was built."""
-    assets = Path(os.environ.get("KUBEBUILDER_ASSETS") or os.devnull)
-    for folder in (assets, kept(PROGRAMS[program], MODULES / PROGRAMS[program])):
-        if (folder / program).is_file():
-            return folder / program
-    raise Missing(f"{program} is not built yet: {BUILD}")
+    """Return a program's path: in the folder `KUBEBUILDER_ASSETS`, from conda-forge, or as it was built."""
+    named = Path(os.environ.get("KUBEBUILDER_ASSETS") or os.devnull) / program
+    if named.is_file():
+        return named
+    if program in conda.PACKAGES:
+        return conda.find(program)
+    built = kept(PROGRAMS[program], MODULES / PROGRAMS[program]) / program
+    if not built.is_file():
+        raise Missing(f"{program} is not built yet: {BUILD}")
+    return built
 
 
 def on_path(program: str, package: str) -> str:
@@ -62,35 +62,6 @@ def build(module: str) -> Path:
                 (folder / program).symlink_to(module)
 
     return once(kept(module, MODULES / module), compiled)
-
-
-def kept(name: str, *sources: Path | str) -> Path:
-    """Where something is kept that was made from these files, folders and words: another place when one changes."""
-    found = hashlib.sha256(f"{sys.platform} {platform.machine()}".encode())
-    for source in sources:
-        if isinstance(source, str):
-            found.update(source.encode())
-            continue
-        for path in sorted(source.iterdir()) if source.is_dir() else [source]:
-            found.update(path.name.encode() + b"\0" + path.read_bytes() + b"\0")
-    caches = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache")
-    return caches / "bluegreen" / "programs" / f"{name}-{found.hexdigest()[:16]}"
-
-
-def once(folder: Path, make: Callable[[Path], None]) -> Path:
-    """The folder, which `make` has filled now or at another time. One that was left half full is never used."""
-    if folder.exists():
-        return folder
-    folder.parent.mkdir(parents=True, exist_ok=True)
-    half = folder.with_name(f"{folder.name}.half")
-    with folder.with_name(f"{folder.name}.lock").open("w") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
-        if not folder.exists():
-            shutil.rmtree(half, ignore_errors=True)
-            half.mkdir()
-            make(half)
-            half.rename(folder)
-    return folder
 
 
 def go(*arguments: str, module: str) -> str:

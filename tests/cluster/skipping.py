@@ -7,7 +7,7 @@ from contextlib import contextmanager
 
 import pytest
 
-from tests.cluster.programs import Missing
+from tests.cluster.cache import Missing
 
 
 @contextmanager

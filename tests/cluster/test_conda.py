@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from tests.cluster import conda
-from tests.cluster.programs import Missing
+from tests.cluster.cache import Missing
 
 
 @pytest.fixture(autouse=True)

@@ -15,9 +15,10 @@ from typing import IO
 
 import pytest
 
+from tests.cluster.cache import Missing, kept, once
 from tests.cluster.network import NODE, Network, new_network
 from tests.cluster.process import Processes
-from tests.cluster.programs import MODULES, Missing, find, kept, on_path, once
+from tests.cluster.programs import MODULES, find, on_path
 from tests.cluster.skipping import skipping
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster]
@@ -123,16 +124,16 @@ def test_the_processes_of_one_command_share_a_cluster_which_ends_with_it() -> No
 
 def test_nothing_half_built_is_used(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
-    where = kept("kubernetes", MODULES / "kubernetes")
+    where = kept("istiod", MODULES / "istiod")
 
     def broken(folder: Path) -> None:
-        (folder / "etcd").write_text("half a program")
+        (folder / "istiod").write_text("half a program")
         raise KeyboardInterrupt
 
     with pytest.raises(KeyboardInterrupt):
         once(where, broken)
-    with pytest.raises(Missing, match=r"etcd is not built yet: type .* -m tests\.cluster build"):
-        find("etcd")
+    with pytest.raises(Missing, match=r"istiod is not built yet: type .* -m tests\.cluster build"):
+        find("istiod")
     once(where, lambda folder: (folder / "kubectl").touch())
     assert [path.name for path in where.iterdir()] == ["kubectl"]
 

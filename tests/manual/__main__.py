@@ -4,7 +4,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-from tests.cluster.programs import Missing
+from tests.cluster.cache import Missing
 from tests.manual.runner import run_page
 
 for name in sys.argv[1:]:

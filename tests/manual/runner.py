@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Final
 
 from tests.cluster import conda
-from tests.cluster.programs import Missing
+from tests.cluster.cache import Missing
 from tests.manual import wheel
 from tests.manual.exceptions import exception_for
 from tests.manual.markdown import ROOT, Block, blocks, commands
