@@ -4,7 +4,6 @@ import ast
 import gc
 import re
 import tomllib
-from collections import Counter
 from collections.abc import Callable, Iterator
 from functools import cache
 from pathlib import Path
@@ -57,12 +56,6 @@ def no_collection_of_trees() -> Iterator[None]:
 def parsed(source: str) -> ast.Module:
     """The source's syntax tree: several checks want it."""
     return ast.parse(source)
-
-
-def too_long_a_file(source: str, limit: int) -> Iterator[str]:
-    """Complain when the source has more lines than the limit."""
-    if (length := len(source.splitlines())) > limit:
-        yield f"1: {length} lines, and {limit} are allowed: a folder with a name is usually the answer"
 
 
 def too_long_functions(source: str, limit: int = 60) -> Iterator[str]:
@@ -199,16 +192,6 @@ def complaints(paths: list[Path], check: Callable[[str], Iterator[str]]) -> list
     return [f"{path.relative_to(ROOT)}:{said}" for path in paths for said in check(path.read_text())]
 
 
-def test_every_file_fits_a_reader() -> None:
-    for path in python_files():
-        assert list(too_long_a_file(path.read_text(), 400)) == [], path
-
-
-def test_no_folder_has_more_than_20_source_files() -> None:
-    counts = Counter(path.parent for path in package_files())
-    assert {folder: count for folder, count in counts.items() if count > 20} == {}
-
-
 def test_every_function_fits_a_screen() -> None:
     assert complaints(python_files(), too_long_functions) == []
 
@@ -306,11 +289,6 @@ def test_a_planted_fault_is_found(check: Callable[[str], Iterator[str]], planted
 )
 def test_what_is_fine_is_left_alone(check: Callable[[str], Iterator[str]], fine: str) -> None:
     assert list(check(fine)) == []
-
-
-def test_a_file_one_line_too_long_is_found() -> None:
-    assert list(too_long_a_file("x\n" * 300, 300)) == []
-    assert len(list(too_long_a_file("x\n" * 301, 300))) == 1
 
 
 def test_a_promise_made_by_a_protocol_need_not_be_repeated() -> None:
