@@ -21,6 +21,7 @@ from bluegreen.controller.status.command_requests import CommandRequest, request
 from bluegreen.controller.status.parser import status_in
 from bluegreen.core import commands, stored_text
 from bluegreen.core.gates import PROMOTION
+from bluegreen.core.notes.retirement import failed_hook
 from bluegreen.core.record import RECOVERING, Degraded, Paused, PauseReason, Promoting, Reason, Record
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.errors import CommandError, IllegalCommand
@@ -189,7 +190,8 @@ def _requests(declared: Object, status: Mapping[str, Any], record: Record) -> It
         yield "abort", commands.abort
         return
     removed = expected.aborted_at and status.get("abortedAt") and not abort  # Argo CD retries by removing `abort`
-    if removed or (abort is False and isinstance(record.phase, Degraded)):  # the controller never writes false
+    has_failed = isinstance(record.phase, Degraded) or failed_hook(record)
+    if removed or (abort is False and has_failed):  # the controller never writes false
         yield "abort", commands.retry
     if status.get("promoteFull") and not expected.promote_full:
         yield "promoteFull", commands.promote_full

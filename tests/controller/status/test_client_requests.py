@@ -17,6 +17,7 @@ from bluegreen.core.record import Degraded, Paused, PauseReason, Promoting, Reco
 from bluegreen.errors import CommandError
 from tests.controller.lives import Life, lives
 from tests.controller.objects import PLUGIN, declared, patched, status_now, stored
+from tests.core.decide import test_retirement_hooks as hooks
 from tests.support.worlds import V1, V2, Play, healthy, released
 
 BY = f"client {PLUGIN}"
@@ -79,6 +80,16 @@ def test_retry_begins_a_new_attempt_with_all_its_gates(patch: bool | None) -> No
     asked(play, abort=patch)
     play.phase(Paused)
     assert set(play.live().values()) == {V1}
+
+
+def test_retry_runs_a_failed_after_retirement_hook_again_and_moves_no_traffic() -> None:
+    play = hooks.started()
+    hooks.finish(play, "lock timeout")
+    failed = set(play.running)
+    asked(play, abort=False)
+    assert [one.by for one in play.memory.history if one.what == "Retried"] == [BY]
+    assert [key.run for key in set(play.running) - failed] == [hooks.GATE]
+    assert set(play.live().values()) == {V2}
 
 
 def test_promote_says_yes_to_whatever_gate_waits_for_a_person() -> None:
