@@ -1,7 +1,7 @@
 # Every target sets itself up: the only things needed beforehand are make and Python 3.11 or newer.
 SHELL := /bin/bash
 .DEFAULT_GOAL := help
-.PHONY: help test lint searches servers docs manual programs cluster oldest demo bench mutants explore soak format lock types clean
+.PHONY: help test lint stages searches servers docs manual programs cluster pods nightly oldest demo bench mutants explore soak format lock types clean
 .DELETE_ON_ERROR:
 
 export PIP_DISABLE_PIP_VERSION_CHECK := 1
@@ -11,10 +11,21 @@ READY := .venv/.ready
 SOURCES := $(wildcard bluegreen tests examples benchmarks deploy/action)
 # Half of the tests wait, so there are more processes than processors. The tests of one file stay together, and each run
 # of pytest has a memory of its own.
-PROCESSES := $(shell expr 2 + $$(getconf _NPROCESSORS_ONLN))
+PROCESSES := $(shell expr 1 + $$(getconf _NPROCESSORS_ONLN))
 PYTEST = $(BIN)/pytest --dist loadgroup --no-loadscope-reorder -o cache_dir=.pytest_cache/$@
+ON_NEWEST := newest=$$($(BIN)/python -m tests.cluster newest) && KUBEBUILDER_ASSETS=$$newest
+CLUSTER = $(if $(BLUEGREEN_NIGHTLY),$(ON_NEWEST)) $(BIN)/python -m tests.cluster lend
+NODE := $(BIN)/python -m tests.cluster.real_node lend
 # Six workers and a cluster share the processors, so the longest tests come close to the usual timeout.
-CLUSTER_PYTEST = $(BIN)/python -m tests.cluster lend $(PYTEST) --timeout 400
+ON_CLUSTER := --timeout 400
+
+# $(call stage,NAME,OPTIONS,WRAPPER) runs a stage of tests/stages.py, if it has tests in the folders that AREA names.
+# Under make nightly it runs the nightly stage of that name instead.
+AREAS := $(or $(addprefix tests/,$(AREA:tests/%=%)),tests)
+name = $(if $(BLUEGREEN_NIGHTLY),nightly-)$(1)
+stage = files=$$(cat build/stages/$(name)) && if grep -qE $(foreach area,$(AREAS:/=),-e '^$(area)(/|$$)') <<<"$$files"; then \
+  echo "== tests: $(name)"; $(3) $(PYTEST) -p tests.stages --stage $(name) $(2) $(AREAS); fi
+$(foreach area,$(AREAS),$(if $(wildcard $(area)),,$(error AREA must name folders of tests/, and there is no $(area))))
 
 # The demo needs little of what the tests do: until everything is installed, only that is.
 DEMO := examples/demo/requirements.lock
@@ -26,52 +37,52 @@ help: ## list the targets
 	@echo "Start with make demo. Run make test before a commit. All targets:"
 	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "  make %-10s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
-# While the linters run, one process compiles the tests. Otherwise every worker would do that at the same time.
-test: $(READY) ## style, types, and all tests that need nothing but Python: under five minutes
-	@$(BIN)/pytest --collect-only -p no:cacheprovider >/dev/null & $(MAKE) --no-print-directory lint; status=$$?; wait; exit $$status
-	@echo "== tests, in $(PROCESSES) processes"
+# While the linters run, one process lists the tests. That also compiles them, which every worker would do otherwise.
+test: $(READY) ## style, types, and the fast tests, which need nothing but Python: about three minutes
+	@$(MAKE) --no-print-directory --jobs 2 lint stages
 	@rm -f .coverage*
-	@BLUEGREEN_EXAMPLES=$(or $(BLUEGREEN_EXAMPLES),10) BLUEGREEN_NO_SERVERS=1 COVERAGE_PROCESS_START=pyproject.toml \
-	  $(PYTEST) -n $(PROCESSES) -m "not (search or servers or cluster or manual)"
-	@echo "== what the tests cover of the core"
-	@$(BIN)/coverage combine --quiet && $(BIN)/coverage report
+	@export BLUEGREEN_EXAMPLES=$(or $(BLUEGREEN_EXAMPLES),10) BLUEGREEN_NO_SERVERS=1; \
+	  $(call stage,test,-n $(PROCESSES),$(if $(COVERAGE),env COVERAGE_PROCESS_START=pyproject.toml))
+	@$(if $(COVERAGE),echo "== what the tests cover of the core" && $(BIN)/coverage combine --quiet && $(BIN)/coverage report)
 
 lint: $(READY) ## style, types and imports only
 	@echo "== style" && $(BIN)/ruff check --quiet $(SOURCES) && $(BIN)/ruff format --quiet --check $(SOURCES)
 	@echo "== types" && $(BIN)/mypy bluegreen
 	@echo "== imports" && $(BIN)/lint-imports --no-logo
 
-searches: $(READY) ## property tests at full size, long searches and crash drills: several minutes
-	@echo "== property tests and long searches"
-	@$(PYTEST) -n 4 -m "(search or property or hypothesis) and not (servers or cluster)"
+searches: stages ## property tests at full size, the safety model, crash drills and other slow tests
+	@$(call stage,searches,-n 4)
 
-servers: $(READY) ## the tests with Prometheus, InfluxDB, Graphite, PostgreSQL, MariaDB, HAProxy, nginx, Traefik, Caddy and actionlint, from Debian and conda-forge
+servers: stages ## the tests with metric servers, databases, proxies and a browser, from Debian and conda-forge
 	@.ci/debian
 	@$(BIN)/python -m tests.cluster.conda
-	@echo "== tests with servers from Debian and conda-forge"
-	@$(PYTEST) -n 4 -m servers
+	@$(call stage,servers,-n 4)
 
-programs: $(READY) ## build the test cluster's programs with Go: several minutes, once
+programs: $(READY) ## install the test cluster's programs, and build Istio and Argo Rollouts with Go: several minutes, once
 	@.ci/debian
 	@$(BIN)/python -m tests.cluster build
 
-cluster: programs ## the tests on a real Kubernetes and Istio, as root
-	@echo "== tests on a real cluster"
-	@$(CLUSTER_PYTEST) -n 6 -m "cluster and not alone" $(addprefix tests/,cluster backends/kubernetes controller compat cli/commands)
-	@$(CLUSTER_PYTEST) -n 0 -m alone tests/controller
+cluster: programs stages ## the tests on a real Kubernetes control plane and Istio, as root
+	@$(call stage,cluster,-n 6 $(ON_CLUSTER),$(CLUSTER))
+	@$(call stage,alone,-n 0 $(ON_CLUSTER),$(CLUSTER))
+
+pods: stages ## releases on real pods, with a kubelet and containerd, as root with cgroup v1
+	@.ci/debian
+	@$(call stage,pods,-n 4,$(NODE))
+
+nightly: stages ## what CI leaves out: exhaustive variants, new random seeds, the newest Kubernetes (AREA="core cli")
+	@BLUEGREEN_NIGHTLY=1 $(MAKE) --no-print-directory --keep-going --old-file stages searches servers cluster pods manual
 
 docs: $(DOCS_READY) ## build the manual as a site in build/site; any warning or broken link fails
 	@echo "== manual" && PATH=$(CURDIR)/$(BIN):$$PATH NO_MKDOCS_2_WARNING=1 mkdocs build
 	@echo "To read it with search: python3 -m http.server --bind 127.0.0.1 --directory build/site"
 
-manual: programs ## run every command and program in the README and the manual, from a wheel, as root
-	@$(BIN)/python -m tests.manual.wheel
-	@echo "== the manual's pages"
-	@$(PYTEST) -n 4 -m manual tests/manual
+manual: programs stages ## run the commands and programs of the README and the tutorials, from a wheel, as root
+	@$(call stage,manual,-n 4,$(BIN)/python -m tests.manual.wheel &&)
 
 oldest: programs ## the same on Kubernetes 1.22, as root: its programs come from conda-forge, by micromamba
 	@[ -d .venv/oldest ] || micromamba create --yes --quiet --prefix $(CURDIR)/.venv/oldest --channel conda-forge kubernetes-server=1.22
-	@KUBEBUILDER_ASSETS=$(CURDIR)/.venv/oldest/bin $(CLUSTER_PYTEST) -n 6 \
+	@KUBEBUILDER_ASSETS=$(CURDIR)/.venv/oldest/bin $(CLUSTER) $(PYTEST) -n 6 $(ON_CLUSTER) \
 	  -m "cluster and not (alone or recent)" $(addprefix tests/,backends/kubernetes controller compat)
 
 demo: $(or $(wildcard $(READY)),$(DEMO_READY)) ## release a good build and a bad one, behind a real proxy, under load
@@ -102,7 +113,7 @@ lock: $(READY) ## regenerate the requirements.lock files from pyproject.toml (UP
 	@$(LOCK) $(DEMO) --extra local --extra cli --group setup --constraint requirements.lock $(if $(UPGRADE),--upgrade)
 
 types: programs ## regenerate the pod schema from the API server of the test cluster
-	@$(BIN)/python -m tests.cluster lend $(BIN)/python -m tests.cluster.pod_types
+	@$(ON_NEWEST) $(CLUSTER) $(BIN)/python -m tests.cluster.pod_types
 
 clean: ## remove the virtual environment and everything generated
 	@rm -rf .venv .mypy_cache .pytest_cache .ruff_cache .import_linter_cache .hypothesis .coverage* htmlcov build dist
@@ -111,6 +122,10 @@ clean: ## remove the virtual environment and everything generated
 # pip knows no lock for several platforms but a requirements file with hashes, which uv writes.
 LOCK := $(BIN)/uv pip compile pyproject.toml --quiet --universal --python-version 3.11 --generate-hashes \
   --no-emit-index-url --no-emit-find-links --custom-compile-command 'make lock' --output-file
+
+# Lists the files of each stage. .ci/run and make nightly do that once, and then pass --old-file stages.
+stages: $(READY)
+	@said=$$($(BIN)/pytest -p tests.stages -p no:cacheprovider --collect-only --write-stages -qq) || { echo "$$said"; exit 1; }
 
 # Made again when the lock or the project's metadata changes; pip leaves alone what is already right.
 $(READY): requirements.lock pyproject.toml

@@ -2,7 +2,8 @@
 
     BLUEGREEN_EXAMPLES=5000 .venv/bin/pytest tests/engine/test_properties_engine.py
 
-tries so many scenarios of each property, for as long as that takes.
+tries so many scenarios of each property, for as long as that takes. Every run tries the same scenarios, unless
+`BLUEGREEN_NIGHTLY` is set, as `make nightly` does.
 """
 
 from __future__ import annotations
@@ -17,6 +18,7 @@ from pkgutil import walk_packages
 import pytest
 from coverage import Coverage
 from hypothesis import HealthCheck, settings
+from hypothesis.internal.conjecture import providers
 
 USUAL = 40
 EXAMPLES = int(os.environ.get("BLUEGREEN_EXAMPLES") or USUAL)
@@ -24,15 +26,21 @@ MANY = EXAMPLES > USUAL
 CORES_TESTS = tuple(f"tests/{one}" for one in ("core/", "engine/", "manifests/", "backends/memory/", "test_"))
 NOT_THE_CORES = "tests/test_tidy.py"
 IN_CI = os.environ.get("CI") == "true"
+NIGHTLY = bool(os.environ.get("BLUEGREEN_NIGHTLY"))
 
 settings.register_profile(
     "bluegreen",
     deadline=None,
     suppress_health_check=[HealthCheck.too_slow, HealthCheck.data_too_large],
     max_examples=EXAMPLES,
-    derandomize=IN_CI and not MANY,
+    derandomize=not NIGHTLY,
+    print_blob=NIGHTLY,
 )
 settings.load_profile("bluegreen")
+if not NIGHTLY:
+    # Hypothesis also draws the literals of every module that the process has imported so far. With those, a seed gives
+    # other examples whenever other tests ran before. It has no setting for that.
+    providers._get_local_constants = providers.Constants
 if "PYTEST_XDIST_WORKER" in os.environ:
     os.environ.pop("COVERAGE_PROCESS_START", None)  # this process is measured, and none that a test starts
 
@@ -61,7 +69,8 @@ def _unmeasured() -> Generator[None]:
 
 @pytest.hookimpl(wrapper=True)
 def pytest_collection() -> Generator[None, object, object]:
-    """Collect the tests without measuring coverage, which would nearly double the time."""
+    """Collect the tests without measuring coverage or looking for garbage, which would double the time."""
+    gc.disable()
     with _unmeasured():
         return (yield)
 
@@ -85,8 +94,8 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
 
 def pytest_collection_finish() -> None:
     """What is there now stays to the end. Looking through it for garbage would stop some test for a second or more."""
-    gc.collect()
     gc.freeze()
+    gc.enable()
 
 
 def _may_take_s(item: pytest.Item) -> float:
@@ -98,8 +107,7 @@ def _may_take_s(item: pytest.Item) -> float:
 def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object]:
     """Only the core's own tests count for what is covered of it: what others come through is not what they check."""
     of_the_core = item.nodeid.startswith(CORES_TESTS) and not item.nodeid.startswith(NOT_THE_CORES)
-    counts = of_the_core and not item.get_closest_marker("property")
-    with nullcontext() if counts else _unmeasured():
+    with nullcontext() if of_the_core else _unmeasured():
         return (yield)
 
 
