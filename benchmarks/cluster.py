@@ -21,6 +21,7 @@ from bluegreen.engine.events import Acted, Event
 from tests.cluster.cluster import Cluster
 from tests.cluster.control_plane import control_plane
 from tests.cluster.network import new_network
+from tests.support.waiting import until
 
 USER = "outsider"
 """The API user whose writes are counted."""
@@ -51,8 +52,7 @@ async def _expose(connection: Connection, rollout: Rollout) -> None:
 async def _settled(engine: Engine) -> None:
     """Wait until the release is complete and the previous revision has been scaled down."""
     await engine.wait_for(Healthy, timeout_s=300)
-    while (await engine.backend.records.load()).record.retained:  # type: ignore[union-attr]
-        await asyncio.sleep(0.05)
+    await until(engine.backend.records.load, within_s=300, holds=lambda stored: not stored.record.retained)
 
 
 async def _writes(cluster: Cluster, connection: Connection) -> None:

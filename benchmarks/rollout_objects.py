@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import time
+from functools import partial
 from typing import Any, Final
 
 from attrs import field, frozen
@@ -11,6 +12,7 @@ from attrs import field, frozen
 from benchmarks.bulk import wait_until_all, with_retries
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, ROLLOUT, SERVICE, Object
+from tests.support.waiting import until
 
 PROMOTIONS: Final = 30
 PROMOTE_DELAY_S: Final = 0.5
@@ -88,9 +90,8 @@ async def promotions(api: Api, namespace: str) -> Promotions:
 
 
 async def _reaches(api: Api, namespace: str, phase: str) -> Object:
-    while not _is_in(rollout := await api.get(ROLLOUT, namespace, "promoted"), phase):
-        await asyncio.sleep(0.05)
-    return rollout
+    look = partial(api.get, ROLLOUT, namespace, "promoted")
+    return await until(look, within_s=600, holds=lambda rollout: _is_in(rollout, phase), every_s=0.05)
 
 
 def _is_in(rollout: Any, phase: str) -> bool:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import statistics
 import time
+from functools import partial
 from typing import Any, Final
 
 from benchmarks.programs import bluegreen
@@ -14,6 +15,7 @@ from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, ROLLOUT, SERV
 from bluegreen.controller.install import bluegreen_crds
 from tests.cluster.control_plane import control_plane
 from tests.cluster.network import new_network
+from tests.support.waiting import until
 
 TIMES: Final = 30
 LABELS: Final = {"app": "shop"}
@@ -24,8 +26,8 @@ def _template(version: str) -> Object:
 
 
 async def _becomes(api: Api, phase: str) -> None:
-    while (await api.get(ROLLOUT, "default", "shop")).get("status", {}).get("phase") != phase:
-        await asyncio.sleep(0.1)
+    look = partial(api.get, ROLLOUT, "default", "shop")
+    await until(look, within_s=600, holds=lambda rollout: rollout.get("status", {}).get("phase") == phase)
 
 
 async def _restored_s(api: Api) -> float:

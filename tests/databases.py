@@ -15,7 +15,6 @@ import shutil
 import signal
 import subprocess
 import tempfile
-import time
 from collections.abc import Callable, Generator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
@@ -25,7 +24,8 @@ import psycopg
 import pymysql
 from attrs import field, frozen
 
-from tests.metrics.servers.running import WITHIN_S, free_port, needed
+from tests.metrics.servers.running import free_port, needed
+from tests.support.waiting import WITHIN_S, until_blocking
 
 HOST = "127.0.0.1"
 POSTGRES_SETTINGS = {
@@ -158,12 +158,14 @@ def _serving(command: Sequence[str], folder: Path, connect: Callable[[], Any], s
         process = subprocess.Popen(
             _unprivileged(command, stop), cwd=folder, stdin=subprocess.DEVNULL, stdout=output, stderr=output
         )
+
+    def failure() -> str:
+        return f"{command[0]} did not start: {log.read_text(errors='replace')[-2000:]}"
+
     try:
-        deadline = time.monotonic() + WITHIN_S
-        while not _accepts(connect):
-            if process.poll() is not None or time.monotonic() > deadline:
-                raise RuntimeError(f"{command[0]} did not start: {log.read_text(errors='replace')[-2000:]}")
-            time.sleep(0.05)
+        until_blocking(lambda: process.poll() is not None or _accepts(connect), failure)
+        if process.poll() is not None:
+            raise RuntimeError(failure())
         yield
     finally:
         process.send_signal(stop)

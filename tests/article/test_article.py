@@ -22,6 +22,7 @@ from examples.article.discovery import discover
 from examples.article.mirror import main as mirror
 from tests.metrics.servers.running import Server, free_port, needed
 from tests.support.load import Load, load
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.servers, pytest.mark.timeout(360)]
 
@@ -133,21 +134,17 @@ async def recorded(engine: Engine) -> Record:
 
 async def held(engine: Engine, reason: PauseReason) -> Paused:
     """Waits until it is paused for this reason."""
-    for _ in range(int(PATIENCE_S / 0.2)):
-        phase = (await recorded(engine)).phase
-        if isinstance(phase, Paused) and phase.reason is reason:
-            return phase
-        assert not isinstance(phase, Degraded), phase.message
-        await asyncio.sleep(0.2)
-    raise AssertionError(f"not held for {reason}: {await recorded(engine)}")
+
+    def is_held(record: Record) -> bool:
+        assert not isinstance(record.phase, Degraded), record.phase.message
+        return isinstance(record.phase, Paused) and record.phase.reason is reason
+
+    return (await until(lambda: recorded(engine), f"held for {reason}", holds=is_held)).phase
 
 
 async def fell(engine: Engine) -> Degraded:
     """Waits until it is Degraded."""
-    async with asyncio.timeout(PATIENCE_S):
-        while not isinstance(phase := (await recorded(engine)).phase, Degraded):
-            await asyncio.sleep(0.2)
-    return phase
+    return (await until(lambda: recorded(engine), holds=lambda record: isinstance(record.phase, Degraded))).phase
 
 
 def migrations(record: Record) -> list[str]:

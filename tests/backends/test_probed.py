@@ -12,6 +12,7 @@ from bluegreen.backends import memory
 from bluegreen.backends.probed import Probed
 from bluegreen.core.snapshot import NOTHING, RouterState, Slot
 from bluegreen.core.spec import BlueGreen, RevisionId, Rollout
+from tests.support.waiting import until
 
 pytestmark = pytest.mark.search  # these tests wait in real time
 V1, V2 = RevisionId("v1"), RevisionId("v2")
@@ -62,7 +63,7 @@ async def world() -> memory.World:
 
 
 async def look_until_converged(router: Probed, within_s: float = 30.0) -> RouterState:
-    """Looks whenever the router says that another look may differ, as the engine does."""
+    """Observe after each `changed()`, as the engine does. Polling would hide a router that fails to wake it."""
     async with asyncio.timeout(within_s):
         while not (state := await router.observe()).converged:
             await router.changed()
@@ -168,8 +169,7 @@ async def test_an_answer_from_before_a_write_does_not_count_after_it(world: memo
     plane.delay_s = 0.3  # the next answer would be the one that is missing
     asked = len(plane.asked_from)
     looking = asyncio.create_task(router.observe())
-    while len(plane.asked_from) == asked:
-        await asyncio.sleep(0.01)
+    await until(lambda: len(plane.asked_from) > asked, every_s=0.01)
     await router.point(Slot.ACTIVE, V1, if_version=world.layers["service"].version)
     assert not (await looking).converged
     plane.delay_s = 0

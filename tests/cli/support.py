@@ -3,9 +3,7 @@
 import os
 import subprocess
 import sys
-import time
 import urllib.request
-from collections.abc import Callable
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
@@ -66,14 +64,6 @@ def read_until(process: subprocess.Popen[str], words: str) -> str:
         if words in line:
             return said
     raise AssertionError(f"it ended without {words!r}:\n{said}")
-
-
-def eventually(condition: Callable[[], bool], within_s: float = PATIENCE_S) -> None:
-    """Waits until the condition holds; fails when it does not in time."""
-    late = time.monotonic() + within_s
-    while not condition():
-        assert time.monotonic() < late, "it did not come to pass in time"
-        time.sleep(0.1)
 
 
 @define

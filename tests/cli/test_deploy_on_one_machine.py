@@ -12,7 +12,8 @@ from junitparser import JUnitXml
 
 from bluegreen import deploy, deploy_async
 from bluegreen.backends import local
-from tests.cli.support import PATIENCE_S, ROOT, environment, eventually
+from tests.cli.support import PATIENCE_S, ROOT, environment
+from tests.support.waiting import until_blocking
 
 pytestmark = [pytest.mark.real, pytest.mark.search, pytest.mark.timeout(180)]
 JOB = """
@@ -78,7 +79,7 @@ def test_serve_honours_the_hold_and_ctrl_c_ends_a_job_whose_check_hangs(cli, man
     path = manifest.write()
     cli("run", "-f", path)
     cli.start("serve")
-    eventually(lambda: '"driver": null' not in cli("get", "-o", "json").stdout)
+    until_blocking(lambda: '"driver": null' not in cli("get", "-o", "json").stdout)
     job = start_job(cli, path, "hangs")
     assert job.stdout.readline() == "checking\n"
     assert "--gate previewCheck/" in cli("status", code=4).stdout
@@ -90,13 +91,13 @@ def test_sigterm_rolls_back_a_build_that_is_live_but_not_verified(cli, manifest,
     path = manifest.write(policy=UNVERIFIED)
     cli("run", "-f", path)
     job = start_job(cli, path, "None")
-    eventually(lambda: manifest.live() == "shop:v2")
+    until_blocking(lambda: manifest.live() == "shop:v2")
     job.terminate()
     assert (job.wait(PATIENCE_S), job.stdout.read(), manifest.live()) == (143, "refused cancelled\n", "shop:v1")
 
     xml = tmp_path / "report.xml"
     command = cli.start("run", "-f", path, "--image", "shop:v3", "--abort-on-stop", "--report", str(xml))
-    eventually(lambda: manifest.live() == "shop:v3")
+    until_blocking(lambda: manifest.live() == "shop:v3")
     command.terminate()
     assert (command.wait(PATIENCE_S), manifest.live()) == (143, "shop:v1")
     assert "was terminated" in command.stdout.read()
@@ -107,7 +108,7 @@ def test_a_check_may_terminate_its_child_and_a_deleted_rollout_is_not_ok(cli, ma
     path = manifest.write(strategy={"scaleDownDelaySeconds": 600})
     cli("run", "-f", path)
     job = start_job(cli, path, "forks")
-    eventually(lambda: job.poll() is not None or manifest.live() == "shop:v2")
+    until_blocking(lambda: job.poll() is not None or manifest.live() == "shop:v2")
     cli("status")
     cli("delete", "shop", "--yes")
     assert (job.wait(PATIENCE_S), job.stdout.read()) == (3, "refused deleted\n")

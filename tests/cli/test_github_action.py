@@ -16,8 +16,9 @@ from junitparser import JUnitXml
 
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.program import program
-from tests.cli.support import PATIENCE_S, ROOT, Cli, Manifest, environment, eventually
+from tests.cli.support import PATIENCE_S, ROOT, Cli, Manifest, environment
 from tests.cluster import conda
+from tests.support.waiting import until_blocking
 
 ACTION = yaml.safe_load((ROOT / "action.yml").read_text())
 STEPS = {step["id"]: step for step in ACTION["runs"]["steps"]}
@@ -118,7 +119,7 @@ def test_a_good_release_succeeds_and_a_bad_or_cancelled_one_is_rolled_back(runne
 
     check.write_text("exec sleep 600")
     process = runner.start("run", files=files, image="shop:slow", rollback_timeout="100")
-    eventually(lambda: manifest.live() == "shop:slow")
+    until_blocking(lambda: manifest.live() == "shop:slow")
     process.send_signal(signal.SIGINT)  # the runner signals only this process
     cancelled = runner.finish(process)
     assert (cancelled.code, manifest.live()) == (Exit.INTERRUPTED, "shop:good"), cancelled.log

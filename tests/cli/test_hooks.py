@@ -11,7 +11,8 @@ from typing import Any
 import pytest
 
 from bluegreen.cli.exit_codes import Exit
-from tests.cli.support import Cli, Manifest, ask, eventually, read_until
+from tests.cli.support import Cli, Manifest, ask, read_until
+from tests.support.waiting import until_blocking
 
 pytestmark = [pytest.mark.real, pytest.mark.search, pytest.mark.timeout(120)]
 SECRET = "battery-staple-horse"
@@ -82,7 +83,7 @@ def test_a_driver_without_the_secret_says_so_and_minds_what_runs(cli: Cli, manif
     serve = cli.start("serve")
     said = read_until(serve, "pass --secrets DIRECTORY")
     assert "secret db/token is needed" in said
-    eventually(lambda: json.loads(cli("get", "-o", "json").stdout)["driver"] == serve.pid)
+    until_blocking(lambda: json.loads(cli("get", "-o", "json").stdout)["driver"] == serve.pid)
     cli("set", "image", "shop:v2", code=Exit.DEGRADED)
     status = cli("status", "--timeout", "30", code=Exit.DEGRADED).stdout
     assert status.count("no secrets directory is set") == 1
@@ -99,7 +100,7 @@ def test_a_hook_that_fails_stops_the_release_and_is_told(cli: Cli, manifest: Man
     failed = cli("run", "-f", manifest.write("shop:v2", policy={"hooks": hooks}), code=Exit.DEGRADED)
     assert "gate beforePromotion/step failed: exit code 3: no such table" in failed.stdout
     assert manifest.live() == "shop:v1"
-    eventually(lambda: told.exists() and told.read_text() == "onAbort/step\n")
+    until_blocking(lambda: told.exists() and told.read_text() == "onAbort/step\n")
 
 
 @pytest.mark.search
@@ -147,7 +148,7 @@ def test_deleting_a_rollout_stops_its_hooks(cli: Cli, manifest: Manifest, tmp_pa
     pid = tmp_path / "pid"
     slow = hook(f"echo $$ > {pid}.new; mv {pid}.new {pid}; sleep 600")
     run = cli.start("run", "-f", manifest.write(policy={"hooks": {"beforePreview": [slow]}}))
-    eventually(pid.exists)
+    until_blocking(pid.exists)
     run.terminate()
     run.communicate(timeout=60)
     os.kill(int(pid.read_text()), 0)
@@ -164,7 +165,7 @@ def test_a_hook_in_flight_is_taken_up_by_the_next_driver(cli: Cli, manifest: Man
     file = manifest.write(policy={"hooks": {"beforePreview": [hook(f"echo ran >> {ran}; sleep 4")]}})
     run = cli.start("run", "-f", file)
     read_until(run, "beforePreview/step")
-    eventually(ran.exists)
+    until_blocking(ran.exists)
     run.kill()
     run.communicate(timeout=60)
     cli("run", "-f", file)
@@ -179,7 +180,7 @@ def test_a_hook_after_retirement_outlives_its_supervisor_and_is_not_repeated(
     script = f"echo $BLUEGREEN_IMAGE >> {ran}; until test -e {tmp_path}/go; do sleep 0.1; done; echo dropped"
     file = manifest.write(policy={"hooks": {"afterRetirement": [hook(script)]}})
     first = cli.start("run", "-f", file)
-    eventually(ran.exists)
+    until_blocking(ran.exists)
     first.kill()
     first.wait()
     assert "Hook afterRetirement/step is still due" in cli("status").stdout

@@ -7,8 +7,9 @@ import pytest
 
 from bluegreen import deploy
 from bluegreen.cli.exit_codes import Exit
-from tests.cli.support import Cli, Manifest, eventually, read_until
+from tests.cli.support import Cli, Manifest, read_until
 from tests.notifications.receiver import receiving
+from tests.support.waiting import until_blocking
 
 pytestmark = [pytest.mark.real, pytest.mark.search, pytest.mark.timeout(180)]
 
@@ -44,7 +45,7 @@ def test_each_event_is_sent_once_whichever_process_runs_the_release(
         supervisor = cli.start("serve")
         read_until(supervisor, "Healthy")
         cli("abort", "--why", "checkout fails")
-        eventually(lambda: len(receiver.events()) > 3)
+        until_blocking(lambda: len(receiver.events()) > 3)
         supervisor.terminate()
         supervisor.wait(60)
         assert receiver.events()[3:] == ["rolledBack"]

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import json
 import ssl
-import time
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import closing
+from functools import partial
 from http.client import HTTPSConnection
 from itertools import takewhile
 from pathlib import Path
@@ -16,6 +16,7 @@ from typing import Any, Final
 from attrs import frozen
 
 from tests.cluster.network import Network
+from tests.support.waiting import until_blocking
 
 PORT: Final = 6443
 DEFINITIONS: Final = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
@@ -107,11 +108,8 @@ class Cluster:
             except OSError:
                 if not self.has(paths[-1]):
                     raise
-        deadline_s = time.monotonic() + 100
         for path in paths:
-            while not self._is_established(path):
-                assert time.monotonic() < deadline_s, f"{path} is not established"
-                time.sleep(0.05)
+            until_blocking(partial(self._is_established, path), f"{path} is established")
 
     def _is_established(self, path: str) -> bool:
         conditions = self.ask("GET", path).get("status", {}).get("conditions") or ()

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import subprocess
-import time
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import closing, suppress
 from http.client import HTTPConnection
@@ -14,6 +13,7 @@ from urllib.parse import urlsplit
 
 from tests.cluster.network import Network
 from tests.cluster.programs import PATH, on_path
+from tests.support.waiting import until_blocking
 
 ROOT: Final = Path(__file__).parents[2]
 """Where `python -m tests.` finds its modules."""
@@ -73,14 +73,15 @@ class Processes:
 
     def wait_for(self, name: str, ready: Callable[[], bool], within_s: float = WITHIN_S) -> None:
         """Returns when the program is ready. When it ends before, or is late, the error has the end of its log."""
-        late = time.monotonic() + within_s
         with self._network.entered():
-            while not ready():
-                if (code := self._running[name].poll()) is not None:
-                    raise RuntimeError(f"{name} has ended with {code}: {self._end(name)}")
-                if time.monotonic() > late:
-                    raise RuntimeError(f"{name} is not ready after {within_s:.0f} s: {self._end(name)}")
-                time.sleep(0.05)
+            try:
+                until_blocking(ready, within_s=within_s, holds=lambda is_ready: is_ready or self._fail_if_ended(name))
+            except AssertionError as error:
+                raise RuntimeError(f"{name} is not ready after {within_s:.0f} s: {self._end(name)}") from error
+
+    def _fail_if_ended(self, name: str) -> None:
+        if (code := self._running[name].poll()) is not None:
+            raise RuntimeError(f"{name} has ended with {code}: {self._end(name)}")
 
     def _log(self, name: str) -> Path:
         return self._folder / f"{name}.log"

@@ -7,7 +7,7 @@ import socket
 import subprocess
 import sys
 import time
-from collections.abc import Callable, Generator
+from collections.abc import Generator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from pathlib import Path
@@ -20,6 +20,7 @@ from tests.cluster.network import NODE, Network, new_network
 from tests.cluster.process import Processes
 from tests.cluster.programs import MODULES, find, on_path
 from tests.cluster.skipping import skipping
+from tests.support.waiting import until_blocking
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster]
 
@@ -34,14 +35,6 @@ with new_network() as network, Processes(network, Path(sys.argv[1])) as processe
     print("started", flush=True)
     time.sleep(60)
 """
-
-
-def eventually(condition: Callable[[], bool], within_s: float = 60) -> None:
-    """Fails unless the condition holds in time."""
-    late = time.monotonic() + within_s
-    while not condition():
-        assert time.monotonic() < late
-        time.sleep(0.05)
 
 
 @contextmanager
@@ -76,7 +69,7 @@ def test_a_program_that_ends_early_tells_why(network: Network, tmp_path: Path) -
 def test_a_program_that_is_late_tells_how_far_it_came(network: Network, tmp_path: Path) -> None:
     with Processes(network, tmp_path) as processes:
         processes.start("server", ["sh", "-c", "echo waiting for the database; exec sleep 60"])
-        eventually(lambda: (tmp_path / "server.log").read_text() != "")
+        until_blocking(lambda: (tmp_path / "server.log").read_text() != "")
         with pytest.raises(RuntimeError, match="server is not ready after 0 s: waiting for the database"):
             processes.wait_for("server", lambda: False, within_s=0.1)
 
@@ -86,9 +79,9 @@ def test_what_is_started_ends_with_whoever_started_it_even_if_that_is_killed(tmp
     seconds = f"6{time.time_ns() % 10**9}"
     with python("-c", ORPHANS, str(tmp_path), seconds) as (parent, told):
         assert told.readline() == "started\n"
-        eventually(lambda: f"sleep {seconds} " in mentioned(seconds))
+        until_blocking(lambda: f"sleep {seconds} " in mentioned(seconds))
         parent.kill()
-        eventually(lambda: mentioned(seconds) == [])
+        until_blocking(lambda: mentioned(seconds) == [])
 
 
 @pytest.mark.usefixtures("network")

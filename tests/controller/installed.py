@@ -6,10 +6,9 @@ import json
 import os
 import subprocess
 import sys
-from collections.abc import Callable, Generator, Sequence
+from collections.abc import Generator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
-from time import monotonic, sleep
 from typing import Any, Final
 
 import yaml
@@ -125,14 +124,6 @@ def printed(*arguments: str) -> str:
     ran = CliRunner().invoke(program, ["install", *arguments])
     assert ran.exit_code == 0, ran.output
     return ran.output
-
-
-def until(holds: Callable[[], bool], what: str, within_s: float = 100) -> None:
-    """Waits until it holds; fails with these words when it does not in time."""
-    late = monotonic() + within_s
-    while not holds():
-        assert monotonic() < late, f"it did not come true that {what}"
-        sleep(0.2)
 
 
 @contextmanager

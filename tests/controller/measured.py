@@ -12,7 +12,7 @@ from bluegreen.backends.kubernetes.client.kinds import ANALYSIS_RUN, Kind, Objec
 from bluegreen.controller.controller import Controller
 from bluegreen.controller.install.rbac import controller_rules
 from tests.cluster.cluster import Cluster
-from tests.controller.waiting import There
+from tests.controller.watching import There
 from tests.controller.world import RBAC, World
 
 USER: Final = "engine"

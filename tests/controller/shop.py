@@ -25,7 +25,7 @@ from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, POD, REPLICA_SET, ROLLOUT, SERVICE, Kind, Object
 from bluegreen.errors import Conflict
 from tests.cluster.node.pod import PREFIX
-from tests.controller.waiting import There, until
+from tests.controller.watching import There, watch_until
 
 ACTIVE, PREVIEW = "shop", "shop-preview"
 EVENT: Final = Kind("v1", "Event", "events")
@@ -217,9 +217,9 @@ class Shop:
         await self.until(SERVICE, lambda found: _selected(found[service]) in wanted, f"{service} shows {version}")
 
     async def until(self, kind: Kind, holds: Callable[[There], Any], what: str) -> There:
-        """The objects of a kind in its namespace, as soon as this holds of them; fails when it does not in time."""
+        """Watch the objects of a kind in its namespace, and return them as soon as `holds` is true for them."""
         try:
-            return await until(self.api, kind, self.namespace, holds, what)
+            return await watch_until(self.api, kind, self.namespace, holds, what)
         except AssertionError as error:
             error.add_note(await self._picture())
             raise

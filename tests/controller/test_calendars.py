@@ -7,7 +7,7 @@ import json
 import logging
 import subprocess
 import sys
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator
 from pathlib import Path
 from typing import Any
 
@@ -27,8 +27,8 @@ from bluegreen.manifests import load_path
 from tests.backends.kubernetes.test_rbac import allowed
 from tests.cli.support import ROOT
 from tests.cluster.cluster import Cluster
-from tests.controller.installed import until
 from tests.controller.world import RBAC, World, account, beside
+from tests.support.waiting import until, until_blocking
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster]
 
@@ -61,13 +61,9 @@ def install_calendars(cluster: Cluster) -> None:
     """Create bluegreen's CRDs, and wait until discovery lists the calendars."""
     cluster.define(bluegreen_crds())
     discovery = f"/apis/{RELEASE_CALENDAR.version}"
-    until(lambda: cluster.has(discovery) and "releasecalendars" in str(cluster.ask("GET", discovery)), "the CRD works")
-
-
-async def eventually(condition: Callable[[], object]) -> None:
-    async with asyncio.timeout(60):
-        while not condition():
-            await asyncio.sleep(0.1)
+    until_blocking(
+        lambda: cluster.has(discovery) and "releasecalendars" in str(cluster.ask("GET", discovery)), "the CRD works"
+    )
 
 
 @pytest.fixture
@@ -185,7 +181,7 @@ async def test_the_controller_holds_promotions_only_if_calendars_exist_and_canno
 
             namespaced = CalendarCache(restricted, lambda: None, namespaced=True)
             async with namespaced.watching():
-                await eventually(lambda: "release calendars and freezes do not apply" in caplog.text)
+                await until(lambda: "release calendars and freezes do not apply" in caplog.text)
 
             spec = {"windows": [{"kind": "deny", "timeZone": "Europe/Atlantis"}]}
             await api.create(RELEASE_CALENDAR, "", {"metadata": {"name": "typo"}, "spec": spec})

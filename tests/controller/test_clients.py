@@ -24,8 +24,9 @@ from tests.controller.measured import is_over, run_when
 from tests.controller.plugin import ARGO, Command
 from tests.controller.program import bluegreen
 from tests.controller.shop import Shop
-from tests.controller.waiting import WITHIN_S, There
+from tests.controller.watching import There
 from tests.controller.world import World
+from tests.support.waiting import WITHIN_S
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(300)]
 BY_HAND = {"autoPromotionEnabled": False}

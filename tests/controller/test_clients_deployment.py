@@ -11,7 +11,7 @@ from tests.cluster.cluster import Cluster
 from tests.cluster.skipping import skipping
 from tests.controller.plugin import ARGO, Command
 from tests.controller.shop import template
-from tests.controller.waiting import There
+from tests.controller.watching import There
 from tests.controller.world import World
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(300)]

@@ -1,14 +1,13 @@
 """A terminating pod of one Rollout holds the promotion of another, on a real API server."""
 
-import asyncio
 from pathlib import Path
 
 import pytest
 
 from bluegreen.backends.kubernetes.client.kinds import INSTANCE, OWN_ROLLOUT, POD, REPLICA_SET, SERVICE
 from tests.controller.shop import template
-from tests.controller.waiting import WITHIN_S
 from tests.controller.world import AT_ONCE, World
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.cluster, pytest.mark.real]
 
@@ -43,9 +42,7 @@ async def test_a_terminating_pod_holds_the_gate_after_its_replica_set_is_deleted
     (pod,) = (await world.api.list(POD, world.namespace))[0]
     replica_set = pod["metadata"]["ownerReferences"][0]["name"]
     try:
-        async with asyncio.timeout(WITHIN_S):
-            while not (tmp_path / "trapped").exists():
-                await asyncio.sleep(0.05)
+        await until((tmp_path / "trapped").exists)
         await world.api.patch(OWN_ROLLOUT, world.namespace, "api", {"spec": {"template": second}})
         await world.until(REPLICA_SET, lambda found: replica_set not in found, "the old ReplicaSet is deleted")
         shop = await world.declare(template("v1"), policy={"after": [{"name": "api", "version": "2"}]})

@@ -23,6 +23,7 @@ from tests.cluster.control_plane import ControlPlane
 from tests.controller.shop import Shop
 from tests.controller.world import World
 from tests.support.machine_clock import skewed_clock
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(600)]
 
@@ -71,12 +72,10 @@ class Controllers:
     async def leader(self) -> str:
         """Wait for a leader, and return its name. After a crash there is none until the Lease has expired."""
         words = re.compile(r"\) (is the leader|is on standby|is not the leader)")
-        async with asyncio.timeout(60):
-            while True:
-                for name in self._running:
-                    if words.findall(self.said(name))[-1] == "is the leader":
-                        return name
-                await asyncio.sleep(0.05)
+        leaders = await until(
+            lambda: [name for name in self._running if words.findall(self.said(name))[-1] == "is the leader"]
+        )
+        return leaders[0]
 
     def said(self, name: str) -> str:
         """All that one of them has logged."""

@@ -20,8 +20,9 @@ from tests.controller.argo.program import argo
 from tests.controller.plugin import ARGO, Command
 from tests.controller.program import Program, bluegreen, installed
 from tests.controller.reconcilers.test_service_cleanup_cluster import deployed, template
-from tests.controller.waiting import until
+from tests.controller.watching import watch_until
 from tests.controller.world import World
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.xdist_group("argo"), pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(400)]
 
@@ -33,7 +34,7 @@ async def becomes(api: Api, namespace: str, phase: str, before: str = "") -> str
         status = found["shop"].get("status", {})
         return status.get("phase") == phase and status.get("currentPodHash") != before
 
-    found = await until(api, ROLLOUT, namespace, there, f"a revision after {before!r} is {phase}")
+    found = await watch_until(api, ROLLOUT, namespace, there, f"a revision after {before!r} is {phase}")
     return str(found["shop"]["status"]["currentPodHash"])
 
 
@@ -82,15 +83,15 @@ async def test_a_shop_moves_to_ours_and_back_and_to_a_deployment(
             await replaced(argos, ours)
             await asyncio.to_thread(plugin, "promote", "shop")
             await becomes(api, namespace, "Healthy", first)
-            await shop.eventually(partial(traffic.reaches, second))
+            await until(partial(traffic.reaches, second))
             assert before <= await argos_marks(api, namespace, second)
             await replaced(ours, argos)
             await release(api, namespace, 3)
             third = await becomes(api, namespace, "Paused", second)
             await asyncio.to_thread(plugin, "promote", "shop")
             await becomes(api, namespace, "Healthy", second)
-            await shop.eventually(partial(traffic.reaches, third))
+            await until(partial(traffic.reaches, third))
             await deployed(world)
             await api.delete(ROLLOUT, namespace, "shop", propagation="Background")
-            await shop.eventually(partial(traffic.reaches, "plain"))
+            await until(partial(traffic.reaches, "plain"))
         assert traffic.failed == []

@@ -22,6 +22,7 @@ from bluegreen.testing import virtual_time
 from tests.controller.simulated.api import SimulatedApi
 from tests.controller.simulated.life import Team
 from tests.controller.simulated.server import Server
+from tests.support.waiting import until
 
 SLOW_S = 0.8
 """A call, and the news of a change, take so long at most."""
@@ -80,9 +81,9 @@ async def leading(api: SimulatedApi) -> AsyncGenerator[None]:
 async def scale(team: Team, replicas: int, chance: Random) -> None:
     """Wants so many, and fails when the status does not soon say that they are there."""
     team.change("shop-0", {"spec": {"replicas": replicas}})
-    async with asyncio.timeout(SOON_S):
-        while team.rollout("shop-0")["status"]["availableReplicas"] != replicas:
-            await asyncio.sleep(0.05)
+    await until(
+        lambda: team.rollout("shop-0")["status"]["availableReplicas"] == replicas, within_s=SOON_S, every_s=0.05
+    )
     await asyncio.sleep(chance.uniform(0, 40))
 
 

@@ -39,7 +39,8 @@ from bluegreen.controller.install.rbac import controller_rules
 from bluegreen.controller.manager import ManagerOptions, run_manager
 from tests.cluster.cluster import Cluster
 from tests.controller.shop import ACTIVE, PREVIEW, Shop, template
-from tests.controller.waiting import WITHIN_S, There, until
+from tests.controller.watching import There, watch_until
+from tests.support.waiting import WITHIN_S, until
 
 RBAC: Final = "rbac.authorization.k8s.io"
 QUOTA: Final = Kind("v1", "ResourceQuota", "resourcequotas")
@@ -179,8 +180,8 @@ class World:
         return Shop(self.api, self.namespace, active["metadata"]["resourceVersion"], kind)
 
     async def until(self, kind: Kind, holds: Callable[[There], Any], what: str) -> There:
-        """The objects of a kind, as soon as this holds of them; fails when it does not in time."""
-        return await until(self.api, kind, self.namespace, holds, what)
+        """Watch the objects of a kind, and return them as soon as `holds` is true for them."""
+        return await watch_until(self.api, kind, self.namespace, holds, what)
 
     async def forbid_pods(self) -> None:
         """Lets no pod be made any more."""
@@ -199,13 +200,13 @@ class World:
     async def until_cached(self, policy: Object) -> None:
         """Wait until the controller has this version of a RolloutPolicy. Do nothing if its cache is unknown."""
         metadata = policy["metadata"]
-        async with asyncio.timeout(WITHIN_S):
-            while self.cache:
-                policies = self.cache.synced(ROLLOUT_POLICY, self.namespace)
-                cached = policies and policies.get(self.namespace, metadata["name"])
-                if cached and cached["metadata"]["resourceVersion"] == metadata["resourceVersion"]:
-                    return
-                await asyncio.sleep(0.01)
+
+        def is_cached() -> bool:
+            policies = self.cache.synced(ROLLOUT_POLICY, self.namespace)
+            cached = policies and policies.get(self.namespace, metadata["name"])
+            return bool(cached) and cached["metadata"]["resourceVersion"] == metadata["resourceVersion"]
+
+        await until(lambda: not self.cache or is_cached())
 
 
 @pytest.fixture

@@ -12,6 +12,7 @@ from bluegreen.core.snapshot import NOTHING, Unobserved
 from bluegreen.engine.events import Acted, Dropped, Failed, Saved, SnapshotTaken
 from bluegreen.errors import BackendError, PermanentBackendError, RecordDamaged, RecordFromTheFuture, RolloutDegraded
 from tests.support.engines import Told, driving, engine_on, virtual
+from tests.support.waiting import until
 from tests.support.worlds import V1, V2, rollout
 
 Before = Callable[[str], Awaitable[None]]
@@ -170,8 +171,7 @@ async def test_one_layer_that_hangs_delays_the_others_by_the_looks_time_out_at_m
         world.before = slow("layer inner observe", 10**6)
         began = asyncio.get_running_loop().time()
         await engine.abort(revision, by="ann")
-        while world.live()["outer"] != V1:
-            await asyncio.sleep(0.1)
+        await until(lambda: world.live()["outer"] == V1, every_s=0.1)
         assert asyncio.get_running_loop().time() - began <= 12
         assert world.live() == {"outer": V1, "inner": V2}
         seen = told.of(SnapshotTaken)[-1].snapshot.layers[1].seen

@@ -11,6 +11,7 @@ from bluegreen.core.snapshot import Observed
 from bluegreen.core.spec import Analysis, Metric
 from bluegreen.engine.events import Dropped, Failed, Saved
 from tests.support.engines import Told, driving, engine_on, virtual
+from tests.support.waiting import until
 from tests.support.worlds import V1, V2, rollout
 
 WRITES = ("save", "ensure", "retire", "forget", "point", "prepare")
@@ -34,9 +35,7 @@ def delaying(seconds: float, *calls: str) -> Callable[[str], Awaitable[None]]:
 async def seconds_until(condition: Callable[[], bool], limit_s: float = 1000) -> float:
     loop = asyncio.get_running_loop()
     began_s = loop.time()
-    while not condition():
-        assert loop.time() - began_s < limit_s
-        await asyncio.sleep(0.5)
+    await until(condition, within_s=limit_s, every_s=0.5)
     return loop.time() - began_s
 
 

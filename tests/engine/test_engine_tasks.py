@@ -16,6 +16,7 @@ from bluegreen.engine.tasks import answer_of
 from bluegreen.errors import BackendError, PermanentBackendError, RolloutDegraded
 from bluegreen.ports import NoData
 from tests.support.engines import Told, virtual
+from tests.support.waiting import until
 from tests.support.worlds import START, V1, V2, Does, Says, hooking, measuring, rollout
 
 CHECK = Key(V2, 2, "check", "errors")
@@ -96,8 +97,7 @@ async def outcome_of(result: Any, *, takes_s: float = 3) -> Outcome:
     async with engine_with(World(declared), declared, Numbers(result, takes_s)) as engine:
         await engine.wait_for(Healthy)
         await engine.apply(declared.with_image("v2"))
-        while not seen:
-            await asyncio.sleep(1)
+        await until(lambda: seen, within_s=10_000, every_s=1)
     return seen[0]
 
 

@@ -1,6 +1,5 @@
 """What the tests of hooks share: keys, hooks, and waiting for what becomes of them."""
 
-import asyncio
 import json
 import shlex
 from collections.abc import Mapping
@@ -10,6 +9,7 @@ from typing import Any
 from bluegreen.core.snapshot import Key, Outcome
 from bluegreen.core.spec import RevisionId
 from bluegreen.ports import Hooks
+from tests.support.waiting import until
 
 RELEASE = {
     "rollout": "shop",
@@ -38,10 +38,7 @@ def marking(file: Path, then: str = "") -> dict[str, Any]:
 
 async def outcome(hooks: Hooks, key: Key, within_s: float = 60) -> Outcome:
     """What becomes of a step that was started."""
-    async with asyncio.timeout(within_s):
-        while (ended := await hooks.poll(key)) is None:
-            await asyncio.sleep(0.02)
-    return ended
+    return await until(lambda: hooks.poll(key), within_s=within_s, holds=lambda ended: ended is not None)
 
 
 async def run(hooks: Hooks, hook: Mapping[str, Any], under: Key | None = None) -> Outcome:

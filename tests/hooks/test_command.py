@@ -17,6 +17,7 @@ from bluegreen.hooks.command.process import last_lines
 from bluegreen.io.processes import Process, alive, session
 from bluegreen.ports.masking import redacted
 from tests.hooks.support import RELEASE, files_below, key, mark_of, marking, outcome, run, shell, times_run
+from tests.support.waiting import until
 
 pytestmark = pytest.mark.real
 SECRET = "correct-horse-battery"
@@ -30,9 +31,7 @@ def process_of(folder: Path) -> Process:
 
 async def begun(file: Path) -> None:
     """Waits until a marking hook has run its first line."""
-    async with asyncio.timeout(60):
-        while not times_run(file):
-            await asyncio.sleep(0.01)
+    await until(lambda: times_run(file))
 
 
 def waiting_for(file: Path) -> str:

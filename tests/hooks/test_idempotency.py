@@ -14,6 +14,7 @@ from bluegreen.core.spec import Hook, HookPoint
 from bluegreen.hooks import LocalHooks, webhook
 from tests.hooks.server import Answering, always, in_turn, serving
 from tests.hooks.support import RELEASE, key, run
+from tests.support.waiting import until
 from tests.support.worlds import rollout
 
 pytestmark = pytest.mark.real
@@ -81,8 +82,7 @@ async def test_another_engine_waits_for_the_step_of_one_that_is_gone() -> None:
         )
         world = memory.World(declared)
         async with hooks.connect("/nowhere") as steps, Engine(declared, memory.backend_for(world, hooks=steps)):
-            while not draft.ends:
-                await asyncio.sleep(0.01)
+            await until(lambda: draft.ends, every_s=0.01)
         async with (
             hooks.connect("/nowhere") as steps,
             Engine(declared, memory.backend_for(world, hooks=steps)) as engine,

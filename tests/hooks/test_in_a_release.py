@@ -18,6 +18,7 @@ from bluegreen.hooks import LocalHooks
 from bluegreen.io.processes import Process, session
 from tests.hooks.server import in_turn, serving
 from tests.hooks.support import files_below, mark_of, times_run
+from tests.support.waiting import until
 from tests.support.worlds import rollout
 
 pytestmark = pytest.mark.real
@@ -51,14 +52,10 @@ async def test_an_abort_stops_the_program_and_what_follows_it_runs(
     async with Engine(declared, memory.backend_for(world, hooks=steps)) as engine:
         await engine.wait_for(Healthy, timeout_s=100)
         revision = await engine.apply(declared.with_image("v2"))
-        async with asyncio.timeout(60):
-            while not times_run(began):
-                await asyncio.sleep(0.05)
+        await until(lambda: times_run(began))
         mark = mark_of(folder)
         await engine.abort(revision, by="ann")
-        async with asyncio.timeout(60):
-            while not (times_run(told) and world.record and not world.record.asked):
-                await asyncio.sleep(0.05)
+        await until(lambda: times_run(told) and world.record and not world.record.asked)
         assert isinstance(world.record.phase, Degraded)
     assert session(Process(mark["pid"], mark["started"])) == []
     assert (times_run(began), times_run(told)) == (1, 1)
@@ -75,9 +72,7 @@ async def test_a_program_that_is_late_is_stopped_and_the_release_aborted(
         with pytest.raises(RolloutDegraded, match="no answer within 3 s"):
             await engine.wait_for(Healthy, timeout_s=100)
         mark = mark_of(folder)
-        async with asyncio.timeout(60):
-            while session(Process(mark["pid"], mark["started"])):
-                await asyncio.sleep(0.05)
+        await until(lambda: not session(Process(mark["pid"], mark["started"])), within_s=60)
 
 
 async def test_a_program_runs_in_the_manifest_s_folder_wherever_the_driver_is(

@@ -15,6 +15,7 @@ from bluegreen.errors import BackendError, PermanentBackendError
 from bluegreen.hooks import LocalHooks, webhook
 from tests.hooks.server import always, in_turn, serving
 from tests.hooks.support import RELEASE, key, outcome, run
+from tests.support.waiting import until
 
 pytestmark = pytest.mark.real
 SECRET = "correct-horse-battery"
@@ -243,8 +244,7 @@ async def test_after_a_crash_it_is_called_again_under_the_same_idempotency_key()
     async with serving(in_turn(30.0, web.Response(status=200))) as server:
         async with hooks.connect("/nowhere") as first:
             await first.start(key(), call(server.url))
-            while not server.asked:
-                await asyncio.sleep(0.01)
+            await until(lambda: server.asked)
         async with hooks.connect("/nowhere") as second:
             with pytest.raises(BackendError):
                 await second._kinds["webhook"].poll(key())
@@ -255,8 +255,7 @@ async def test_after_a_crash_it_is_called_again_under_the_same_idempotency_key()
 async def test_a_cancelled_call_ends_at_once(steps: LocalHooks) -> None:
     async with serving(in_turn(30.0)) as server:
         await steps.start(key(), call(server.url))
-        while not server.asked:
-            await asyncio.sleep(0.01)
+        await until(lambda: server.asked)
         await steps.cancel(key())
         ended = await outcome(steps, key(), within_s=15)
     assert (ended.error, ended.retry) == ("cancelled", False)
@@ -267,7 +266,6 @@ async def test_nothing_is_left_open() -> None:
     async with serving(in_turn(30.0)) as server:
         async with hooks.connect("/nowhere") as made:
             await made.start(key(), call(server.url))
-            while not server.asked:
-                await asyncio.sleep(0.01)
+            await until(lambda: server.asked)
         gc.collect()  # an open session would complain here, and a warning is an error
         assert not [task for task in asyncio.all_tasks() if "webhook" in task.get_name()]

@@ -17,9 +17,10 @@ from typing import Any
 from bluegreen.backends import local
 from tests.cli.conftest import hurry
 from tests.cli.dashboard.support import LIVE, start_dashboard
-from tests.cli.support import ROOT, Cli, Manifest, eventually
+from tests.cli.support import ROOT, Cli, Manifest
 from tests.metrics.servers.running import free_port
 from tests.reports.browser import Tab, chromium
+from tests.support.waiting import until_blocking
 
 PICTURE = ROOT / "docs" / "assets" / "dashboard.png"
 ROLLOUT_PICTURE = PICTURE.with_name("dashboard-rollout.png")
@@ -53,7 +54,7 @@ def _release_all(cli: Cli, folder: Path) -> None:
             manifest.write(f"shop:{version}", **more)
             manifest.path.write_text(manifest.path.read_text().replace(": shop", f": {name}"))
             cli("run", "-f", str(manifest.path), "--until", "paused", "--timeout", "60", code=None)
-    eventually(lambda: json.loads(cli("get", "shop", "-o", "json").stdout)["gate"] == "promotion")
+    until_blocking(lambda: json.loads(cli("get", "shop", "-o", "json").stdout)["gate"] == "promotion")
 
 
 async def _shoot(

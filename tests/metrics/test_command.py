@@ -15,7 +15,7 @@ from bluegreen.errors import BackendError, PermanentBackendError
 from bluegreen.metrics import Context
 from bluegreen.metrics.command import OUTPUT_MAX, STDERR_MAX, Command
 from bluegreen.testing.conformance import metrics
-from tests.backends.local.support import eventually
+from tests.support.waiting import until
 
 pytestmark = pytest.mark.real
 
@@ -139,21 +139,17 @@ async def test_at_the_limit_it_is_killed_with_its_children(tmp_path: Path) -> No
     with pytest.raises(BackendError, match="did not exit within 3 s"):
         await script(forks(child, 300), timeout="3s")
     assert time.monotonic() - began < 60
-    await eventually(gone(child))
+    await until(gone(child))
 
 
 async def test_cancelled_it_is_killed_with_its_children(tmp_path: Path) -> None:
     child = tmp_path / "child"
     task = asyncio.create_task(script(forks(child, 300)))
-
-    async def started() -> bool:
-        return child.exists() and child.read_text() != ""
-
-    await eventually(started)
+    await until(lambda: child.exists() and child.read_text() != "")
     task.cancel()
     await asyncio.wait([task], timeout=30)
     assert task.cancelled()
-    await eventually(gone(child))
+    await until(gone(child))
 
 
 async def test_what_it_leaves_running_is_killed_when_it_ends(tmp_path: Path) -> None:
@@ -161,7 +157,7 @@ async def test_what_it_leaves_running_is_killed_when_it_ends(tmp_path: Path) -> 
     found = await script(forks(child, 1))
     assert found["exitCode"] == 0
     assert time.monotonic() - began < 60
-    await eventually(gone(child))
+    await until(gone(child))
 
 
 async def test_a_stranger_that_holds_the_output_open_is_not_waited_for(tmp_path: Path) -> None:

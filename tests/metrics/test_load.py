@@ -17,6 +17,7 @@ from bluegreen.metrics.load import Load
 from bluegreen.testing.conformance import metrics
 from tests.metrics.servers.running import free_port
 from tests.metrics.weather import served
+from tests.support.waiting import until
 
 pytestmark = pytest.mark.real
 
@@ -181,9 +182,7 @@ async def test_what_is_given_up_leaves_no_connection(cancelled: bool) -> None:
         if cancelled:
             measuring.cancel()
         await asyncio.wait([measuring])
-        async with asyncio.timeout(30):
-            while there:
-                await asyncio.sleep(0.01)
+        await until(lambda: not there, within_s=30)
 
 
 async def test_a_server_slower_than_the_rate_is_still_measured() -> None:

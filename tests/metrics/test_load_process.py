@@ -20,6 +20,7 @@ from bluegreen.metrics.load.generator import LoadGenerator
 from bluegreen.metrics.load.plan import LoadPlan, RequestKind
 from bluegreen.metrics.load.targets import schedule
 from tests.metrics.test_load import load_on, raw
+from tests.support.waiting import until
 
 pytestmark = pytest.mark.real
 
@@ -72,8 +73,7 @@ def senders(driver: int) -> list[int]:
 async def test_requests_are_sent_while_the_driver_is_busy_with_something_else() -> None:
     with counting(50) as (base, first, last):
         measuring = asyncio.create_task(load_on(base).measure({"rate": 100, "duration": "500ms", "timeout": "60s"}))
-        while not first.is_set():
-            await asyncio.sleep(0.001)
+        await until(first.is_set, every_s=0.001)
         assert last.wait(60), "nothing else runs in this event loop meanwhile"
         found = await measuring
     assert (found["statuses"], found["errors"]) == ({"204": 50}, {})
@@ -84,8 +84,7 @@ async def test_how_late_the_generator_itself_was_is_told_and_is_no_latency() -> 
     with counting(100) as (base, first, _):
         plan = LoadPlan(100, 1, 50, 60, (RequestKind("/"),))
         sending = asyncio.create_task(LoadGenerator(schedule(plan, [base])).run())
-        while not first.is_set():
-            await asyncio.sleep(0.001)
+        await until(first.is_set, every_s=0.001)
         time.sleep(4)  # noqa: ASYNC251 (as an import does that takes long)
         found: Any = await sending
     assert found["late"] > 2900, "the last request was due after a second"
@@ -134,20 +133,17 @@ async def test_it_ends_when_its_driver_is_killed() -> None:
 
     async with raw(silent) as base, asyncio.timeout(150):
         driver = await asyncio.create_subprocess_exec(sys.executable, "-c", _DRIVER, base)
-        while not there:
-            await asyncio.sleep(0.01)
+        await until(lambda: there)
         (sender,) = senders(driver.pid)
         driver.kill()
         await driver.wait()
-        while processes.adopt(sender):
-            await asyncio.sleep(0.01)
+        await until(lambda: not processes.adopt(sender))
 
 
 async def test_that_it_was_killed_is_no_result() -> None:
     with counting(0) as (base, first, _):
         measuring = asyncio.create_task(load_on(base).measure({"rate": 10, "duration": "10m"}))
-        while not first.is_set():
-            await asyncio.sleep(0.001)
+        await until(first.is_set)
         (sender,) = senders(os.getpid())
         os.kill(sender, signal.SIGKILL)
         with pytest.raises(BackendError, match="exited early"):

@@ -17,9 +17,9 @@ from bluegreen.core.snapshot import Outcome
 from bluegreen.core.spec import Metric
 from tests.metrics.servers.measuring import Measuring
 from tests.metrics.servers.prometheus import prometheus, prometheus_server, victoria_metrics
-from tests.metrics.servers.running import eventually
 from tests.metrics.servers.shop import shop
 from tests.metrics.test_escaped_arguments import AWKWARD, loaded
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.servers, pytest.mark.asyncio(loop_scope="module")]
 STARTERS = {"prometheus": prometheus_server, "victoria-metrics": victoria_metrics}
@@ -35,7 +35,7 @@ async def server(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPa
             found = await measuring.outcome("prometheus", {"address": f"http://{address}", "query": "shop_zero"})
             return not found.error and not found.no_data
 
-        await eventually(scraped)
+        await until(scraped)
         yield f"http://{address}"
 
 

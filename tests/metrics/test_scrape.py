@@ -27,6 +27,7 @@ from bluegreen.ports import NoData
 from bluegreen.testing.conformance import metrics
 from tests.metrics.servers.running import free_port
 from tests.metrics.weather import served
+from tests.support.waiting import until
 
 PAGE = """
 # TYPE requests_total counter
@@ -186,9 +187,7 @@ async def test_a_replica_that_goes_in_between_is_left_out() -> None:
     async with replicas.one(PAGE % (0, 0), PAGE % (20, 0)) as stays:
         async with replicas.one(PAGE % (0, 0), PAGE % (9000, 0)):
             measuring = asyncio.create_task(scraped(replicas, {"a": {"rate": "requests_total"}}, interval="400ms"))
-            async with asyncio.timeout(30):
-                while replicas.answers < 2:
-                    await asyncio.sleep(0.01)
+            await until(lambda: replicas.answers >= 2, every_s=0.01)
             replicas.here["abc"] = (stays,)
         found = await measuring
     assert 20 / (time.monotonic() - began) <= found["a"] <= 20 / 0.4
@@ -344,9 +343,7 @@ async def prometheus(program: str, target: str, folder: Path) -> AsyncGenerator[
                 return False
 
         try:
-            async with asyncio.timeout(30):
-                while not await ready():
-                    await asyncio.sleep(0.1)
+            await until(ready)
             yield ask
         finally:
             running.terminate()

@@ -1,6 +1,5 @@
 """An engine sends the notifications of `notify` to real receivers."""
 
-import asyncio
 import os
 from collections.abc import Iterator
 from pathlib import Path
@@ -16,6 +15,7 @@ from bluegreen.notifications.policy.notifier import shared_notify_queue
 from bluegreen.testing.simulator import simulate
 from bluegreen.testing.virtual_time import run
 from tests.notifications.receiver import Receiver, receiving
+from tests.support.waiting import until
 from tests.support.worlds import V1, V2, rollout
 
 pytestmark = pytest.mark.real
@@ -38,12 +38,6 @@ def secrets(tmp_path: Path, receiver: Receiver, monkeypatch) -> DirectorySecrets
 
 def shop(*rules: NotifyRule, **fields) -> Rollout:
     return rollout(notify=rules, settle_seconds=0, **fields)
-
-
-async def until(condition) -> None:
-    async with asyncio.timeout(60):
-        while not condition():
-            await asyncio.sleep(0.01)
 
 
 async def deploy(declared: Rollout, secrets: DirectorySecrets | None = None) -> None:

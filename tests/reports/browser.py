@@ -7,15 +7,15 @@ import base64
 import os
 import signal
 import subprocess
-import time
 from collections.abc import AsyncGenerator
-from contextlib import asynccontextmanager, suppress
+from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import Any
 
 import aiohttp
 
 from tests.metrics.servers.running import needed
+from tests.support.waiting import until
 
 FLAGS = (
     "--headless",
@@ -60,14 +60,12 @@ class Tab:
             self.events.append(await self._socket.receive_json())
 
     async def until(self, expression: str) -> Any:
-        """Wait for up to a minute until JavaScript returns a true value, also across navigations, and return it."""
-        deadline = time.monotonic() + 60
-        while True:
-            with suppress(AssertionError):  # the page is being replaced
-                if result := await self.value(expression):
-                    return result
-            assert time.monotonic() < deadline, f"{expression}\n{await self.value('document.body.innerText')}"
-            await asyncio.sleep(0.05)
+        """Wait until JavaScript returns a true value, also across navigations, and return it."""
+        try:  # `value` fails while the page is being replaced
+            return await until(lambda: self.value(expression), expression, ignoring=(AssertionError,))
+        except AssertionError as error:
+            error.add_note(await self.value("document.body.innerText"))
+            raise
 
     async def press(self, key: str) -> None:
         """Press and release Tab, Enter or Escape."""
@@ -93,9 +91,8 @@ async def chromium(profile: Path) -> AsyncGenerator[Tab]:
     process = await asyncio.create_subprocess_exec(*command, stdout=quiet, stderr=quiet, start_new_session=True)
     try:
         port_file = profile / "DevToolsActivePort"
-        while not (port_file.exists() and "\n" in port_file.read_text()):
-            assert process.returncode is None, "Chromium has exited"
-            await asyncio.sleep(0.1)
+        await until(lambda: process.returncode is not None or (port_file.exists() and "\n" in port_file.read_text()))
+        assert process.returncode is None, "Chromium has exited"
         async with aiohttp.ClientSession() as session:
             async with session.put(f"http://127.0.0.1:{port_file.read_text().split()[0]}/json/new") as response:
                 address = (await response.json())["webSocketDebuggerUrl"]

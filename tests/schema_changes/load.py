@@ -11,7 +11,8 @@ from itertools import count
 from random import Random
 from typing import Any
 
-from tests.cli.support import PATIENCE_S, eventually
+from tests.cli.support import PATIENCE_S
+from tests.support.waiting import until_blocking
 
 LIMIT_S = 600
 """The load ends after this many seconds, even if the test hangs."""
@@ -89,7 +90,7 @@ class Load:
     def check(self, version: str) -> None:
         """Wait until this version has served five more rounds of each client, and assert that nothing went wrong."""
         wanted = {client: client.requests[version] + 15 for client in self.clients}
-        eventually(lambda: bool(self.failed) or all(client.requests[version] >= wanted[client] for client in wanted))
+        until_blocking(lambda: self.failed or all(client.requests[version] >= wanted[client] for client in wanted))
         assert not self.failed, self.failed[:3]
         assert not self.stale, self.stale[:3]
 

@@ -12,9 +12,10 @@ from attrs import frozen
 from bluegreen.cli.exit_codes import Exit
 from tests.cli.conftest import cli as cli
 from tests.cli.conftest import manifest as manifest
-from tests.cli.support import BLUEGREEN, PATIENCE_S, ROOT, Cli, Manifest, eventually
+from tests.cli.support import BLUEGREEN, PATIENCE_S, ROOT, Cli, Manifest
 from tests.databases import HOST, Postgres, postgres
 from tests.schema_changes.load import load_on
+from tests.support.waiting import until_blocking
 
 pytestmark = [pytest.mark.real, pytest.mark.servers, pytest.mark.timeout(600)]
 PAGE = ROOT / "docs" / "how-to" / "schema-changes.md"
@@ -94,4 +95,4 @@ def test_a_column_is_renamed_in_three_releases_with_rollbacks_and_no_request_fai
         assert "rename-column" in cli("run", "-f", shop.declare("renamed"), code=Exit.DEGRADED).stdout
         load.check("v3")
         cli("run", "-f", shop.declare("renamed", checked=False, promotes=False), "--until", "paused")
-        eventually(lambda: any("full_name" in line and "does not exist" in line for line in load.failed))
+        until_blocking(lambda: any("full_name" in line and "does not exist" in line for line in load.failed))

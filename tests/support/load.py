@@ -9,6 +9,8 @@ from contextlib import asynccontextmanager
 from aiohttp import ClientError, ClientSession, ClientTimeout, TCPConnector
 from attrs import Factory, define, frozen
 
+from tests.support.waiting import until
+
 
 @frozen
 class Answer:
@@ -44,17 +46,13 @@ class Load:
 
     async def answered(self, body: str, times: int = 21, within_s: float = 60) -> None:
         """Waits until that answer came so often: a busy machine may send less than was asked for."""
-        async with asyncio.timeout(within_s):
-            while self.bodies[body] < times:
-                await asyncio.sleep(0.02)
+        await until(lambda: self.bodies[body] >= times, within_s=within_s)
 
     async def after(self, since: float | None = None, times: int = 20, within_s: float = 60) -> set[str]:
         """What the first requests after a moment (now) were answered, once there are so many of them."""
         since = time.monotonic() if since is None else since
-        async with asyncio.timeout(within_s):
-            while len(later := [one for one in self.answers if one.at > since]) < times:
-                await asyncio.sleep(0.02)
-        return {one.body for one in later}
+        await until(lambda: sum(one.at > since for one in self.answers) >= times, within_s=within_s)
+        return {one.body for one in self.answers if one.at > since}
 
     def first(self, body: str, *, since: float) -> float:
         """Seconds from `since` to the sending of the first request that was answered so. Raises when there is none."""

@@ -7,28 +7,31 @@ from collections.abc import Awaitable, Callable
 from functools import partial
 from typing import Any
 
-from bluegreen.core.record import Healthy, Paused
+from bluegreen.core.record import Healthy, Paused, Record
 from bluegreen.testing.trace import Trace
 from tests.support.drill import Drill
+from tests.support.waiting import until
 from tests.support.worlds import V1, V2, rollout
 
 FOREVER_S = 1e6
 
 
-async def until(drill: Drill, phase: type, attempt: int, within_s: float = 120) -> None:
+async def reaches(drill: Drill, phase: type, attempt: int, within_s: float = 120) -> None:
     """Waits until the stored record is in this phase of this attempt."""
-    async with asyncio.timeout(within_s):
-        while not (
-            drill.world.record and isinstance(drill.world.record.phase, phase) and drill.world.record.attempt == attempt
-        ):
-            await asyncio.sleep(0.1)
+
+    def is_reached(record: Record | None) -> bool:
+        return bool(record and isinstance(record.phase, phase) and record.attempt == attempt)
+
+    await until(lambda: drill.world.record, within_s=within_s, holds=is_reached, every_s=0.1)
 
 
 async def stalled(drill: Drill, who: str) -> None:
     """Waits until this engine stalls."""
-    async with asyncio.timeout(120):
-        while not any(one.who == who and str(one.event).startswith("stalls") for one in drill.trace.moments):
-            await asyncio.sleep(0.1)
+
+    def stalls() -> bool:
+        return any(one.who == who and str(one.event).startswith("stalls") for one in drill.trace.moments)
+
+    await until(stalls, within_s=120, every_s=0.1)
 
 
 async def wake(drill: Drill, who: str) -> None:
@@ -43,7 +46,7 @@ async def healthy_on_v1(**fields: Any) -> Drill:
     fields = {"abort_scale_down_delay_seconds": 1, "layers": ("edge", "mesh"), "drain_min_seconds": 0, **fields}
     drill = Drill(rollout(**fields))
     await drill.start("A")
-    await until(drill, Healthy, 1)
+    await reaches(drill, Healthy, 1)
     return drill
 
 
@@ -88,13 +91,13 @@ async def a_late_promotion_in_the_next_attempt() -> Trace:
     drill = await healthy_on_v1(auto_promotion_enabled=False)
     drill.processes["A"].proxy.stalls.append(("edge point", FOREVER_S))
     await drill.apply("v2")
-    await until(drill, Paused, 2)
+    await reaches(drill, Paused, 2)
     await drill.command("promote")
     await stalled(drill, "A")
     await drill.command("abort")
     await drill.command("retry")
     await drill.start("B")
-    await until(drill, Paused, 3)
+    await reaches(drill, Paused, 3)
     await wake(drill, "A")
     await asyncio.sleep(1)
     return await drill.run_without_faults(120)
@@ -105,7 +108,7 @@ async def a_late_scale_down_of_what_is_live_again() -> Trace:
     drill = await a_scale_down_is_stuck()
     await drill.command("retry")
     await drill.start("B")
-    await until(drill, Healthy, 3)
+    await reaches(drill, Healthy, 3)
     await wake(drill, "A")
     await asyncio.sleep(1)
     return await drill.run_without_faults(120)
@@ -116,7 +119,7 @@ async def a_scale_down_is_stuck() -> Drill:
     drill = await healthy_on_v1()
     drill.processes["A"].proxy.stalls.append(("retire", FOREVER_S))
     await drill.apply("v2", paused=True)
-    await until(drill, Paused, 2)
+    await reaches(drill, Paused, 2)
     await drill.command("abort")
     await stalled(drill, "A")
     await drill.apply(paused=False)
@@ -127,7 +130,7 @@ async def an_old_decision_is_saved_late() -> Trace:
     """A decides to scale v2 down, and stalls before its save; B brings v2 live; then A saves, and acts."""
     drill = await healthy_on_v1(abort_scale_down_delay_seconds=5)
     await drill.apply("v2", paused=True)
-    await until(drill, Paused, 2)
+    await reaches(drill, Paused, 2)
     await drill.command("abort")
     await asyncio.sleep(3)
     drill.processes["A"].proxy.stalls.append(("save", FOREVER_S))
@@ -135,7 +138,7 @@ async def an_old_decision_is_saved_late() -> Trace:
     await drill.apply(paused=False)
     await drill.command("retry")
     await drill.start("B")
-    await until(drill, Healthy, 3)
+    await reaches(drill, Healthy, 3)
     await wake(drill, "A")
     await asyncio.sleep(1)
     return await drill.run_without_faults(120)
@@ -148,7 +151,7 @@ async def back_to_what_is_being_scaled_down(glimpse: Callable[[Drill], Awaitable
     """
     drill = await healthy_on_v1(scale_down_delay_seconds=6)
     await drill.apply("v2")
-    await until(drill, Healthy, 2)
+    await reaches(drill, Healthy, 2)
     await drill.kill("A")
     await glimpse(drill)
     drill.outsider("scales v1 to what it has", lambda: drill.world.scale_elsewhere(V1, 2))
@@ -199,7 +202,7 @@ async def a_retirement_on_a_stale_look() -> Trace:
     """A's late promotion lands after an abort; C sees layers in a cache from before, and only that."""
     drill = await healthy_on_v1()
     await drill.apply("v2", paused=True)
-    await until(drill, Paused, 2)
+    await reaches(drill, Paused, 2)
     await _a_cache(drill)
     await drill.apply(min_ready_seconds=0)
     for name in drill.world.layers:
@@ -227,7 +230,7 @@ async def a_late_promotion_after_there_and_back() -> Trace:
     await drill.apply("v2")
     await stalled(drill, "A")
     await drill.start("B")
-    await until(drill, Healthy, 2)
+    await reaches(drill, Healthy, 2)
     await drill.command("abort")
     await asyncio.sleep(60)
     await wake(drill, "A")

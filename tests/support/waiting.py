@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import inspect
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from typing import Any, Final
 
 WITHIN_S: Final = 100.0
@@ -13,33 +13,66 @@ WITHIN_S: Final = 100.0
 Description = str | Callable[[], str]
 
 
-async def until(look: Callable[[], Any], what: Description = "", within_s: float = WITHIN_S) -> Any:
-    """Call `look`, a plain or an async function, until its result is true, and return that result.
+async def until(
+    look: Callable[[], Any],
+    what: Description = "",
+    within_s: float = WITHIN_S,
+    *,
+    holds: Callable[[Any], object] = bool,
+    every_s: float | None = None,
+    ignoring: tuple[type[Exception], ...] = (),
+) -> Any:
+    """Call `look`, a plain or an async function, until its result is true or satisfies `holds`, and return that result.
 
-    Raises `AssertionError` after `within_s` seconds. `what` describes the condition in that error. If it is a function,
-    it is called only then, so it can add a log. An exception in `look` ends the wait at once.
+    Raises `AssertionError` after `within_s` seconds on the event loop's clock, even if `look` hangs. `what` describes
+    the condition in that error. If it is a function, it is called only then, so it can add a log. An exception in
+    `look` ends the wait at once, unless `ignoring` lists it. `every_s` fixes the pause between calls, to catch a
+    short-lived state or to time one.
     """
-    for pause_s in _pauses(what, within_s, asyncio.get_running_loop().time):
-        result = look()
-        if inspect.isawaitable(result):
-            result = await result
-        if result:
-            return result
-        await asyncio.sleep(pause_s)
+    clock = asyncio.get_running_loop().time
+    start_s = clock()
+    result = None
+    while True:
+        try:
+            async with asyncio.timeout_at(start_s + within_s) as limit:
+                pending = look()
+                result = await pending if inspect.isawaitable(pending) else pending
+        except Exception as error:
+            if limit.expired():
+                raise _failure(what, within_s, result) from error
+            if not isinstance(error, ignoring):
+                raise
+            result = error
+        else:
+            if holds(result):
+                return result
+        if (waited_s := clock() - start_s) >= within_s:
+            raise _failure(what, within_s, result)
+        await asyncio.sleep(every_s or _pause_s(waited_s))
 
 
-def until_blocking(look: Callable[[], Any], what: Description = "", within_s: float = WITHIN_S) -> Any:
-    """Like `until`, for code that is not async."""
-    for pause_s in _pauses(what, within_s, time.monotonic):
-        if result := look():
-            return result
-        time.sleep(pause_s)
+def until_blocking(
+    look: Callable[[], Any],
+    what: Description = "",
+    within_s: float = WITHIN_S,
+    *,
+    holds: Callable[[Any], object] = bool,
+    every_s: float | None = None,
+) -> Any:
+    """Like `until`, for code that is not async. It cannot interrupt a `look` that hangs, and ignores no error."""
+    start_s = time.monotonic()
+    while not holds(result := look()):
+        if (waited_s := time.monotonic() - start_s) >= within_s:
+            raise _failure(what, within_s, result)
+        time.sleep(every_s or _pause_s(waited_s))
+    return result
 
 
-def _pauses(what: Description, within_s: float, clock: Callable[[], float]) -> Iterator[float]:
-    """Yield the pauses between looks. They grow, so that a long wait leaves the processor to what it waits for."""
-    start = clock()
-    while (waited_s := clock() - start) < within_s:
-        yield min(0.01 + waited_s / 10, 0.2)
-    description = what() if callable(what) else what
-    raise AssertionError(f"still waiting after {within_s:g} s: {description or 'see the traceback for the condition'}")
+def _pause_s(waited_s: float) -> float:
+    """Return the next pause. It grows, so that a long wait leaves the processor to what it waits for."""
+    return min(0.01 + waited_s / 50, 0.2)
+
+
+def _failure(what: Description, within_s: float, result: object) -> AssertionError:
+    description = (what() if callable(what) else what) or "see the traceback for the condition"
+    return AssertionError(f"still waiting after {within_s:g} s: {description} (last result: {result!r})")

@@ -9,6 +9,7 @@ from bluegreen.backends.kubernetes.client.kinds import Kind
 from bluegreen.core.spec import BlueGreen, Rollout, RolloutPolicy, Service, ServicePort
 from tests.backends.kubernetes import shop
 from tests.cluster.cluster import Cluster
+from tests.support.waiting import until
 
 QUICK = RolloutPolicy(settle_seconds=0, drain_min_seconds=0)
 
@@ -45,5 +46,5 @@ async def allow(cluster: Cluster, namespace: str, rules: Sequence[dict[str, Any]
         review = cluster.ask("POST", "/apis/authorization.k8s.io/v1/subjectaccessreviews", json.dumps({"spec": asked}))
         return bool(review["status"]["allowed"])
 
-    await shop.eventually(allowed)
+    await until(allowed)
     return str(cluster.kubeconfig_of("engine"))

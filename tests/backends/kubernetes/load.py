@@ -11,9 +11,10 @@ from aiohttp import ClientSession, ClientTimeout, TCPConnector
 from attrs import Factory, define
 
 from tests.backends.kubernetes.server import Server
-from tests.backends.kubernetes.shop import WITHIN_S, eventually
+from tests.backends.kubernetes.shop import WITHIN_S
 from tests.support import load as support
 from tests.support.load import Answer, Load
+from tests.support.waiting import until
 
 PATIENCE_S: Final = 20.0
 LAST: Final = 24
@@ -42,7 +43,7 @@ async def load(url: str, *, per_s: float = 100) -> AsyncGenerator[Traffic]:
 
     Begins once the Service answers: kube-proxy may have yet to hear of it.
     """
-    await eventually(lambda: _answers(url))
+    await until(lambda: _answers(url))
     async with support.load(url, per_s=per_s / 2, timeout_s=PATIENCE_S) as kept, _on_new(url, per_s / 2) as new:
         yield Traffic(kept, new)
 

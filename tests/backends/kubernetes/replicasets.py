@@ -1,7 +1,5 @@
 """Rollouts for the tests of ReplicaSets, and what is done to them there again and again."""
 
-import asyncio
-from collections.abc import Awaitable, Callable
 from typing import Any
 
 from bluegreen.backends.kubernetes.client.api import Api
@@ -9,6 +7,7 @@ from bluegreen.backends.kubernetes.client.kinds import POD, REPLICA_SET, Object
 from bluegreen.backends.kubernetes.workloads.replicasets import ReplicaSets
 from bluegreen.core.snapshot import RevisionState
 from bluegreen.core.spec import BlueGreen, RevisionId, Rollout, RolloutPolicy
+from tests.support.waiting import until
 
 
 def rollout_of(
@@ -34,16 +33,6 @@ def rollout_of(
         policy=policy or RolloutPolicy(),
         **more,
     )
-
-
-async def until(condition: Callable[[], Awaitable[bool]], what: str, within_s: float = 60) -> None:
-    """Waits until the condition holds; fails with these words when it does not in time."""
-    try:
-        async with asyncio.timeout(within_s):
-            while not await condition():
-                await asyncio.sleep(0.05)
-    except TimeoutError:
-        raise AssertionError(f"it did not come true that {what}") from None
 
 
 async def made(

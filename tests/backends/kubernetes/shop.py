@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import sys
-from collections.abc import AsyncGenerator, Awaitable, Callable
+from collections.abc import AsyncGenerator
 from contextlib import AsyncExitStack, asynccontextmanager
 from pathlib import Path
 from typing import Any
@@ -23,6 +23,7 @@ from bluegreen.backends.kubernetes.client.kinds import (
 from bluegreen.backends.kubernetes.configmap_records import record_name
 from bluegreen.core.spec import BlueGreen, RevisionId, Rollout
 from tests.backends.kubernetes import server
+from tests.support.waiting import until
 
 LABELS = {"app": "shop"}
 WITHIN_S = 60.0
@@ -38,13 +39,6 @@ def rollout(namespace: str, **changes: Any) -> Rollout:
         "template": {"metadata": {"labels": LABELS}, "spec": {"containers": [{"name": "shop", "image": "shop:v1"}]}},
     }
     return Rollout(**{**given, **changes})
-
-
-async def eventually(condition: Callable[[], Awaitable[bool]], within_s: float = WITHIN_S) -> None:
-    """Waits until the condition holds; fails when it does not in time."""
-    async with asyncio.timeout(within_s):
-        while not await condition():
-            await asyncio.sleep(0.02)
 
 
 async def expose(api: Api, namespace: str, name: str, revision: str = "", **spec: Any) -> str:
@@ -64,7 +58,7 @@ async def with_addresses(api: Api, namespace: str, *services: str) -> None:
         ready = [one for one in slices if any(each["conditions"]["ready"] for each in one.get("endpoints") or ())]
         return {one["metadata"]["labels"][SERVICE_LABEL] for one in ready} >= set(services)
 
-    await eventually(there)
+    await until(there)
 
 
 async def pods_of(api: Api, namespace: str, revision: str) -> list[Object]:
@@ -129,8 +123,4 @@ async def run(api: Api, namespace: str, revision: RevisionId, replicas: int, *ho
 
 async def whole(api: Api, namespace: str, revision: RevisionId, replicas: int) -> None:
     """Waits until the revision has so many ready pods."""
-
-    async def there() -> bool:
-        return len(await pods_of(api, namespace, revision)) == replicas
-
-    await eventually(there)
+    await until(lambda: pods_of(api, namespace, revision), holds=lambda pods: len(pods) == replicas)

@@ -22,8 +22,8 @@ from bluegreen.core.runs import AnalysisPhase
 from bluegreen.manifests import load
 from examples.article import discovery
 from tests.article.test_article import APP, EXAMPLE, IMAGE, PATIENCE_S, Place, discovered, fell, held, place, recorded
-from tests.backends.kubernetes import shop
 from tests.backends.kubernetes.load import load as customers_of
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(300)]
 
@@ -113,5 +113,5 @@ async def test_a_good_build_goes_live_and_one_that_breaks_under_its_customers_is
                 await held(engine, PauseReason.PERSON)
                 await engine.promote(revision, by="ann")
                 assert "gate postPromotionAnalysis failed: metric success-rate" in (await fell(engine)).message
-                await shop.eventually(lambda: customers.reaches(f"{good}\n"))
+                await until(lambda: customers.reaches(f"{good}\n"))
     assert {(one.status, one.body) for one in customers.failed} == {(500, f"{fragile}\n")}, "its own errors, no other"

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import os
 import sys
-from collections.abc import Awaitable, Callable
 from contextlib import suppress
 
 import pytest
@@ -19,15 +18,9 @@ from tests.cluster.cluster import Cluster
 from tests.cluster.control_plane import ControlPlane
 from tests.cluster.mesh import Mesh
 from tests.cluster.skipping import skipping
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster]
-
-
-async def eventually(condition: Callable[[], Awaitable[bool]], within_s: float = 60) -> None:
-    """Fails unless the condition holds in time."""
-    async with asyncio.timeout(within_s):
-        while not await condition():
-            await asyncio.sleep(0.05)
 
 
 async def answers(url: str, status: int, host: str = "") -> bool:
@@ -54,7 +47,7 @@ async def test_a_service_leads_to_the_process_that_a_pod_runs(api: Api, namespac
     await api.create(POD, namespace, {"metadata": {"name": "shop", **marks}, "spec": {"containers": [container]}})
     ports = {"selector": {"app": "shop"}, "ports": [{"port": 80, "targetPort": 8080}]}
     service = await api.create(SERVICE, namespace, {"metadata": {"name": "shop"}, "spec": ports})
-    await eventually(lambda: answers(f"http://{service['spec']['clusterIP']}", 200))
+    await until(lambda: answers(f"http://{service['spec']['clusterIP']}", 200))
 
 
 async def test_a_user_may_do_what_it_was_allowed_to_and_its_writes_are_counted(
@@ -69,9 +62,7 @@ async def test_a_user_may_do_what_it_was_allowed_to_and_its_writes_are_counted(
         await outsider.get(CONFIG_MAP, namespace, "one")
         with pytest.raises(Forbidden):
             await engine.delete(CONFIG_MAP, namespace, "one")
-    async with asyncio.timeout(60):
-        while not cluster.writes("engine", namespace):
-            await asyncio.sleep(0.05)
+    await until(lambda: cluster.writes("engine", namespace))
     assert cluster.writes("outsider", namespace) == {("create", "configmaps"): 2}
     assert cluster.writes("engine", namespace) == {("delete", "configmaps"): 1}
 
@@ -98,10 +89,10 @@ async def test_the_gateway_follows_istio_and_survives_it(mesh: Mesh, api: Api, n
 
     host = f"{namespace}.test"
     await api.create(VIRTUAL_SERVICE, namespace, {"metadata": {"name": "shop"}, "spec": saying(201)})
-    await eventually(lambda: answers(mesh.url, 201, host))
+    await until(lambda: answers(mesh.url, 201, host))
     with skipping():
         mesh.kill_istiod()
     await api.patch(VIRTUAL_SERVICE, namespace, "shop", {"spec": saying(202)})
     assert await answers(mesh.url, 201, host)
     await mesh.start_istiod()
-    await eventually(lambda: answers(mesh.url, 202, host))
+    await until(lambda: answers(mesh.url, 202, host))

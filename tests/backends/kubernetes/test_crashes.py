@@ -31,6 +31,7 @@ from tests.cluster.cluster import Cluster
 from tests.cluster.control_plane import ControlPlane
 from tests.cluster.mesh import Mesh
 from tests.cluster.skipping import skipping
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(300)]
 
@@ -54,7 +55,7 @@ async def drive(cluster: Cluster, rollout: Rollout, file: Path, until: str) -> N
 
 async def reached(traffic: Traffic, revision: RevisionId) -> None:
     """New connections are answered by the revision alone."""
-    await shop.eventually(lambda: traffic.reaches(revision))
+    await until(lambda: traffic.reaches(revision))
 
 
 @asynccontextmanager
@@ -157,7 +158,7 @@ async def test_a_promotion_that_loses_istiod_is_undone_and_one_that_loses_haprox
                 new = await engine.apply(second)
                 with pytest.raises(RolloutDegraded, match="router mesh did not confirm the switch"):
                     await engine.wait_for(Healthy, timeout_s=DRILL_S)
-                await shop.eventually(lambda: front.shows(old), SOON_S)
+                await until(lambda: front.shows(old), within_s=SOON_S)
 
             await engine.apply(patient)
             await engine.retry(new, by="ann")
@@ -166,4 +167,4 @@ async def test_a_promotion_that_loses_istiod_is_undone_and_one_that_loses_haprox
             await asyncio.sleep(1)
             hidden.rename(socket)
             await engine.wait_for(Healthy, timeout_s=SOON_S)
-            await shop.eventually(lambda: front.shows(new), SOON_S)
+            await until(lambda: front.shows(new), within_s=SOON_S)

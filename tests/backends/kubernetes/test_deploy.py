@@ -14,6 +14,7 @@ from bluegreen.core.spec import NotifyRule, SecretKeyRef
 from bluegreen.notifications.delivery import DeliveryQueue
 from tests.backends.kubernetes import server, shop
 from tests.support.jobs import answer, judged_after
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster]
 
@@ -76,8 +77,7 @@ async def test_a_check_decides_and_an_overtaken_job_fails(manifest, api, namespa
     calls = []
     slow = answer(True, after_s=1000, calls=calls)
     overtaken = asyncio.create_task(deploy_async(manifest, image="shop:v2", backend="kubernetes", check=slow))
-    while not calls and not overtaken.done():
-        await asyncio.sleep(0.1)
+    await until(lambda: calls or overtaken.done())
     report = await deploy_async(manifest, image="shop:v3", backend="kubernetes", check=smoke_test)
     assert (report.reason, (await overtaken).reason) == ("released", "superseded")
     assert await selected(api, namespace) == report.revision
@@ -88,8 +88,7 @@ async def test_a_cancelled_job_rolls_back_a_build_that_is_not_verified(manifest,
     first = await deploy_async(manifest, backend="kubernetes")
     rollout = evolve(load(manifest), gates=judged_after(1000, Yes("fine")).gates)
     job = asyncio.create_task(deploy_async(rollout, image="shop:v2", backend="kubernetes"))
-    while await selected(api, namespace) == first.revision and not job.done():
-        await asyncio.sleep(0.1)
+    await until(lambda: selected(api, namespace), holds=lambda revision: revision != first.revision or job.done())
     job.cancel()
     with pytest.raises(asyncio.CancelledError) as cancelled:
         await job

@@ -13,9 +13,9 @@ from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.kinds import LEASE
 from bluegreen.core.spec import Analysis, Metric
 from tests.backends.kubernetes.embedding import declared
-from tests.backends.kubernetes.shop import eventually
 from tests.backends.kubernetes.test_cli import bluegreen
 from tests.cluster.cluster import Cluster
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster]
 
@@ -63,7 +63,7 @@ async def test_an_engine_releases_while_another_process_has_the_lease_and_takes_
         async with Engine(rollout, backend) as engine:
             await engine.wait_for(Healthy, timeout_s=60)
             await lease.release_lease(api, namespace, "bluegreen-shop", "other")
-            await eventually(lambda: is_held_here(api, namespace))
+            await until(lambda: is_held_here(api, namespace))
 
 
 async def test_the_lease_is_kept_until_its_last_user_in_the_process_has_finished(
@@ -87,6 +87,4 @@ async def test_the_lease_is_kept_until_its_last_user_in_the_process_has_finished
 async def test_a_lease_that_is_deleted_while_it_is_held_is_created_again(api: Api, namespace: str) -> None:
     async with DriverLease(api, "shop", namespace).held():
         await api.delete(LEASE, namespace, "bluegreen-shop")
-        async with asyncio.timeout(60):
-            while not await is_held_here(api, namespace):
-                await asyncio.sleep(0.2)
+        await until(lambda: is_held_here(api, namespace))

@@ -13,6 +13,7 @@ from examples import ci_release, custom_controller
 from tests.backends.kubernetes import shop
 from tests.backends.kubernetes.replicasets import replica_sets
 from tests.cluster.cluster import Cluster
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster]
 ROOT = Path(__file__).parents[3]
@@ -66,7 +67,7 @@ async def test_a_controller_of_ones_own_minds_objects_of_its_own_kind(
     await api.create(crds, "", definition)
     monkeypatch.setenv("KUBECONFIG", str(cluster.kubeconfig))
     await shop.expose(api, namespace, "books", selector={"app": "books"})
-    await shop.eventually(lambda: served(api, namespace))
+    await until(lambda: served(api, namespace))
     await api.create(custom_controller.SHOP, namespace, {"metadata": {"name": "books"}, "spec": {"image": "books:v1"}})
     image = image_behind(api, namespace, "books")
     minding = asyncio.create_task(custom_controller.control(namespace))
@@ -78,7 +79,7 @@ async def test_a_controller_of_ones_own_minds_objects_of_its_own_kind(
                 assert not minding.done()
                 return await image() == wanted
 
-            await shop.eventually(there, within_s=30)
+            await until(there, within_s=30)
     finally:
         minding.cancel()
         await asyncio.gather(minding, return_exceptions=True)

@@ -19,11 +19,11 @@ from bluegreen.core.actions import Point
 from bluegreen.core.snapshot import Slot
 from bluegreen.engine.events import Event, Failed
 from bluegreen.errors import BackendError, Conflict, WaitTimedOut
-from tests.backends.kubernetes import shop
 from tests.backends.kubernetes.fault_proxy import Faults, Trouble, faulty
 from tests.backends.kubernetes.witness import SOON_S, expose, version, witness
 from tests.cluster.cluster import Cluster
 from tests.support.drill import no_time_limits
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(300)]
 
@@ -42,12 +42,7 @@ TROUBLES = {
 
 async def insist(engine: Engine, rollout: Rollout) -> RevisionId:
     """Applies it again and again until that is granted, as a person does."""
-    async with asyncio.timeout(SOON_S):
-        while True:
-            try:
-                return await engine.apply(rollout)
-            except BackendError:
-                await asyncio.sleep(0.2)
+    return await until(lambda: engine.apply(rollout), within_s=SOON_S, every_s=0.2, ignoring=(BackendError,))
 
 
 @asynccontextmanager
@@ -145,7 +140,7 @@ async def test_a_write_that_comes_after_the_abort_is_refused_and_two_engines_at_
             record = (await one.records.load()).record
             return record is not None and isinstance(record.phase, Degraded) and not record.outstanding
 
-        await shop.eventually(over, SOON_S)
+        await until(over, within_s=SOON_S)
         seen.note("the stalled engine wakes")
         layer.woken.set()
         await asyncio.wait_for(refused.wait(), SOON_S)

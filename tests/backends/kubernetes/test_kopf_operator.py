@@ -14,10 +14,10 @@ from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import NotFound
 from bluegreen.backends.kubernetes.client.kinds import CONFIG_MAP, LEASE, REPLICA_SET, SERVICE, Kind
 from tests.backends.kubernetes.embedding import names_of
-from tests.backends.kubernetes.shop import eventually
 from tests.backends.kubernetes.test_cli import bluegreen
 from tests.backends.kubernetes.test_examples import image_behind
 from tests.cluster.cluster import Cluster
+from tests.support.waiting import until
 
 ROOT = Path(__file__).parents[3]
 OPERATOR = ROOT / "examples" / "kopf_operator.py"
@@ -69,11 +69,11 @@ async def test_the_operator_finishes_a_release_after_it_was_killed_and_starts_af
     async def gone(*kinds: Kind) -> bool:
         return not any([await names_of(api, kind, namespace) for kind in kinds])
 
-    await eventually(lambda: create("shop:v1"))
+    await until(lambda: create("shop:v1"))
     operator = start()
-    await eventually(lambda: shows("Healthy", "shop:v1"))
+    await until(lambda: shows("Healthy", "shop:v1"))
     await api.patch(WEB_APP, namespace, "shop", {"spec": {"image": "shop:v2", "autoPromote": False}})
-    await eventually(lambda: shows("Paused", "shop:v1"))
+    await until(lambda: shows("Paused", "shop:v1"))
     replica_sets = await names_of(api, REPLICA_SET, namespace)
 
     operator.kill()
@@ -84,17 +84,17 @@ async def test_the_operator_finishes_a_release_after_it_was_killed_and_starts_af
         holder = (await api.get(LEASE, namespace, "bluegreen-shop"))["spec"].get("holderIdentity", "")
         return f"(process {operator.pid})" in holder
 
-    await eventually(took_over)
+    await until(took_over)
     assert await shows("Paused", "shop:v1")
     assert f"(process {operator.pid})" in bluegreen(cluster.kubeconfig, namespace, "promote")
-    await eventually(lambda: shows("Healthy", "shop:v2"))
+    await until(lambda: shows("Healthy", "shop:v2"))
     assert await names_of(api, REPLICA_SET, namespace) == replica_sets
 
     await api.delete(WEB_APP, namespace, "shop")
-    await eventually(lambda: gone(WEB_APP))
+    await until(lambda: gone(WEB_APP))
     await create("shop:v3")
-    await eventually(lambda: shows("Healthy", "shop:v3"))
+    await until(lambda: shows("Healthy", "shop:v3"))
     await api.delete(WEB_APP, namespace, "shop")
-    await eventually(lambda: gone(WEB_APP, CONFIG_MAP, LEASE, REPLICA_SET, SERVICE), within_s=120)
+    await until(lambda: gone(WEB_APP, CONFIG_MAP, LEASE, REPLICA_SET, SERVICE), within_s=120)
     operator.terminate()
     assert operator.wait(60) == 0

@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-import asyncio
 import subprocess
 import sys
-from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping
+from collections.abc import AsyncGenerator, Mapping
 from datetime import datetime, timedelta
 from pathlib import Path
 from typing import Any
@@ -16,6 +15,7 @@ from aiohttp import ClientError, ClientSession, TCPConnector
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import NotFound
 from bluegreen.backends.kubernetes.client.kinds import ENDPOINT_SLICE, JOB, POD, REPLICA_SET, SERVICE, Object
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster]
 
@@ -37,14 +37,6 @@ def pod(container: Mapping[str, Any] = APP, spec: Mapping[str, Any] | None = Non
     """A pod, or the template of one."""
     meta = {"labels": {"app": "shop"}, "annotations": script(**annotations)}
     return {"metadata": meta, "spec": {"containers": [container], **(spec or {})}}
-
-
-async def until(look: Callable[[], Awaitable[Any]], within_s: float = 60) -> Any:
-    """What a look returns, once that is something."""
-    async with asyncio.timeout(within_s):
-        while not (found := await look()):
-            await asyncio.sleep(0.05)
-    return found
 
 
 def conditions(pod: Object) -> Mapping[str, str]:
@@ -100,11 +92,8 @@ async def test_a_replica_set_is_available_and_its_service_has_every_address(seen
         found = await seen.api.get(REPLICA_SET, seen.namespace, "shop")
         return bool(found["status"].get("availableReplicas") == 20)
 
-    async def everywhere() -> bool:
-        return sum(one["ready"] for one in (await seen.endpoints()).values()) == 20
-
     await until(available)
-    await until(everywhere)
+    await until(seen.endpoints, holds=lambda endpoints: sum(one["ready"] for one in endpoints.values()) == 20)
 
 
 async def test_a_pod_falls_ill_and_recovers_as_its_annotations_say(seen: Seen) -> None:
@@ -127,15 +116,8 @@ async def test_a_pod_that_is_not_ready_says_why(seen: Seen) -> None:
         await create(seen, fate, pod(fate=fate))
     await create(seen, "slow", pod(ready_after="2s"))
     await create(seen, "slower", pod(ready_after="1h"))  # a busy machine may let two seconds pass unseen
-
-    async def pulls() -> bool:
-        return why(await seen.pod("image-pull")) == "ImagePullBackOff"
-
-    async def waits() -> bool:
-        return conditions(await seen.pod("unschedulable")).get("PodScheduled") == "False"
-
-    await until(pulls)
-    await until(waits)
+    await until(lambda: seen.pod("image-pull"), holds=lambda pod: why(pod) == "ImagePullBackOff")
+    await until(lambda: seen.pod("unschedulable"), holds=lambda pod: conditions(pod).get("PodScheduled") == "False")
     slow = (await until(lambda: seen.ready("slow")))["status"]
     since = next(one["lastTransitionTime"] for one in slow["conditions"] if one["type"] == "Ready")
     assert datetime.fromisoformat(since) - datetime.fromisoformat(slow["startTime"]) >= timedelta(seconds=1)

@@ -19,10 +19,10 @@ from bluegreen.core.spec import RolloutPolicy, RouterSpec
 from bluegreen.errors import RolloutDegraded
 from bluegreen.ports import Backend
 from tests.backends.kubernetes import shop
-from tests.backends.kubernetes.replicasets import until
 from tests.backends.kubernetes.virtual_services import SUBSETS, Shop
 from tests.backends.kubernetes.witness import REPLICAS, SOON_S, Witness, expose, version, witness
 from tests.cluster.cluster import Cluster
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(300)]
 

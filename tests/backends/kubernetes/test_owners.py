@@ -31,7 +31,7 @@ from bluegreen.core.spec import Hook, HookPoint
 from bluegreen.errors import BackendError, PermanentBackendError, SpecError
 from tests.backends.kubernetes.embedding import QUICK, declared, names_of
 from tests.backends.kubernetes.jobs.support import job, marking, times_run
-from tests.backends.kubernetes.shop import eventually
+from tests.support.waiting import until
 
 KINDS = (CONFIG_MAP, JOB, LEASE, REPLICA_SET, SERVICE)
 
@@ -75,7 +75,7 @@ async def test_deleting_the_owner_deletes_everything_that_the_rollout_created(
     async def gone() -> bool:
         return not any([await names_of(api, kind, namespace) for kind in KINDS])
 
-    await eventually(gone)
+    await until(gone)
 
 
 @pytest.mark.real

@@ -18,6 +18,7 @@ from bluegreen.engine.job.signals import StopSignal
 from bluegreen.errors import CommandError
 from tests.backends.kubernetes import shop
 from tests.cluster.cluster import Cluster
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster]
 
@@ -54,8 +55,7 @@ async def test_a_rollout_with_a_controller_is_declared_and_followed(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     cluster.define(bluegreen_crds())
-    while not cluster.has(f"/apis/{kind.version}/rollouts"):
-        await asyncio.sleep(0.1)
+    await until(lambda: cluster.has(f"/apis/{kind.version}/rollouts"))
     rollout = RolloutClient(api, shop.rollout(namespace))
     with monkeypatch.context() as elsewhere:
         elsewhere.setattr(

@@ -11,8 +11,9 @@ from bluegreen.backends.kubernetes.cache.informer import Informers
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.core.record import Reason
 from bluegreen.engine.clock import Clock
-from tests.backends.kubernetes.replicasets import rollout_of, until
+from tests.backends.kubernetes.replicasets import rollout_of
 from tests.backends.kubernetes.witness import expose, version
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster]
 

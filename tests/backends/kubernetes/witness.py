@@ -31,6 +31,7 @@ from bluegreen.core.spec import Rollout, RolloutPolicy
 from bluegreen.errors import BackendError
 from tests.backends.kubernetes import shop
 from tests.backends.kubernetes.replicasets import rollout_of
+from tests.support.waiting import until
 
 REPLICAS: Final = 2
 SOON_S: Final = 30.0
@@ -220,4 +221,4 @@ async def _all_heard(api: Api, namespace: str, seen: Witness) -> None:
         async def heard(kind: Kind = kind, found: Collection[Object] = found) -> bool:
             return all(seen.knows(kind, body) for body in found)
 
-        await shop.eventually(heard)
+        await until(heard)

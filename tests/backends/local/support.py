@@ -1,9 +1,8 @@
 """What the tests of the local backend do again and again, and a client that forgives nothing."""
 
-import asyncio
 import os
 import signal
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable
 from pathlib import Path
 
 from bluegreen.backends import local
@@ -12,6 +11,7 @@ from bluegreen.core.snapshot import Nothing, RevisionState, Slot
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.io.processes import Process, alive
 from bluegreen.ports import Backend
+from tests.support.waiting import until
 
 APP = str(Path(__file__).with_name("app.py"))
 
@@ -27,19 +27,11 @@ def rows(state_dir: Path) -> list[ReplicaRow]:
         store.close()
 
 
-async def eventually(condition: Callable[[], Awaitable[bool]], within_s: float = 60) -> None:
-    """Waits until the condition holds; fails when it does not in time."""
-    async with asyncio.timeout(within_s):
-        while not await condition():
-            await asyncio.sleep(0.05)
-
-
 async def end(victim: Process | None) -> None:
     """Kills it, and returns once it has let go of its sockets."""
     assert victim is not None
     os.kill(victim.pid, signal.SIGKILL)
-    while alive(victim):
-        await asyncio.sleep(0.01)
+    await until(lambda: not alive(victim))
 
 
 async def available(backend: Backend, rollout: Rollout, replicas: int) -> RevisionState:
@@ -51,7 +43,7 @@ async def available(backend: Backend, rollout: Rollout, replicas: int) -> Revisi
         seen[:] = [one for one in state.revisions if one.id == state.template]
         return bool(seen) and seen[0].available == replicas
 
-    await eventually(there)
+    await until(there)
     return seen[0]
 
 

@@ -15,9 +15,10 @@ from bluegreen.backends import local
 from bluegreen.codec import dump_rollout
 from bluegreen.core.spec import Rollout
 from bluegreen.ports import Backend
-from tests.backends.local.support import MakeRollout, active_url, available, eventually
+from tests.backends.local.support import MakeRollout, active_url, available
 from tests.support.load import load
 from tests.support.machine_clock import MachineClock
+from tests.support.waiting import until
 
 pytestmark = pytest.mark.real
 HOUR = 3600.0
@@ -81,17 +82,11 @@ async def kill_one(state_dir: Path, clock: MachineClock, then: float) -> None:
         def pid() -> int:
             return int(database.execute("SELECT pid FROM replicas ORDER BY number").fetchone()[0])
 
-        async def noticed() -> bool:
-            return pid() != victim
-
-        async def again() -> bool:
-            return pid() not in (0, victim)
-
         victim = pid()
         os.kill(victim, signal.SIGKILL)
-        await eventually(noticed)
+        await until(lambda: pid() != victim)
         clock.set(then)
-        await eventually(again)
+        await until(lambda: pid() not in (0, victim))
 
 
 @pytest.mark.search
@@ -139,6 +134,6 @@ async def test_back_offs_and_deadlines_keep_their_length_when_the_clock_jumps(
             states = (await backend.workloads.observe(second)).revisions
             return not any(one.replicas for one in states if one.id == old.id)
 
-        await eventually(gone)
+        await until(gone)
         await available(backend, second, 2)
     assert seen.failed == []

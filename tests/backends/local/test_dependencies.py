@@ -10,8 +10,9 @@ from bluegreen import Engine, Healthy
 from bluegreen.backends import local
 from bluegreen.backends.local.dependencies import read_dependency
 from bluegreen.core.spec import BlueGreen, Dependency, Rollout
-from tests.backends.local.support import MakeRollout, eventually
+from tests.backends.local.support import MakeRollout
 from tests.metrics.servers.running import free_port
+from tests.support.waiting import until
 
 
 def as_web(rollout: Rollout) -> Rollout:
@@ -53,13 +54,9 @@ async def test_a_replica_in_its_pre_stop_hook_holds_the_gate(
             record = (await backend.records.load()).record
             return stopping.exists() and record.previous is None
 
-        await eventually(only_the_process_is_left)
+        await until(only_the_process_is_left)
         assert (await read_dependency(state_dir, "shop", "default")).obstacle == f"still has its old revision {old}"
         async with local.connect(web, state_dir=state_dir) as web_backend, Engine(web, web_backend) as engine:
-
-            async def is_held() -> bool:
-                return f"still has its old revision {old}" in (await engine.status()).message
-
-            await eventually(is_held)
+            await until(engine.status, holds=lambda status: f"still has its old revision {old}" in status.message)
             stopping.unlink()
             await engine.wait_for(Healthy, timeout_s=60)

@@ -21,8 +21,9 @@ from tests.backends.gateways.file_proxies.proxy import converge
 from tests.backends.gateways.file_proxies.traefik import TraefikProxy
 from tests.backends.gateways.haproxy import gateway as haproxy
 from tests.backends.gateways.webhook import server as webhook
-from tests.backends.local.support import MakeRollout, active_url, end, eventually, rows
+from tests.backends.local.support import MakeRollout, active_url, end, rows
 from tests.support.load import load
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.servers]
 FILE_PROXIES = {"nginx": NginxProxy, "traefik": TraefikProxy, "envoy": EnvoyProxy}
@@ -49,10 +50,7 @@ def caddy_runs(state_dir: Path) -> bool:
 
 
 async def replicas_become(state_dir: Path, count: int) -> None:
-    async def reached() -> bool:
-        return len(rows(state_dir)) == count
-
-    await eventually(reached)
+    await until(lambda: len(rows(state_dir)) == count)
 
 
 @asynccontextmanager
@@ -127,14 +125,7 @@ async def test_a_rollout_moves_from_the_built_in_proxy_to_nginx(
         nginx.file.write_text(nginx.edited(nginx.file.read_text(), Slot.ACTIVE, "legacy"))
         nginx.told()
         router = nginx.router()
-
-        async def loaded() -> bool:
-            return (await router.observe()).converged
-
-        async def caddy_stopped() -> bool:
-            return not caddy_runs(state_dir)
-
-        await eventually(loaded)
+        await until(router.observe, holds=lambda state: state.converged)
         after = behind(before, RouterSpec("nginx", "edge", nginx.options()))
         port = nginx.ports[Slot.ACTIVE]
         async with load(f"http://127.0.0.1:{port}/", per_s=50) as seen, idle_connection(port) as post:
@@ -143,7 +134,7 @@ async def test_a_rollout_moves_from_the_built_in_proxy_to_nginx(
                 await engine.apply(after)
                 await asyncio.sleep(3)
                 assert await post("/") == b"200"  # an old worker still forwards to Caddy
-                await eventually(caddy_stopped)
+                await until(lambda: not caddy_runs(state_dir))
                 assert await seen.after() == {"v1"}
                 with pytest.raises(SpecError, match="the routers differ"):
                     await engine.apply(before)
@@ -227,10 +218,6 @@ async def test_a_restart_stops_the_old_replica_only_after_the_proxy_has_the_new_
             await engine.wait_for(Healthy, timeout_s=60)
             [old] = rows(state_dir)
             store = backend.workloads.store
-
-            async def ended() -> bool:
-                return not restarts.load(store).pending
-
             async with load(url, per_s=20, keep=False) as seen:
                 await seen.answered("v1", times=3)
                 if broken:
@@ -238,7 +225,7 @@ async def test_a_restart_stops_the_old_replica_only_after_the_proxy_has_the_new_
                     main.write_text(f"mistake;\n{main.read_text()}")
                     await engine.apply(evolve(rollout, progress_deadline_seconds=3))
                 restarts.request(store)
-                await eventually(ended)
+                await until(lambda: not restarts.load(store).pending)
                 await replicas_become(state_dir, 1)
                 assert await seen.after() == {"v1"}
             assert seen.failed == []

@@ -13,8 +13,9 @@ from bluegreen.backends import local
 from bluegreen.codec import dump_rollout
 from bluegreen.core.snapshot import RouterState
 from bluegreen.ports import Stored
-from tests.backends.local.support import MakeRollout, active_url, eventually
+from tests.backends.local.support import MakeRollout, active_url
 from tests.support.load import load
+from tests.support.waiting import until
 
 POINTS = ("look", "decide", "save", "act", "acted")
 REPOSITORY = Path(__file__).parents[3]
@@ -113,7 +114,7 @@ async def test_a_driver_that_stalls_in_mid_act_and_wakes_late_does_no_harm(
     async with load(active_url(rollout), per_s=100) as seen:
         driver = await begin(state_dir, rollout, "--apply", "--stop", "act", "Point")
         try:
-            await eventually(lambda: _is_stopped(driver.pid), within_s=30)
+            await until(lambda: _is_stopped(driver.pid), within_s=30)
             await asyncio.sleep(6)
             assert await drive(state_dir, rollout) not in (0, -signal.SIGKILL), "the directory has its driver"
             assert {one.body for one in seen.answers} == {"v0"}

@@ -11,8 +11,9 @@ from bluegreen.backends.local.runtime.process import alive
 from bluegreen.backends.local.state.store import StateStore
 from bluegreen.core.record import Healthy
 from bluegreen.engine import Engine
-from tests.backends.local.support import MakeRollout, active_url, eventually, point, start
+from tests.backends.local.support import MakeRollout, active_url, point, start
 from tests.support.load import load
+from tests.support.waiting import until
 
 pytestmark = pytest.mark.real
 
@@ -33,7 +34,7 @@ async def test_a_release_drops_no_request_and_retires_the_old_revision(
                 state = await backend.workloads.observe(second)
                 return not any(one.replicas or one.reasons for one in state.revisions if one.id == old)
 
-            await eventually(retired)
+            await until(retired)
             await seen.answered("v2")
         assert seen.failed == []
         assert seen.bodies["v1"] > 20

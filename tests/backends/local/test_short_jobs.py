@@ -9,7 +9,8 @@ from bluegreen import Engine, Healthy, Rollout
 from bluegreen.backends import local
 from bluegreen.core.snapshot import Observed
 from bluegreen.engine.clock import Clock
-from tests.backends.local.support import MakeRollout, eventually
+from tests.backends.local.support import MakeRollout
+from tests.support.waiting import until
 
 pytestmark = pytest.mark.real
 
@@ -27,7 +28,7 @@ async def test_the_machine_clock_lets_an_engine_without_uptime_scale_down(
                 seen = (await engine.step()).look.snapshot.layers[0].seen
                 return isinstance(seen, Observed) and seen.value.converged
 
-            await eventually(probe_confirms)
+            await until(probe_confirms)
             return sum(bool(state.replicas) for state in (await backend.workloads.observe(rollout)).revisions)
 
     for version, delay_s in (("v1", 600), ("v2", 600), ("v3", 1)):
@@ -35,9 +36,5 @@ async def test_the_machine_clock_lets_an_engine_without_uptime_scale_down(
         async with local.connect(rollout, state_dir=state_dir) as backend, Engine(rollout, backend) as engine:
             await engine.apply(rollout)
             await engine.wait_for(Healthy, timeout_s=60)
-
-    async def only_v2_is_gone() -> bool:
-        return await running_after_a_job(rollout, 0) == 2
-
-    await eventually(only_v2_is_gone)
+    await until(lambda: running_after_a_job(rollout, 0), holds=lambda count: count == 2)
     assert await running_after_a_job(rollout, 3600) == 2

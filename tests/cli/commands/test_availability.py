@@ -13,7 +13,8 @@ from bluegreen.backends.local.runtime import process
 from bluegreen.cli.exit_codes import Exit
 from tests.backends.local.support import rows
 from tests.cli.conftest import hurry
-from tests.cli.support import Cli, Manifest, ask, eventually
+from tests.cli.support import Cli, Manifest, ask
+from tests.support.waiting import until_blocking
 
 pytestmark = [pytest.mark.search, pytest.mark.real, pytest.mark.timeout(240)]
 
@@ -51,14 +52,14 @@ def test_a_dead_proxy_and_dead_replicas_are_shown_as_down_with_the_live_image(cl
 
     proxy = Caddy(place.folder / "proxy").must_run()
     os.kill(proxy.pid, signal.SIGKILL)
-    eventually(lambda: not process.alive(proxy))
+    until_blocking(lambda: not process.alive(proxy))
     assert table_row(cli) == ["Down", "shop:v1", "none", "1/1"]
     assert_down(cli, "its proxy is not running")
 
     cli("run", "-f", manifest.write("shop:v2", command=["false"]), code=Exit.DEGRADED)
     assert table_row(cli) == ["Degraded", "shop:v1", "none", "1/1"]
     hurry(place)
-    eventually(lambda: listed(cli, "available") == [0])
+    until_blocking(lambda: listed(cli, "available") == [0])
     assert table_row(cli) == ["Down", "shop:v1", "none", "0/1"]
     assert_down(cli, "live revision 1 (shop:v1) has 0 of 1 replica available")
     assert listed(cli, "phase", "image") == ["Degraded", "shop:v2"], "these fields describe the latest release"

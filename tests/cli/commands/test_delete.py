@@ -3,14 +3,14 @@
 import asyncio
 import json
 import sys
-import time
 
 import pytest
 
 from bluegreen.backends import local
 from bluegreen.cli.exit_codes import Exit
-from tests.cli.support import APP, PATIENCE_S, Cli, Manifest, ask, eventually, read_until
+from tests.cli.support import APP, PATIENCE_S, Cli, Manifest, ask, read_until
 from tests.metrics.servers.running import free_port
+from tests.support.waiting import until_blocking
 
 pytestmark = pytest.mark.real
 
@@ -32,7 +32,7 @@ def test_a_rollout_is_deleted_while_somebody_drives_it_and_others(cli: Cli, mani
     cli("run", "-f", str(till))
     serve = cli.start("serve")
     places = {one.name: one for one in local.list_rollouts(cli.state_dir)}
-    eventually(lambda: all(local.DriverLock(one).holder() == serve.pid for one in places.values()))
+    until_blocking(lambda: all(local.DriverLock(one).holder() == serve.pid for one in places.values()))
     watching = cli.start("run", "-f", manifest.write("shop:v2", strategy={"scaleDownDelaySeconds": 600}))
     read_until(watching, "Healthy")
     cli("delete", "shop", "--yes")
@@ -68,10 +68,7 @@ def test_a_deletion_whose_process_is_killed_is_finished_too(cli: Cli, manifest: 
     cli("run", "-f", manifest.write(command=stubborn))
     (place,) = local.list_rollouts(cli.state_dir)
     deleting = cli.start("delete", "shop", "--yes")
-    late = time.monotonic() + PATIENCE_S
-    while not (local.is_doomed(place) and (place.folder / "deleted").stat().st_size):
-        assert time.monotonic() < late
-        time.sleep(0.01)
+    until_blocking(lambda: local.is_doomed(place) and (place.folder / "deleted").stat().st_size, every_s=0.01)
     deleting.kill()
     deleting.communicate(timeout=PATIENCE_S)
     assert place.database.exists(), "its program takes two seconds to end"

@@ -16,7 +16,8 @@ from bluegreen.cli.program import program
 from bluegreen.core.spec import BlueGreen, Rollout
 from bluegreen.deployment.stores.calendars import freeze_object
 from tests.cli.state.test_faults import NOBODY, as_nobody
-from tests.cli.support import Cli, Manifest, eventually
+from tests.cli.support import Cli, Manifest
+from tests.support.waiting import until_blocking
 
 HOLIDAYS = """
 apiVersion: bluegreen.dev/v1alpha1
@@ -47,11 +48,11 @@ def test_a_freeze_holds_releases_but_not_an_abort_or_an_undo(cli: Cli, manifest:
     cli.start("serve")
     damaged = cli.state_dir / "calendars" / "holidays.yaml"
     damaged.write_text("kind: [")
-    eventually(lambda: "holidays.yaml" in message())
+    until_blocking(lambda: "holidays.yaml" in message())
     assert "Still held: a calendar is invalid" in cli("unfreeze").stdout
     assert manifest.live() == "shop:v1"
     damaged.unlink()
-    eventually(lambda: manifest.live() == "shop:v3")
+    until_blocking(lambda: manifest.live() == "shop:v3")
 
 
 def invoke(state_dir: Path, *words: str) -> dict[str, object]:

@@ -10,7 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.cli.support import APP, PATIENCE_S, ROOT, Cli, Manifest, eventually, read_until
+from tests.cli.support import APP, PATIENCE_S, ROOT, Cli, Manifest, read_until
+from tests.support.waiting import until_blocking
 
 pytestmark = [pytest.mark.search, pytest.mark.real, pytest.mark.timeout(240)]
 MIB = 1024 * 1024
@@ -48,7 +49,7 @@ def test_a_log_that_grew_without_a_supervisor_is_read_in_little_memory_and_cut_b
     cli("run", "-f", manifest.write(command=serving_after(script)))
     usual = peak_memory(cli, "--tail", "1")
     (tmp_path / "go").touch()
-    eventually((tmp_path / "done").exists)
+    until_blocking((tmp_path / "done").exists)
     folder = cli.state_dir / "default.shop" / "logs"
     (log,) = folder.glob("*.log")
     inode = log.stat().st_ino
@@ -63,7 +64,7 @@ def test_a_log_that_grew_without_a_supervisor_is_read_in_little_memory_and_cut_b
 
     cli.start("serve")
     older = log.with_name(f"{log.name}.1")
-    eventually(lambda: older.exists() and older.stat().st_size > 0)
+    until_blocking(lambda: older.exists() and older.stat().st_size > 0)
     assert "yyyEND" in cli("logs", "--tail", "1").stdout
     assert sum(size for size, _ in files_in(folder).values()) < 9 * MIB
     assert log.stat().st_ino == inode

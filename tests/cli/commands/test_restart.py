@@ -10,8 +10,9 @@ import pytest
 
 from bluegreen.cli.exit_codes import Exit
 from tests.backends.local.support import APP, rows
-from tests.cli.support import Cli, Manifest, eventually, read_until
+from tests.cli.support import Cli, Manifest, read_until
 from tests.support.load import load
+from tests.support.waiting import until_blocking
 
 pytestmark = [pytest.mark.real, pytest.mark.search]
 
@@ -66,14 +67,14 @@ def test_a_restart_continues_after_a_timeout_and_after_its_supervisor_is_killed(
     (tmp_path / "held").touch()
     assert "the restart has not finished" in cli("restart", "--timeout", "0", code=Exit.TIMED_OUT).stderr
     supervisor = cli.start("serve")
-    eventually(lambda: len(pids(cli) - {0}) == 2)
+    until_blocking(lambda: len(pids(cli) - {0}) == 2)
     supervisor.kill()
     supervisor.wait()
     new = pids(cli) - {old.pid}
     assert manifest.live() == "shop:v1"
     (tmp_path / "held").unlink()
     cli.start("serve")
-    eventually(lambda: pids(cli) == new)
+    until_blocking(lambda: pids(cli) == new)
     assert (old.runs, manifest.live()) == (False, "shop:v1")
 
 

@@ -10,7 +10,8 @@ import pytest
 import yaml
 
 from bluegreen.cli.exit_codes import Exit
-from tests.cli.support import Cli, Manifest, ask, eventually, read_until
+from tests.cli.support import Cli, Manifest, ask, read_until
+from tests.support.waiting import until_blocking
 
 pytestmark = [pytest.mark.real, pytest.mark.search]
 MANUAL = {"autoPromotionEnabled": False}
@@ -150,7 +151,7 @@ def test_what_is_deleted_is_gone_with_all_its_processes(cli: Cli, manifest: Mani
     assert "without a terminal: pass --yes" in cli("delete", "shop", code=Exit.BAD_INPUT).stderr
     assert manifest.live() == "shop:v1"
     cli("delete", "shop", "--yes")
-    eventually(lambda: "refused" in manifest.live())
+    until_blocking(lambda: "refused" in manifest.live())
     assert list(cli.state_dir.iterdir()) == []
     assert "start with bluegreen run" in cli("get", code=Exit.BAD_INPUT).stderr
 

@@ -15,7 +15,8 @@ from bluegreen.backends import local
 from bluegreen.backends.local.proxy.caddy import Caddy
 from bluegreen.backends.local.state.log_times import times_path
 from tests.backends.local.support import rows
-from tests.cli.support import PATIENCE_S, ROOT, Cli, Manifest, environment, eventually, read_until
+from tests.cli.support import PATIENCE_S, ROOT, Cli, Manifest, environment, read_until
+from tests.support.waiting import until_blocking
 
 pytestmark = [pytest.mark.real, pytest.mark.search]
 
@@ -60,7 +61,7 @@ def wait_until_asleep(serve: subprocess.Popen[str], quiet_s: float = 0.6) -> Non
         time.sleep(quiet_s)
         return "sleeping" in before[0] and activity() == before
 
-    eventually(is_asleep)
+    until_blocking(is_asleep)
 
 
 def proxy_pid(place: local.Place) -> int:
@@ -80,7 +81,7 @@ def test_an_idle_serve_never_wakes_up_but_reacts_to_every_event(cli: Cli, manife
     wait_until_asleep(serve, 1.2)
 
     cli("run", "-f", manifest.write(container=RARE_PROBE))
-    eventually(lambda: local.DriverLock(place).holder() == serve.pid)
+    until_blocking(lambda: local.DriverLock(place).holder() == serve.pid)
     wait_until_asleep(serve, 1.2)
     assert len(os.listdir(f"/proc/{serve.pid}/fd")) <= 24
 
@@ -88,26 +89,26 @@ def test_an_idle_serve_never_wakes_up_but_reacts_to_every_event(cli: Cli, manife
     with log.open("a") as file:
         file.write("a line\n")
     times = times_path(log)
-    eventually(lambda: times.exists() and f"{log.stat().st_size} " in times.read_text())
+    until_blocking(lambda: times.exists() and f"{log.stat().st_size} " in times.read_text())
 
     route = place.folder / "proxy" / "active"
     address = rows(cli.state_dir)[0].address
     route.write_text(route.read_text().replace(address, f"127.0.0.1:{manifest.preview_port}"))
-    eventually(lambda: address in route.read_text())
+    until_blocking(lambda: address in route.read_text())
 
     wait_until_asleep(serve)
     crashed = rows(cli.state_dir)[0].pid
     os.kill(crashed, signal.SIGKILL)
-    eventually(lambda: rows(cli.state_dir)[0].pid != crashed and manifest.live() == "shop:v1")
+    until_blocking(lambda: rows(cli.state_dir)[0].pid != crashed and manifest.live() == "shop:v1")
 
     wait_until_asleep(serve)
     os.kill(proxy_pid(place), signal.SIGKILL)
     read_until(serve, "restarting it")
-    eventually(lambda: manifest.live() == "shop:v1")
+    until_blocking(lambda: manifest.live() == "shop:v1")
 
     wait_until_asleep(serve)
     cli("set", "image", "shop", "shop:v2")
-    eventually(lambda: manifest.live() == "shop:v2" and len(rows(cli.state_dir)) == 1)
+    until_blocking(lambda: manifest.live() == "shop:v2" and len(rows(cli.state_dir)) == 1)
 
     wait_until_asleep(serve)
     cli("delete", "shop", "--yes")

@@ -2,15 +2,14 @@
 
 from __future__ import annotations
 
-import asyncio
 import html
 import re
-import time
 
 import aiohttp
 from yarl import URL
 
-from tests.cli.support import PATIENCE_S, Cli, read_until
+from tests.cli.support import Cli, read_until
+from tests.support.waiting import until
 
 LIVE = "document.getElementById('connection').textContent == 'Live'"
 
@@ -42,13 +41,9 @@ async def get(url: str) -> str:
 
 async def page_with(url: str, *texts: str) -> str:
     """Wait until the page has all these texts, and return it."""
-    deadline = time.monotonic() + PATIENCE_S
-    while True:
-        page = await get(url)
-        if all(text in text_of(page) for text in texts):
-            return page
-        assert time.monotonic() < deadline, f"{texts} not in: {text_of(page)}"
-        await asyncio.sleep(0.2)
+    return await until(
+        lambda: get(url), f"the page has {texts}", holds=lambda page: all(text in text_of(page) for text in texts)
+    )
 
 
 async def post(url: str, fields: dict[str, str]) -> tuple[int, str]:

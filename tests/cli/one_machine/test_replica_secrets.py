@@ -10,7 +10,8 @@ from pathlib import Path
 import pytest
 
 from tests.cli.one_machine.test_revision_settings import COMMAND, crash, get, serve
-from tests.cli.support import Cli, eventually
+from tests.cli.support import Cli
+from tests.support.waiting import until_blocking
 
 pytestmark = [pytest.mark.real, pytest.mark.search]
 PASSWORD = "first-4f9c1e-$(PORT)-$$"
@@ -152,7 +153,7 @@ def test_a_release_does_not_depend_on_the_secrets_of_another_run_that_is_about_t
     secrets = save(tmp_path / "vault")
     cli("run", "-f", file, "--secrets", secrets)
     cli.start("run", "-f", file, "--secrets", secrets, "--image", "shop:v2")
-    eventually(lambda: get(manifest, "/env").get("BLUEGREEN_IMAGE") == "shop:v2")
+    until_blocking(lambda: get(manifest, "/env").get("BLUEGREEN_IMAGE") == "shop:v2")
     cli("run", "-f", file, "--image", "shop:v3", "--until", "healthy")
     assert f"secrets/{get(manifest, '/env')['BLUEGREEN_REVISION']}.json" in files_with(cli, PASSWORD)
 

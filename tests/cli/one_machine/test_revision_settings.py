@@ -17,7 +17,8 @@ import pytest
 from bluegreen.backends import local
 from bluegreen.backends.local.runtime.user import User, read_user
 from tests.backends.local.support import APP, rows
-from tests.cli.support import Manifest, eventually, read_until
+from tests.cli.support import Manifest, read_until
+from tests.support.waiting import until_blocking
 
 COMMAND = [sys.executable, "-S", APP]
 drill = pytest.mark.search
@@ -37,7 +38,7 @@ def crash(manifest):
     """Kill the live replica, and wait until another process has replaced it."""
     pid = get(manifest, "/me")["pid"]
     os.kill(pid, signal.SIGKILL)
-    eventually(lambda: get(manifest, "/me").get("pid", pid) != pid)
+    until_blocking(lambda: get(manifest, "/me").get("pid", pid) != pid)
 
 
 def serve(cli, *options):
@@ -182,7 +183,7 @@ def test_replicas_and_their_probes_run_as_the_declared_user(cli, manifest):
         }
         command = ["sh", "-c", "echo reopened >> /dev/stdout && exec /usr/bin/python3 app.py"]
         cli("run", "-f", manifest.write(command=command, container=container))
-        eventually(lambda: bool(get(manifest, "/env")))
+        until_blocking(lambda: bool(get(manifest, "/env")))
         assert get(manifest, "/env")["HOME"] == account.pw_dir
     [replica] = rows(cli.state_dir)
     status = dict(line.split(":", 1) for line in Path(f"/proc/{replica.pid}/status").read_text().splitlines())

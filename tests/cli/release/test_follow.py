@@ -7,8 +7,9 @@ import pytest
 
 from bluegreen.backends import local
 from bluegreen.cli.exit_codes import Exit
-from tests.cli.support import Cli, Manifest, ask, eventually, read_until
+from tests.cli.support import Cli, Manifest, ask, read_until
 from tests.metrics.servers.running import free_port
+from tests.support.waiting import until_blocking
 
 pytestmark = [pytest.mark.real, pytest.mark.search]
 MANUAL = {"autoPromotionEnabled": False}
@@ -23,7 +24,7 @@ def driver_of(cli: Cli) -> int | None:
 def test_serve_drives_what_others_declare_and_ask(cli: Cli, manifest: Manifest) -> None:
     cli("run", "-f", manifest.write(strategy=MANUAL))
     serve = cli.start("serve")
-    eventually(lambda: driver_of(cli) == serve.pid)
+    until_blocking(lambda: driver_of(cli) == serve.pid)
     paused = cli("run", "-f", manifest.write("shop:v2", strategy=MANUAL), code=Exit.PAUSED).stdout
     assert f"shop is already run by process {serve.pid}. This command shows its progress." in paused
     assert "To continue: bluegreen promote shop --revision" in paused, "as where nobody drives"
@@ -41,7 +42,7 @@ def test_serve_drives_what_others_declare_and_ask(cli: Cli, manifest: Manifest) 
 def test_a_command_right_after_a_declaration_is_for_the_new_revision(cli: Cli, manifest: Manifest) -> None:
     cli("run", "-f", manifest.write(strategy=MANUAL))
     serve = cli.start("serve", "shop")
-    eventually(lambda: driver_of(cli) == serve.pid)
+    until_blocking(lambda: driver_of(cli) == serve.pid)
     declaring = cli.start("set", "image", "shop:v2")
     read_until(declaring, "Image updated.")
     cli("approve", "--gate", "promotion")
@@ -52,13 +53,13 @@ def test_serve_waits_for_what_is_not_declared_yet(cli: Cli, manifest: Manifest) 
     serve = cli.start("serve", "shop")
     read_until(serve, "Waiting for shop to be declared with bluegreen run -f FILE")
     cli("run", "-f", manifest.write(), "--until", "healthy")
-    eventually(lambda: driver_of(cli) == serve.pid)
+    until_blocking(lambda: driver_of(cli) == serve.pid)
 
 
 def test_who_follows_takes_over_when_the_driver_is_killed(cli: Cli, manifest: Manifest) -> None:
     cli("run", "-f", manifest.write())
     serve = cli.start("serve", "shop")
-    eventually(lambda: driver_of(cli) == serve.pid)
+    until_blocking(lambda: driver_of(cli) == serve.pid)
     slow = {"initialDelaySeconds": 2, "httpGet": {"path": "/healthz", "port": 8080}}
     run = cli.start("run", "-f", manifest.write("shop:v2", container={"readinessProbe": slow}), "--until", "healthy")
     read_until(run, "0 of 1 available")
@@ -72,10 +73,10 @@ def test_who_follows_takes_over_when_the_driver_is_killed(cli: Cli, manifest: Ma
 def test_a_service_that_moves_to_another_port_moves_while_somebody_drives(cli: Cli, manifest: Manifest) -> None:
     cli("run", "-f", manifest.write())
     serve = cli.start("serve", "shop")
-    eventually(lambda: driver_of(cli) == serve.pid)
+    until_blocking(lambda: driver_of(cli) == serve.pid)
     manifest.port = free_port()
     cli("run", "-f", manifest.write(), "--timeout", "20", code=None)
-    eventually(lambda: ask(manifest.port) == "shop:v1")
+    until_blocking(lambda: ask(manifest.port) == "shop:v1")
 
 
 def test_status_does_not_wait_for_what_nobody_drives(cli: Cli, manifest: Manifest) -> None:

@@ -18,7 +18,8 @@ from typing import Any
 from attrs import define
 
 from bluegreen.backends import local
-from tests.cli.support import APP, BLUEGREEN, ROOT, Cli, Manifest, environment, eventually
+from tests.cli.support import APP, BLUEGREEN, ROOT, Cli, Manifest, environment
+from tests.support.waiting import until_blocking
 
 
 @define
@@ -65,7 +66,7 @@ class Shop:
 
     def wait_for_supervisor(self, command: subprocess.Popen[str]) -> None:
         """Wait until the command has the rollout's lock."""
-        eventually(lambda: local.DriverLock(self.place).holder() == command.pid)
+        until_blocking(lambda: local.DriverLock(self.place).holder() == command.pid)
 
     def listed(self) -> dict[str, dict[str, Any]]:
         """Return the rows of `bluegreen list` by name."""
@@ -105,10 +106,10 @@ class Shop:
         sender = threading.Thread(target=send)
         sender.start()
         try:
-            eventually(lambda: bool(answers))
+            until_blocking(lambda: bool(answers))
             yield answers
             sent = answers.copy().total()
-            eventually(lambda: answers.copy().total() > sent + 2)
+            until_blocking(lambda: answers.copy().total() > sent + 2)
         finally:
             done.set()
             sender.join()

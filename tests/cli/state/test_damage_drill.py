@@ -23,7 +23,8 @@ import pytest
 
 from bluegreen.cli.exit_codes import Exit
 from tests.cli.state.support import Shop, copy_tree, empty, garbage, remove_tree, truncated
-from tests.cli.support import PATIENCE_S, eventually
+from tests.cli.support import PATIENCE_S
+from tests.support.waiting import until_blocking
 
 pytestmark = [pytest.mark.search, pytest.mark.real, pytest.mark.timeout(400)]
 
@@ -133,7 +134,7 @@ def test_damaged_state_never_interrupts_live_traffic(shop: Shop, seed: int) -> N
         release, output = shop.start("run", "-f", shop.file("shop:v2", replicas=2))
         if back_up_early := draw.random() < 0.5:
             shop.back_up()
-        eventually(lambda: "Progressing" in output.read_text() or release.poll() is not None)
+        until_blocking(lambda: "Progressing" in output.read_text() or release.poll() is not None)
         if not back_up_early:
             shop.back_up()
         time.sleep(moment_s)
@@ -142,13 +143,13 @@ def test_damaged_state_never_interrupts_live_traffic(shop: Shop, seed: int) -> N
         outputs = [output.read_text(), *run_all(shop, READERS + WRITERS, cause)]
         if cause:
             serves = serves or [shop.start("serve")]
-            eventually(lambda: cause in serves[0][1].read_text())
+            until_blocking(lambda: cause in serves[0][1].read_text())
             if not with_serve:
                 stop(serves[0][0])
             follow_the_advice(shop, outputs[-1])
         released = shop.release("shop:v5", replicas=2)
         assert shop.manifest.live() == "shop:v5"
-        eventually(lambda: has_only_its_replicas(shop))
+        until_blocking(lambda: has_only_its_replicas(shop))
     shop.cli("delete", "shop", "--yes")
     assert shop.processes() <= {command.pid for command in shop.cli.started}
     assert shop.listed() == {}

@@ -18,7 +18,8 @@ from bluegreen.core.snapshot import Key
 from bluegreen.core.spec import RevisionId
 from bluegreen.hooks.command import CommandHooks
 from tests.cli.state.support import Shop, copy_tree, files_of, garbage
-from tests.cli.support import APP, BLUEGREEN, ROOT, Cli, environment, eventually
+from tests.cli.support import APP, BLUEGREEN, ROOT, Cli, environment
+from tests.support.waiting import until_blocking
 
 pytestmark = [pytest.mark.search, pytest.mark.real]
 
@@ -27,7 +28,7 @@ def test_a_deletion_that_did_not_begin_has_no_later_effect(shop: Shop) -> None:
     shop.release()
     with local.DriverLock(shop.place):
         waiting, _ = shop.start("delete", "shop", "--yes")
-        eventually(lambda: local.is_doomed(shop.place))
+        until_blocking(lambda: local.is_doomed(shop.place))
         waiting.kill()
         waiting.wait()
     replicas = shop.replicas()
@@ -62,10 +63,10 @@ def test_an_unknown_replica_keeps_its_traffic_until_another_revision_is_ready(sh
     with shop.under_load():
         shutil.copyfile(backup / "default.shop/state.db", shop.place.database)
         _, output = shop.serve()
-        eventually(lambda: "is not in the database" in output.read_text() and len(shop.replicas()) > 1)
+        until_blocking(lambda: "is not in the database" in output.read_text() and len(shop.replicas()) > 1)
         assert shop.manifest.live() == "shop:v2"
         gate.touch()
-        eventually(lambda: unknown not in shop.replicas())
+        until_blocking(lambda: unknown not in shop.replicas())
         assert shop.manifest.live() == "shop:v1"
 
 
@@ -89,7 +90,7 @@ def test_a_release_pauses_beside_unknown_replicas_and_reports_an_outage_only_onc
         shop.cli("retry", "--timeout", "60", code=Exit.PAUSED)
         assert shop.manifest.live() == "shop:v1"
     os.kill(unknown, signal.SIGKILL)
-    eventually(lambda: "has nothing available" in shop.listed()["shop"]["message"])
+    until_blocking(lambda: "has nothing available" in shop.listed()["shop"]["message"])
     shop.cli("status", "--timeout", "0", code=Exit.TIMED_OUT)
     shop.cli("promote")
     assert shop.manifest.live() == "shop:v2"
@@ -100,7 +101,7 @@ def test_delete_stops_every_process_without_the_database_and_spares_a_reader_of_
     sleeper = f"{sys.executable} -S -c 'import time; time.sleep(300)' {shop.root}/"
     script = f'setsid env -i {sleeper} & setsid {sleeper} > /dev/null 2>&1 & exec "$@"'
     shop.release(command=["sh", "-c", script, "sh", sys.executable, "-S", str(APP), f"{shop.root}/"])
-    eventually(lambda: len(shop.replicas()) == 3)
+    until_blocking(lambda: len(shop.replicas()) == 3)
     garbage(shop.place.database, random.Random(0))
     with next(shop.place.logs.glob("*.log")).open() as log:
         reader = subprocess.Popen(["sleep", "300"], stdin=log, start_new_session=True, text=True)
@@ -141,7 +142,7 @@ def test_serve_supervises_a_rollout_beside_damaged_ones_and_takes_a_replaced_loc
     shop.wait_for_supervisor(serve)
     (crashed,) = shop.replicas()
     os.kill(crashed, signal.SIGKILL)
-    eventually(lambda: crashed not in shop.replicas() and shop.manifest.live() == "shop:v1")
+    until_blocking(lambda: crashed not in shop.replicas() and shop.manifest.live() == "shop:v1")
 
 
 def back_up_as_the_manual_says(shop: Shop) -> subprocess.CompletedProcess[str]:
@@ -185,7 +186,7 @@ async def test_delete_stops_a_command_hook_whose_folder_was_removed(shop: Shop) 
     argv = [sys.executable, "-S", "-c", "import time; time.sleep(120)", f"{shop.root}/"]
     hooks = CommandHooks(shop.place.folder / local.HOOKS)
     await hooks.start(Key(RevisionId("v1"), 1, "migrate", 0), {"argv": argv})
-    eventually(lambda: bool(shop.replicas()))
+    until_blocking(lambda: bool(shop.replicas()))
     shutil.rmtree(shop.place.folder)
     shop.cli("delete", "shop", "--yes")
     assert shop.replicas() == set()
@@ -197,10 +198,10 @@ def test_serve_reaps_the_processes_that_delete_stopped(shop: Shop) -> None:
     for pid in killed:
         os.kill(pid, signal.SIGKILL)
     shop.serve()
-    eventually(lambda: not killed & shop.processes() and shop.manifest.live() == "shop:v1")
+    until_blocking(lambda: not killed & shop.processes() and shop.manifest.live() == "shop:v1")
     children = shop.processes()
     shop.cli("delete", "--yes")
-    eventually(lambda: not any(os.path.exists(f"/proc/{pid}") for pid in children))
+    until_blocking(lambda: not any(os.path.exists(f"/proc/{pid}") for pid in children))
 
 
 def test_messages_about_a_copy_or_a_renamed_folder_name_a_step_that_helps(shop: Shop) -> None:

@@ -32,6 +32,7 @@ from tests.controller.install.helm_chart import chart
 from tests.controller.installed import Kubectl
 from tests.controller.shop import template
 from tests.controller.world import World, beside
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.recent, pytest.mark.timeout(600)]
 
@@ -67,9 +68,7 @@ async def outcome(kubectl: Kubectl, user: str, request: Request) -> str:
 
 async def check(kubectl: Kubectl, title: str, rows: Sequence[Row]) -> None:
     """Check and print each row. The first is a refusal, and is repeated until the policy has taken effect."""
-    async with asyncio.timeout(100):
-        while rows[0][3] not in await outcome(kubectl, rows[0][0], rows[0][2]):
-            await asyncio.sleep(0.2)
+    await until(lambda: outcome(kubectl, rows[0][0], rows[0][2]), holds=lambda result: rows[0][3] in result)
     sys.stdout.write(f"\n{title}\n")
     for user, what, request, expected in rows:
         result = await outcome(kubectl, user, request)

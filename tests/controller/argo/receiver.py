@@ -9,7 +9,7 @@ from contextlib import asynccontextmanager
 from aiohttp import web
 from attrs import define, field
 
-from tests.controller.waiting import WITHIN_S
+from tests.support.waiting import until
 
 
 @define
@@ -28,10 +28,7 @@ class Receiver:
 
     async def until(self, holds: Callable[[], object], what: str) -> None:
         """Wait for a condition, and fail with all requests if it does not become true."""
-        deadline_s = asyncio.get_running_loop().time() + WITHIN_S
-        while not holds():
-            assert asyncio.get_running_loop().time() < deadline_s, f"timed out until {what}: {self.requests}"
-            await asyncio.sleep(0.05)
+        await until(holds, lambda: f"{what}: {self.requests}")
 
     async def handle(self, request: web.Request) -> web.Response:
         """Record a request and answer it as Slack would."""

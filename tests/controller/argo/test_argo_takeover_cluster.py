@@ -7,7 +7,6 @@ import asyncio
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import aclosing
 from datetime import datetime
-from time import monotonic, sleep
 from uuid import uuid4
 
 import pytest
@@ -31,8 +30,8 @@ from tests.cluster.skipping import skipping
 from tests.controller.argo.program import argo
 from tests.controller.program import bluegreen, installed
 from tests.controller.shop import ACTIVE, Shop
-from tests.controller.waiting import WITHIN_S
 from tests.controller.world import World
+from tests.support.waiting import WITHIN_S, until_blocking
 
 # Argo's controller takes the revision out of each Service that no Rollout names, also where it minds none.
 pytestmark = [pytest.mark.alone, pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(400)]
@@ -135,10 +134,7 @@ def taken(
         first.start()
         shops = asyncio.run(prepared(cluster, instance))
         second.start()
-        late = monotonic() + WITHIN_S
-        while "is not the leader: the Argo Rollouts controller is running" not in ours.said():
-            assert monotonic() < late, f"ours does not say that it heeds Argo's: {ours.said()}"
-            sleep(0.1)
+        until_blocking(lambda: "is not the leader: the Argo Rollouts controller is running" in ours.said(), ours.said)
         first.stop()
         yield shops
         second.stop()

@@ -25,6 +25,7 @@ from tests.controller.program import installed
 from tests.controller.reconcilers.test_service_cleanup_cluster import template
 from tests.controller.test_move_and_back import becomes, release
 from tests.controller.world import World, beside
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.xdist_group("argo"), pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(400)]
 
@@ -110,7 +111,7 @@ async def test_a_rollout_moves_over_and_back_under_load_while_argo_keeps_the_oth
             await asyncio.sleep(1)  # managedFields has whole seconds, and the label has to be the newest write
             assert written_by_argo(await move(world, "cart", namespace))
             await promote(world, first)
-            await shop.eventually(partial(traffic.reaches, second))
+            await until(partial(traffic.reaches, second))
             await taken_over(world, "cart")
             assert not await scaled_by_argo(world, "cart", 3)
 
@@ -121,6 +122,6 @@ async def test_a_rollout_moves_over_and_back_under_load_while_argo_keeps_the_oth
             assert await traffic.reaches(second)
             await becomes(api, namespace, "Paused", second)
             await promote(world, second)
-            await shop.eventually(partial(traffic.reaches, third))
+            await until(partial(traffic.reaches, third))
             assert await scaled_by_argo(world, "shop", 2)
         assert traffic.failed == []

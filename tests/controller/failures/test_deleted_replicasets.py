@@ -10,7 +10,7 @@ from bluegreen.backends.kubernetes.workloads.revisions import ARGO_REVISION, ORD
 from bluegreen.controller.manager import ManagerOptions, run_manager
 from tests.controller.objects import condition
 from tests.controller.shop import ACTIVE, Shop
-from tests.controller.waiting import There
+from tests.controller.watching import There
 from tests.controller.world import World, beside
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(300)]

@@ -26,9 +26,9 @@ from bluegreen.controller.observability.rollout_events import RolloutTracker
 from bluegreen.controller.reconcilers.context import ObjectKey
 from bluegreen.controller.runtime.cached_client import CachedClient
 from bluegreen.core.spec import RevisionId, Rollout
-from tests.backends.kubernetes.shop import eventually
 from tests.controller.shop import template
 from tests.controller.world import World, beside
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(600)]
 MANY = 2050
@@ -78,16 +78,12 @@ async def test_thousands_of_unchanged_rollouts_are_not_parsed_or_hashed_again(
     count_calls(monkeypatch, spec_reader, "_load", calls)
     count_calls(monkeypatch, pod_template, "_normalized", calls)
     async with dry_run(access, namespace) as done:
-
-        async def all_reconciled() -> bool:
-            return len(done) == MANY
-
-        await eventually(all_reconciled, 400)
+        await until(lambda: len(done) == MANY, within_s=400)
         assert min(calls["_load"], calls["_normalized"]) >= MANY
         calls.clear()
         done.clear()
         await api.patch(SERVICE, namespace, "shop", {"metadata": {"labels": {"changed": "yes"}}})
-        await eventually(all_reconciled, 400)
+        await until(lambda: len(done) == MANY, within_s=400)
     assert not calls
 
 
@@ -106,7 +102,7 @@ async def test_a_deleted_rollout_leaves_no_spec_tracker_or_counters(api: Api, na
         await World(api, namespace, namespace).deploy(replicas=1)
         assert len(kept() - before) == 3
         await api.delete(ROLLOUT, namespace, "shop", propagation="Background")
-        await eventually(freed)
+        await until(freed)
 
 
 async def test_a_router_with_a_service_for_each_revision_depends_only_on_its_own_services(

@@ -1,6 +1,5 @@
 """A running analysis loses its template or its pods."""
 
-import asyncio
 from pathlib import Path
 from typing import Any
 
@@ -11,8 +10,8 @@ from bluegreen.backends.kubernetes.client.kinds import ANALYSIS_RUN, ANALYSIS_TE
 from bluegreen.controller.manager import ManagerOptions, run_manager
 from tests.controller.meter import Meter, meter
 from tests.controller.shop import Shop
-from tests.controller.waiting import WITHIN_S
 from tests.controller.world import World, beside
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(300)]
 
@@ -28,9 +27,7 @@ def open_ended(service: Meter, path: str = "first") -> dict[str, Any]:
 
 async def measured_again(service: Meter) -> None:
     count = len(service.asked) + 2
-    async with asyncio.timeout(WITHIN_S):
-        while len(service.asked) < count:
-            await asyncio.sleep(0.05)
+    await until(lambda: len(service.asked) >= count)
 
 
 async def run_phases(shop: Shop, count: int) -> list[str]:

@@ -8,10 +8,10 @@ import pytest
 
 from bluegreen.backends.kubernetes.client.kinds import ANALYSIS_TEMPLATE, Kind, Object
 from bluegreen.errors import BackendError
-from tests.backends.kubernetes.replicasets import until
 from tests.controller.shop import template
 from tests.controller.world import World
 from tests.metrics.servers.running import free_port
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(300)]
 

@@ -11,10 +11,10 @@ import pytest
 from bluegreen.backends.kubernetes.client.kinds import POD, REPLICA_SET, SERVICE, Kind, Object, annotations_of
 from bluegreen.backends.kubernetes.workloads.pod_metadata import PODS_BEHIND
 from bluegreen.errors import BackendError
-from tests.backends.kubernetes.shop import eventually
 from tests.controller.shop import PREVIEW, Shop, template
-from tests.controller.waiting import There
+from tests.controller.watching import There
 from tests.controller.world import World
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(300)]
 MANUAL = {"autoPromotionEnabled": False}
@@ -111,7 +111,7 @@ async def failing_pod_webhook(shop: Shop) -> AsyncGenerator[None]:
 
     await shop.api.create(WEBHOOKS, "", {"metadata": {"name": shop.namespace}, "webhooks": [webhook]})
     try:
-        await eventually(is_in_effect)
+        await until(is_in_effect)
         yield
     finally:
         await shop.api.delete(WEBHOOKS, "", shop.namespace)

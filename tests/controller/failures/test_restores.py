@@ -23,7 +23,7 @@ from bluegreen.backends.kubernetes.workloads.revisions import ARGO_REVISION, STA
 from tests.controller.backups import backed_up
 from tests.controller.meter import meter
 from tests.controller.shop import ACTIVE, Shop, template
-from tests.controller.waiting import There
+from tests.controller.watching import There
 from tests.controller.world import World
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(300)]

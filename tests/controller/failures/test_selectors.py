@@ -15,7 +15,7 @@ from bluegreen.backends.kubernetes.client.kinds import (
     Object,
 )
 from tests.controller.shop import ACTIVE, PREVIEW, Shop, template
-from tests.controller.waiting import There
+from tests.controller.watching import There
 from tests.controller.world import World
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(300)]

@@ -8,10 +8,9 @@ import os
 import ssl
 import sys
 from base64 import b64encode
-from collections.abc import AsyncGenerator, Awaitable, Callable, Iterator
+from collections.abc import AsyncGenerator, Callable, Iterator
 from contextlib import AsyncExitStack, ExitStack, asynccontextmanager
 from pathlib import Path
-from typing import Any
 from uuid import uuid4
 
 import pytest
@@ -30,11 +29,12 @@ from bluegreen.core.spec import BlueGreen
 from bluegreen.engine.job.job import with_retries
 from bluegreen.errors import Conflict
 from tests.backends.kubernetes.fault_proxy import Trouble, faulty
-from tests.backends.kubernetes.shop import eventually, expose
+from tests.backends.kubernetes.shop import expose
 from tests.cluster.cluster import Cluster
 from tests.cluster.fixtures import new_namespace
 from tests.controller.shop import ACTIVE, Shop, template
 from tests.controller.world import World, beside
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(600)]
 WEBHOOKS = Kind("admissionregistration.k8s.io/v1", "ValidatingWebhookConfiguration", "validatingwebhookconfigurations")
@@ -95,17 +95,8 @@ async def dead_webhook(
             call.transport.abort()
 
 
-async def until(condition: Callable[[], Awaitable[Any]]) -> None:
-    async with asyncio.timeout(300):
-        while not await condition():
-            await asyncio.sleep(0.25)
-
-
 async def serves(shop: Shop, version: str) -> None:
-    async def is_live() -> bool:
-        return await shop.live() == version
-
-    await until(is_live)
+    await until(shop.live, within_s=300, every_s=0.25, holds=lambda live: live == version)
 
 
 @pytest.fixture
@@ -173,7 +164,7 @@ async def cli_rolls_back(api: Api, namespace: str, kubeconfig: str) -> None:
         async def has_ended() -> bool:
             return process.returncode is not None or await shop.live() == "v1"
 
-        await until(has_ended)
+        await until(has_ended, within_s=300, every_s=0.25)
     assert (await process.wait(), await shop.live()) == (0, "v1")
 
 
@@ -216,11 +207,7 @@ async def test_an_abort_does_not_wait_for_slow_writes_of_other_objects(
             probes = len(calls)
             change = {"replicas": 4, "strategy": {"blueGreen": {"activeMetadata": {"labels": {"role": "live"}}}}}
             await api.patch(shop.kind, namespace, "shop", {"spec": change})
-
-            async def is_writing() -> bool:
-                return len(calls) > probes
-
-            await eventually(is_writing)
+            await until(lambda: len(calls) > probes)
             await shop.abort()
             await shop.shows("v1")
             specs = [replica_set["spec"] for replica_set in (await api.list(REPLICA_SET, namespace))[0]]
@@ -269,28 +256,22 @@ async def test_a_watch_that_is_cut_goes_silent_or_loses_its_login_resumes_withou
         proxied = await stack.enter_async_context(connect(kubeconfig=str(faults.kubeconfig), interceptor=counter))
         maps = (await stack.enter_async_context(Informers(proxied))).of(CONFIG_MAP, namespace)
 
-        async def holds(condition: Callable[[], object]) -> None:
-            async def check() -> bool:
-                return bool(condition())
-
-            await eventually(check)
-
         async def arrives(name: str) -> None:
             await api.create(CONFIG_MAP, namespace, {"metadata": {"name": name}})
-            await holds(lambda: maps.get(namespace, name))
+            await until(lambda: maps.get(namespace, name))
 
-        await holds(lambda: verbs.count("watch") >= 2)  # the server ends each request, and the watch continues
+        await until(lambda: verbs.count("watch") >= 2)  # the server ends each request, and the watch continues
         faults.cut_watches()
         await arrives("after-the-cut")
 
         faults.trouble = Trouble(deaf=True)
-        await holds(lambda: "did not answer in time" in caplog.text)
+        await until(lambda: "did not answer in time" in caplog.text)
         faults.trouble = Trouble()
         await arrives("after-the-silence")
 
         caplog.clear()
         faults.expire()
-        await holds(lambda: "the credentials were rejected" in caplog.text)
+        await until(lambda: "the credentials were rejected" in caplog.text)
         faults.log_in()
         await arrives("after-the-login")
     assert verbs.count("list") == 1

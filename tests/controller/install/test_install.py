@@ -16,11 +16,11 @@ import yaml
 from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL
 from bluegreen.backends.kubernetes.routers.service_selector import MANAGED_BY
 from bluegreen.controller.install import ARGO_SERVICE
-from tests.cli.support import eventually
 from tests.cluster import crds
 from tests.cluster.programs import find
 from tests.cluster.skipping import skipping
 from tests.controller.installed import CONTROLLER, GROUPS, RBAC_PAGE, Kubectl, commands_in, installed, printed
+from tests.support.waiting import until_blocking
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(240)]  # they have a cluster of their own
 
@@ -301,7 +301,7 @@ def test_kubectl_explains_the_fields_of_a_policy(kubectl: Kubectl) -> None:
     def explained(field: str) -> str:
         return " ".join(kubectl.tried("explain", f"rolloutpolicy.spec.{field}").stdout.split())
 
-    eventually(lambda: "Default: 120." in explained("layerDeadlineSeconds"))
+    until_blocking(lambda: "Default: 120." in explained("layerDeadlineSeconds"))
     assert "The time limit for the hook" in explained("hooks.beforePreview.deadlineSeconds")
 
 

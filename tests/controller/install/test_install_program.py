@@ -15,7 +15,8 @@ import yaml
 
 from tests.cluster.process import answers
 from tests.controller.image import script
-from tests.controller.installed import CONTROLLER, ROLLOUTS, ROOT, Kubectl, installed, printed, until
+from tests.controller.installed import CONTROLLER, ROLLOUTS, ROOT, Kubectl, installed, printed
+from tests.support.waiting import until_blocking
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(400)]  # they have a cluster of their own
 
@@ -51,7 +52,7 @@ def run(kubectl: Kubectl, *command: str, within_s: float = 100) -> None:
 def await_release(kubectl: Kubectl, image: str) -> None:
     """Wait until all rollouts have released the image. On a timeout, report their state and the controller's log."""
     try:
-        until(lambda: kubectl.released(image), f"{image} is released")
+        until_blocking(lambda: kubectl.released(image), f"{image} is released")
     except AssertionError as error:
         error.add_note(kubectl("get", "pods,jobs,rollouts.argoproj.io,rollouts.bluegreen.dev", "-owide"))
         error.add_note(kubectl.cluster.processes.written(CONTROLLER)[-8000:])
@@ -111,14 +112,14 @@ def test_releases_take_every_right_and_no_other(kubectl: Kubectl, tmp_path: Path
     pods = names(kubectl)
     restart = json.dumps({"spec": {"restartAt": datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")}})
     kubectl("patch", "rollout.argoproj.io/shop", "--type=merge", "-p", restart)
-    until(lambda: not pods & names(kubectl), "each pod has made room for a new one")
+    until_blocking(lambda: not pods & names(kubectl), "each pod has made room for a new one")
 
     kubectl("apply", "-f-", given=ROLLOUTS.replace("app:v1", "app:v3").replace("0s", "1h"))
-    until(lambda: busy(kubectl) == {"shop", "desk"}, "both have a Job that does not end")
+    until_blocking(lambda: busy(kubectl) == {"shop", "desk"}, "both have a Job that does not end")
     order(kubectl, abort=True)
-    until(lambda: not busy(kubectl), "their Jobs were stopped")
+    until_blocking(lambda: not busy(kubectl), "their Jobs were stopped")
     order(kubectl, abort=False)
-    until(lambda: busy(kubectl) == {"shop", "desk"}, "both are tried again")
+    until_blocking(lambda: busy(kubectl) == {"shop", "desk"}, "both are tried again")
     kubectl.cluster.processes.end(CONTROLLER)
 
     assert used(kubectl, "forbid") == set()

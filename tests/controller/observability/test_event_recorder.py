@@ -16,9 +16,9 @@ from bluegreen.backends.kubernetes.client.kinds import CONFIG_MAP, Kind, Object
 from bluegreen.controller.observability import event_recorder, http_server
 from bluegreen.controller.observability.event_recorder import EVENT, EventRecorder
 from bluegreen.controller.observability.rollout_events import RolloutEvent
-from tests.backends.kubernetes.shop import eventually
 from tests.cluster.cluster import PORT, Cluster
 from tests.controller.observability.test_http_server import controller, release
+from tests.support.waiting import until
 
 pytestmark = pytest.mark.cluster
 PAUSED = RolloutEvent("RolloutPaused", "Rollout is paused")
@@ -42,7 +42,7 @@ async def test_an_event_is_there_for_who_describes_the_rollout(api: Api, namespa
     async with EventRecorder(api) as recorder:
         recorder.record(declared(namespace), PAUSED)
         recorder.record(declared(namespace), FAILED)
-        await eventually(lambda: _count(api, namespace, 2))
+        await until(lambda: _count(api, namespace, 2))
     there, _ = await api.list(EVENT, namespace, fields="involvedObject.uid=uid-of-shop,type=Warning")
     assert [one["message"] for one in there] == ["it does not work"]
     assert there[0]["involvedObject"]["apiVersion"] == "argoproj.io/v1alpha1"
@@ -56,7 +56,7 @@ async def test_what_happens_again_raises_a_count_also_after_a_restart(api: Api, 
     async with EventRecorder(api) as recorder:
         for message in ("refused", "refused", "refused once more"):
             recorder.record(declared(namespace), RolloutEvent("ReconciliationError", message, about="point"))
-        await eventually(lambda: _count(api, namespace, 1))
+        await until(lambda: _count(api, namespace, 1))
         recorder.record(declared(namespace), FAILED)
     async with EventRecorder(api) as next_one:
         next_one.record(declared(namespace), FAILED)
@@ -68,7 +68,7 @@ async def test_what_happens_again_raises_a_count_also_after_a_restart(api: Api, 
 async def test_an_event_that_the_server_has_forgotten_is_written_anew(api: Api, namespace: str) -> None:
     async with EventRecorder(api) as recorder:
         recorder.record(declared(namespace), PAUSED)
-        await eventually(lambda: _count(api, namespace, 1))
+        await until(lambda: _count(api, namespace, 1))
         await api.delete(EVENT, namespace, (await found(api, namespace))["RolloutPaused"]["metadata"]["name"])
         recorder.record(declared(namespace), PAUSED)
     assert (await found(api, namespace))["RolloutPaused"]["count"] == 2
@@ -143,7 +143,7 @@ async def test_events_wait_for_a_server_that_is_away_but_not_without_end(
         await asyncio.sleep(0.5)
         assert await found(api, namespace) == {}
         works.set()
-        await eventually(lambda: _count(api, namespace, 5))
+        await until(lambda: _count(api, namespace, 5))
     assert await _count(api, namespace, 5)
     assert [one.levelno for one in caplog.records] == [logging.WARNING]
 
@@ -170,10 +170,10 @@ async def test_an_ordinary_release_makes_six_events_whoever_leads(
     monkeypatch.setattr(http_server, "CACHED_S", 0)
     async with controller(cluster, namespace, tmp_path) as session:
         await release(api, namespace, "shop:v1")
-        await eventually(lambda: _completed(api, namespace, 1))
+        await until(lambda: _completed(api, namespace, 1))
         first = await _names(api, namespace)
         await release(api, namespace, "shop:v2")
-        await eventually(lambda: _completed(api, namespace, 2))
+        await until(lambda: _completed(api, namespace, 2))
         assert await _counted_releases(session) == "2"
     second = await _names(api, namespace) - first
     begun = {"RolloutUpdated", "NewReplicaSetCreated", "RolloutNotCompleted", "ScalingReplicaSet"}
@@ -224,7 +224,7 @@ async def test_a_rollout_that_cannot_be_minded_says_why(
     async with controller(cluster, namespace, tmp_path, "engine") as asking:
         with pytest.raises(TimeoutError):
             await release(api, namespace, "shop:v1", within_s=2)
-        await eventually(lambda: _count(api, namespace, 1))
+        await until(lambda: _count(api, namespace, 1))
         async with asking.get("/metrics") as reply:
             assert "\nrollout_reconcile_error{" in await reply.text()
     event = (await found(api, namespace))["ReconciliationError"]

@@ -17,9 +17,10 @@ from bluegreen.backends.kubernetes.client.kinds import ROLLOUT, SERVICE
 from bluegreen.controller.manager import ManagerOptions, run_manager
 from bluegreen.controller.observability.http_server import serve
 from bluegreen.errors import PermanentBackendError
-from tests.backends.kubernetes.shop import LABELS, eventually
+from tests.backends.kubernetes.shop import LABELS
 from tests.cluster.cluster import Cluster
 from tests.metrics.servers.running import free_port
+from tests.support.waiting import until
 
 
 @define
@@ -98,7 +99,7 @@ async def controller(
     running = asyncio.create_task(run_manager(ManagerOptions(str(config), namespace=namespace, metrics_port=port)))
     try:
         async with ClientSession(f"http://127.0.0.1:{port}") as asking:
-            await eventually(lambda: _is_ready(asking), within_s=60)
+            await until(lambda: _is_ready(asking), within_s=60)
             yield asking
     finally:
         running.cancel()
@@ -127,7 +128,7 @@ async def release(api: Api, namespace: str, image: str, *, replicas: int = 2, wi
         seen = int(told.get("observedGeneration") or 0) >= generation
         return seen and (told.get("phase"), told.get("availableReplicas")) == ("Healthy", replicas)
 
-    await eventually(done, within_s)
+    await until(done, within_s=within_s)
 
 
 async def told_of(asking: ClientSession) -> set[str]:
@@ -147,9 +148,5 @@ async def test_of_two_controllers_the_one_that_leads_tells_of_rollouts(
             await release(api, namespace, "shop:v1")
             standby = await second.enter_async_context(controller(cluster, namespace, tmp_path))
             assert (await told_of(first), await told_of(standby)) == ({"shop"}, set())
-
-        async def takes_over() -> bool:
-            return await told_of(standby) == {"shop"}
-
-        await eventually(takes_over, within_s=60)
+        await until(lambda: told_of(standby), within_s=60, holds=lambda names: names == {"shop"})
         assert await status(standby, "/healthz") == 200

@@ -29,6 +29,7 @@ from tests.controller.observability.test_rollout_events import FIRST
 from tests.controller.stories import SCENES, Heard, Telling, declared, played, story
 from tests.engine.test_engine_secrets import SECRET, TOKEN, Echo, Safe
 from tests.metrics.servers.prometheus import prometheus
+from tests.support.waiting import until
 from tests.support.worlds import rollout
 
 DOCS = Path(__file__).parents[3] / "docs"
@@ -211,11 +212,10 @@ def events_of_a_slow_rollback() -> list[Event]:
 
 async def firing(asking: ClientSession, wanted: set[tuple[str, str]]) -> set[tuple[str, str]]:
     """What fires once these alerts do: each with the rollout's name."""
-    found: set[tuple[str, str]] = set()
-    async with asyncio.timeout(30):
-        while not wanted <= found:
-            await asyncio.sleep(0.2)
-            async with asking.get("/api/v1/alerts") as reply:
-                alerts = (await reply.json())["data"]["alerts"]
-            found = {(one["labels"]["alertname"], one["labels"].get("name", "")) for one in alerts}
-    return found
+
+    async def alerts() -> set[tuple[str, str]]:
+        async with asking.get("/api/v1/alerts") as reply:
+            found = (await reply.json())["data"]["alerts"]
+        return {(alert["labels"]["alertname"], alert["labels"].get("name", "")) for alert in found}
+
+    return await until(alerts, holds=wanted.issubset)

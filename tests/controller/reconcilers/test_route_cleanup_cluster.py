@@ -16,6 +16,7 @@ from tests.cluster.cluster import Cluster
 from tests.cluster.mesh import Mesh
 from tests.controller.reconcilers.test_service_cleanup_cluster import deployed, healthy, template
 from tests.controller.world import World
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster]
 
@@ -36,15 +37,11 @@ async def test_routes_lead_to_a_deployment_once_their_rollout_is_deleted(
     revision = await healthy(world, "shop")
     await deployed(world)
     async with load(front.url, per_s=50) as traffic:
-        await shop.eventually(partial(traffic.reaches, revision))
+        await until(partial(traffic.reaches, revision))
         await world.api.delete(ROLLOUT, world.namespace, "shop", propagation="Orphan")
-
-        async def both() -> bool:
-            return {one.body for one in traffic.new.answers[-LAST:]} == {revision, "plain"}
-
-        await shop.eventually(both)
+        await until(lambda: {one.body for one in traffic.new.answers[-LAST:]} == {revision, "plain"})
         await world.api.delete(REPLICA_SET, world.namespace, f"shop-{revision}")
-        await shop.eventually(partial(traffic.reaches, "plain"))
+        await until(partial(traffic.reaches, "plain"))
     assert traffic.failed == []
     there = await world.api.get(VIRTUAL_SERVICE, world.namespace, "shop")
     assert there["spec"]["http"] == [{"route": to("shop-all")}]

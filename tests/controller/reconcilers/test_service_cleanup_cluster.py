@@ -22,8 +22,9 @@ from bluegreen.backends.kubernetes.routers.service_selector import MANAGED_BY
 from bluegreen.controller.manager import ManagerOptions, run_manager
 from tests.backends.kubernetes import shop
 from tests.backends.kubernetes.load import load
-from tests.controller.waiting import There, until
+from tests.controller.watching import There, watch_until
 from tests.controller.world import World, beside
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster]
 
@@ -74,7 +75,7 @@ async def released(api: Api, namespace: str) -> None:
         one = found["shop"]
         return HASH_LABEL not in one["spec"]["selector"] and MANAGED_BY not in one["metadata"].get("annotations", {})
 
-    await until(api, SERVICE, namespace, there, "the Service is released")
+    await watch_until(api, SERVICE, namespace, there, "the Service is released")
 
 
 # A cascading delete terminates the pods before the controller can change the selector. Only since Kubernetes 1.26 does
@@ -88,12 +89,12 @@ async def test_a_deployment_takes_over_from_a_rollout_that_is_deleted(world: Wor
     revision = await declared(world)
     await deployed(world)
     async with load(url, per_s=50) as traffic:
-        await shop.eventually(partial(traffic.reaches, revision))
+        await until(partial(traffic.reaches, revision))
         await world.api.delete(ROLLOUT, world.namespace, "shop", propagation=cascade)
         await released(world.api, world.namespace)
         if cascade == "Orphan":
             await world.api.delete(REPLICA_SET, world.namespace, f"shop-{revision}")
-        await shop.eventually(partial(traffic.reaches, "plain"))
+        await until(partial(traffic.reaches, "plain"))
     assert traffic.failed == []
 
 
@@ -108,7 +109,7 @@ async def test_who_still_uses_the_service_that_a_rollout_had_is_answered_after_t
         change = {"spec": {"template": {"metadata": {"annotations": {"release": "2"}}}}}
         await world.api.patch(ROLLOUT, world.namespace, "shop", change)
         revision = await healthy(world, "shop", before)
-        await shop.eventually(partial(traffic.reaches, revision))
+        await until(partial(traffic.reaches, revision))
     assert traffic.failed == []
 
 
@@ -137,5 +138,5 @@ async def test_a_controller_that_was_not_there_releases_the_service_when_it_is(
         with beside(run_manager(options)):
             await released(api, namespace)
         await api.delete(REPLICA_SET, namespace, f"shop-{revision}")
-        await shop.eventually(partial(traffic.reaches, "plain"))
+        await until(partial(traffic.reaches, "plain"))
     assert traffic.failed == []

@@ -16,6 +16,7 @@ from bluegreen.controller.runtime.leader_election import ARGO, LASTS_S, LeaderEl
 from bluegreen.testing.virtual_time import run
 from tests.controller.leases import NAMESPACE, Line, Server
 from tests.support.engines import virtual
+from tests.support.waiting import until
 
 NAME = "bluegreen-controller"
 CHAOS_S, REST_S = 25.0, 70.0
@@ -83,9 +84,7 @@ async def within(most_s: float, condition: Callable[[], bool]) -> float:
     """Waits for it; seconds that it took."""
     loop = asyncio.get_running_loop()
     began_s = loop.time()
-    while not condition():
-        assert loop.time() - began_s < most_s, f"not within {most_s:g} s"
-        await asyncio.sleep(0.01)
+    await until(condition, within_s=most_s, every_s=0.01)
     return loop.time() - began_s
 
 

@@ -20,6 +20,7 @@ from bluegreen.backends.kubernetes.client.kinds import LEASE
 from bluegreen.controller.runtime.leader_election import ARGO, LeaderElector
 from bluegreen.controller.runtime.lease_watch import NEVER_SEEN_S
 from tests.cluster.cluster import Cluster
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.xdist_group("argo")]
 LASTS_S = 6.0
@@ -74,13 +75,11 @@ async def candidates(cluster: Cluster, namespace: str, count: int) -> AsyncGener
 
 async def next_leader(of: list[Candidate], after: float, within_s: float) -> Candidate:
     """The first that leads after this moment, which has to be within so long."""
-    while True:
-        for one in of:
-            if first := [moment for moment in one.led if moment > after]:
-                assert first[0] - after < within_s
-                return one
-        assert time.monotonic() - after < within_s + 5, "nobody leads"
-        await asyncio.sleep(0.01)
+    leader = await until(
+        lambda: next((one for one in of if any(moment > after for moment in one.led)), None), "a leader", within_s + 5
+    )
+    assert next(moment for moment in leader.led if moment > after) - after < within_s
+    return leader
 
 
 async def test_one_leads_after_the_other_when_they_end_freeze_or_are_killed(

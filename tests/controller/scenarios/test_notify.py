@@ -1,6 +1,5 @@
 """The controller sends the notifications of a policy's `notify`."""
 
-import asyncio
 from datetime import UTC, datetime
 
 import pytest
@@ -12,6 +11,7 @@ from bluegreen.controller.status.record_condition import record_in
 from tests.controller.shop import Shop
 from tests.controller.world import World
 from tests.notifications.receiver import receiving
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(300)]
 
@@ -37,9 +37,7 @@ async def test_each_event_is_sent_and_counted_once_and_a_command_is_refused(worl
     with receiving() as receiver:
 
         async def arrives(count: int) -> None:
-            async with asyncio.timeout(60):
-                while len(counted) < count:
-                    await asyncio.sleep(0.05)
+            await until(lambda: len(counted) >= count)
 
         await world.make(SECRET, "chat", stringData={"url": f"{receiver.url}/events"})
         events = {"webhook": {"urlFrom": {"secretKeyRef": {"name": "chat", "key": "url"}}, "format": "event"}}

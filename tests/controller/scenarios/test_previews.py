@@ -6,7 +6,7 @@ import pytest
 
 from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, POD, SERVICE
 from tests.controller.shop import PREVIEW
-from tests.controller.waiting import There
+from tests.controller.watching import There
 from tests.controller.world import World
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(300)]

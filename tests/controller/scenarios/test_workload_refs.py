@@ -8,7 +8,7 @@ import pytest
 from bluegreen.backends.kubernetes.client.kinds import DEPLOYMENT, REPLICA_SET, Kind
 from bluegreen.backends.kubernetes.workloads.workload_ref import KINDS
 from tests.controller.shop import template
-from tests.controller.waiting import There
+from tests.controller.watching import There
 from tests.controller.world import World
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(300)]

@@ -18,8 +18,8 @@ from bluegreen.controller.status.kstatus import status_for_kind
 from bluegreen.controller.status.writer import StatusWriter
 from bluegreen.core import commands
 from bluegreen.core.spec import Window, WindowKind
-from tests.backends.kubernetes.shop import eventually
 from tests.controller.objects import declared, status_now
+from tests.support.waiting import until
 from tests.support.worlds import Play, healthy
 
 
@@ -102,7 +102,7 @@ async def test_a_server_has_the_generation_as_its_definition_wants_it(api: Api, 
             return False
         return True
 
-    await eventually(created)
+    await until(created)
     one = await api.get(kind, namespace, "shop")
     assert verdict({**one, "status": {"conditions": [], **one["status"]}}) == "InProgress"
     store = StatusStore(api, kind, lambda: datetime.now(UTC), set(), StatusWriter())

@@ -14,7 +14,8 @@ from pathlib import Path
 import pytest
 from aiohttp import ClientSession
 
-from tests.metrics.servers.running import Server, eventually, free_port, needed
+from tests.metrics.servers.running import Server, free_port, needed
+from tests.support.waiting import until
 
 PYTHON = "/usr/bin/python3"
 """Debian's own, which has graphite-web."""
@@ -72,7 +73,7 @@ async def graphite(folder: Path, values: dict[str, list[float]]) -> AsyncGenerat
     async with web, Server(cache, ready, folder):
         await _send(ports["line"], values)
         async with ClientSession() as session:
-            await eventually(lambda: _has(session, ready, len(values)))
+            await until(lambda: _has(session, ready, len(values)))
         yield address, web
 
 
@@ -94,9 +95,4 @@ async def _has(session: ClientSession, url: str, number: int) -> bool:
 
 
 async def _connected(port: int) -> asyncio.StreamWriter:
-    async with asyncio.timeout(60):
-        while True:
-            try:
-                return (await asyncio.open_connection("127.0.0.1", port))[1]
-            except OSError:
-                await asyncio.sleep(0.1)
+    return (await until(lambda: asyncio.open_connection("127.0.0.1", port), ignoring=(OSError,)))[1]

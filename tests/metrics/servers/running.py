@@ -8,7 +8,7 @@ import random
 import shutil
 import socket
 from asyncio.subprocess import Process
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from types import TracebackType
@@ -17,7 +17,7 @@ from typing import Self
 import pytest
 from aiohttp import ClientError, ClientSession
 
-WITHIN_S = 60.0
+from tests.support.waiting import until
 
 
 def free_port() -> int:
@@ -80,10 +80,7 @@ class Server:
                 *self._command, stdin=asyncio.subprocess.DEVNULL, stdout=log, stderr=log, env=self._env
             )
         async with ClientSession() as session:
-            try:
-                await eventually(lambda: self._answers(session), WITHIN_S)
-            except TimeoutError as error:
-                raise RuntimeError(f"{self._ready} does not answer: {self._written()}") from error
+            await until(lambda: self._answers(session), lambda: f"{self._ready} answers: {self._written()}")
 
     async def stop(self, *, kill: bool = False) -> None:
         """Stops the program, if it runs, and waits for its end."""
@@ -109,10 +106,3 @@ class Server:
     def _written(self) -> str:
         """The end of what the program has written."""
         return self._log.read_text(errors="replace")[-2000:]
-
-
-async def eventually(condition: Callable[[], Awaitable[bool]], within_s: float = 60) -> None:
-    """Waits until the condition holds; fails when it does not in time."""
-    async with asyncio.timeout(within_s):
-        while not await condition():
-            await asyncio.sleep(0.05)

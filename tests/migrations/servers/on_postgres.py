@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-import time
 from collections.abc import Generator, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import contextmanager, suppress
@@ -15,6 +14,7 @@ from psycopg.errors import ActiveSqlTransaction
 from bluegreen.migrations import Dialect
 from tests.databases import Postgres, postgres
 from tests.migrations.servers.cases import ROWS, Outcome, changed, old_statements, read_sql
+from tests.support.waiting import until_blocking
 
 Connection = psycopg.Connection[Any]
 
@@ -134,16 +134,15 @@ class PostgresLab:
 def wait_until_blocked(observer: Connection, pid: int, statement: Future[Any]) -> list[tuple[int, str]]:
     """Return the relation and mode of the lock that a server process waits for, or nothing if its statement ends."""
     query = "SELECT relation, mode FROM pg_locks WHERE pid = %s AND NOT granted"
-    while not (awaited := observer.execute(query, [pid]).fetchall()) and not statement.done():
-        time.sleep(0.002)
-    return awaited
+    return until_blocking(
+        lambda: observer.execute(query, [pid]).fetchall(), holds=lambda locks: locks or statement.done(), every_s=0.002
+    )
 
 
 def _wait_until_unused(admin: Connection, database: str) -> None:
     """End the sessions of a database, and wait until they are gone. CREATE and DROP DATABASE wait only 5 seconds."""
     query = "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = %s"
-    while admin.execute(query, [database]).rowcount:
-        time.sleep(0.002)
+    until_blocking(lambda: not admin.execute(query, [database]).rowcount, every_s=0.002)
 
 
 def _storage(connection: Connection) -> dict[int, tuple[int, int]]:

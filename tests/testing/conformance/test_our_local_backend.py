@@ -28,6 +28,7 @@ from bluegreen.testing.conformance import records, router, workloads
 from tests.backends.local.conftest import make_rollout, state_dir
 from tests.backends.local.support import MakeRollout
 from tests.metrics.servers.running import free_port
+from tests.support.waiting import until
 
 __all__ = ["make_rollout", "state_dir"]
 pytestmark = [pytest.mark.real, pytest.mark.search]
@@ -173,8 +174,7 @@ def router_case(folder: Path, targets: tuple[Target, ...], *, probed: bool) -> r
         @asynccontextmanager
         async def busy() -> AsyncGenerator[None]:
             asked = asyncio.create_task(http.get(f"http://{listen[Slot.ACTIVE]}/?takes=2"))
-            while not any((await proxy.in_flight()).values()):
-                await asyncio.sleep(0.01)
+            await until(proxy.in_flight, holds=lambda requests: any(requests.values()))
             yield
             (await asked).close()
 

@@ -1,7 +1,5 @@
 """An adapter from before previews could show nothing refuses that, and no release waits for it."""
 
-import asyncio
-
 import pytest
 from attrs import evolve
 
@@ -11,6 +9,7 @@ from bluegreen.core.snapshot import NOTHING, Nothing
 from bluegreen.core.spec import BlueGreen
 from bluegreen.errors import PermanentBackendError
 from bluegreen.testing import virtual_time
+from tests.support.waiting import until
 from tests.support.worlds import rollout
 
 STRATEGY = BlueGreen("shop", preview_service="shop-preview", auto_promotion_enabled=False)
@@ -39,8 +38,7 @@ def test_no_release_waits_for_a_preview_that_cannot_show_nothing(refusal: Except
         async with Engine(first, backend) as engine:
             await engine.wait_for(Healthy, timeout_s=600)
             await engine.apply(evolve(first, replicas=0))
-            while not refused:
-                await asyncio.sleep(1)
+            await until(lambda: refused, within_s=600, every_s=1)
             second = await engine.apply(evolve(rollout("v2"), strategy=STRATEGY))
             await engine.wait_for(Paused, timeout_s=600)
             await engine.promote(second, by="a person")

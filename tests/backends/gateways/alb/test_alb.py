@@ -12,8 +12,8 @@ from bluegreen.ports import Conflict
 from tests.backends.gateways.alb.elb_server import BALANCER
 from tests.backends.gateways.alb.listener_rules import FROM_CDN, HEADER_SECRET, OIDC, OIDC_SECRET, forward, host
 from tests.backends.gateways.alb.load_balancer import HOST, OIDC_SECRET_REF, SHOP, LoadBalancer, load_balancer, options
-from tests.metrics.servers.running import eventually
 from tests.support.manual import documented
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.filterwarnings("ignore::DeprecationWarning:botocore")]
 A, B, C = (Target(f"v{one}", (f"127.0.0.{one}:8080",)) for one in (11, 12, 13))
@@ -104,11 +104,7 @@ async def test_no_replica_counts_before_aws_has_found_it_healthy(monkeypatch) ->
             state.note == "AWS is not routing to 127.0.0.11:8080 of revision v11: initial (Elb.InitialHealthChecking)"
         )
         edge.aws.healthy_s = 0
-
-        async def healthy() -> bool:
-            return (await router.observe()).prepared == {A}
-
-        await eventually(healthy)
+        await until(router.observe, holds=lambda state: state.prepared == {A})
 
 
 async def test_a_revision_whose_replicas_drain_is_in_use(monkeypatch) -> None:

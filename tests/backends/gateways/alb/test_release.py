@@ -7,7 +7,7 @@ from bluegreen import Engine, Healthy
 from bluegreen.backends import memory
 from bluegreen.core.spec import RolloutPolicy
 from tests.backends.gateways.alb.load_balancer import SHOP, load_balancer
-from tests.metrics.servers.running import eventually
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.filterwarnings("ignore::DeprecationWarning:botocore")]
 
@@ -31,11 +31,7 @@ async def test_traffic_moves_once_aws_has_found_the_new_replicas_healthy(monkeyp
         for group in edge.aws.groups.values():  # what is healthy stays so
             group.registered = dict.fromkeys(group.registered, -1e9)
         revision = await engine.apply(rollout.with_image("shop:v2"))
-
-        async def waits() -> bool:
-            return f"of revision {revision}: initial" in (await other.observe()).note
-
-        await eventually(waits)
+        await until(other.observe, holds=lambda state: f"of revision {revision}: initial" in state.note)
         assert (await other.observe()).active == first
         edge.aws.healthy_s = 0
         assert (await engine.wait_for(Healthy, timeout_s=100)).revision == revision

@@ -13,8 +13,9 @@ import yaml
 from bluegreen.backends.gateways.envoy import Envoy
 from bluegreen.core.snapshot import Slot
 from tests.backends.gateways.file_proxies.proxy import LOGIN, Proxy, takeover_file
-from tests.metrics.servers.running import Server, eventually
+from tests.metrics.servers.running import Server
 from tests.support.manual import documented_file
+from tests.support.waiting import until
 
 
 def static_cluster(name: str, address: str) -> dict[str, Any]:
@@ -96,11 +97,7 @@ class EnvoyProxy(Proxy):
         reader, writer = await asyncio.open_connection("127.0.0.1", self.ports[Slot.ACTIVE])
         writer.write(b"POST / HTTP/1.1\r\nHost: shop\r\nContent-Length: 1\r\nConnection: close\r\n\r\n")
         edge = self.router()
-
-        async def seen() -> bool:
-            return bool((await edge.in_force()).busy)
-
-        await eventually(seen)
+        await until(edge.in_force, holds=lambda loaded: loaded.busy)
         yield
         writer.write(b"x")
         assert b" 200 OK" in await reader.readline()

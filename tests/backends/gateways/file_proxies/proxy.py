@@ -14,8 +14,9 @@ from bluegreen.backends.gateways.common.file_router import FileRouter
 from bluegreen.backends.router_context import RouterContext
 from bluegreen.core.snapshot import Slot, Target
 from bluegreen.core.spec import BlueGreen, RevisionId, Rollout
-from tests.metrics.servers.running import Server, eventually, free_port
+from tests.metrics.servers.running import Server, free_port
 from tests.support.manual import code_blocks, router_page
+from tests.support.waiting import until
 
 SHOP = Rollout(name="shop", strategy=BlueGreen("shop", preview_service="shop-preview"))
 LOGIN = "Basic YW5uOnRlc3Q="
@@ -49,11 +50,7 @@ def takeover_file(kind: str, language: str) -> str:
 
 async def converge(router: FileRouter) -> None:
     """Wait until the proxy uses the routes in the router's file."""
-
-    async def converged() -> bool:
-        return (await router.observe()).converged
-
-    await eventually(converged, 20)
+    await until(router.observe, within_s=20, holds=lambda state: state.converged)
 
 
 async def switch(router: FileRouter, target: Target, slot: Slot = Slot.ACTIVE) -> None:

@@ -13,8 +13,8 @@ from tests.backends.gateways.file_proxies.envoy import EnvoyProxy
 from tests.backends.gateways.file_proxies.nginx import DebianNginxProxy, NginxProxy
 from tests.backends.gateways.file_proxies.proxy import application
 from tests.backends.gateways.file_proxies.traefik import TraefikProxy
-from tests.metrics.servers.running import eventually
 from tests.support.load import load
+from tests.support.waiting import until
 
 pytestmark = pytest.mark.real
 PROXIES = [
@@ -58,7 +58,7 @@ async def test_twenty_switches_under_load_lose_no_request(kind, targets, tmp_pat
         await edge.prepare(targets)
         await edge.point(Slot.ACTIVE, targets[0].revision, if_version=(await edge.observe()).version)
         url = f"http://127.0.0.1:{made.ports[Slot.ACTIVE]}/"
-        await eventually(lambda: followed(edge))
+        await until(lambda: followed(edge))
         async with load(url, per_s=100, connections=4) as kept, load(url, per_s=50, connections=4, keep=False) as fresh:
             for _, new in pairwise([*targets] * 7):
                 await edge.point(Slot.ACTIVE, new.revision, if_version=(await edge.observe()).version)

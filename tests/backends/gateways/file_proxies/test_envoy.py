@@ -11,8 +11,8 @@ from bluegreen.errors import BackendError, SpecError
 from tests.backends.gateways.file_proxies.envoy import EnvoyProxy
 from tests.backends.gateways.file_proxies.proxy import SHOP
 from tests.backends.gateways.haproxy.gateway import replicas
-from tests.metrics.servers.running import eventually
 from tests.support.manual import documented
+from tests.support.waiting import until
 
 
 @pytest.mark.real
@@ -21,14 +21,10 @@ async def test_a_request_ends_well_when_its_replica_leaves_the_live_revision(tmp
         edge = made.router()
         await edge.prepare([old])
         await edge.point(Slot.ACTIVE, old.revision, if_version=(await edge.observe()).version)
-
-        async def followed() -> bool:
-            return (await edge.observe()).converged
-
-        await eventually(followed)
+        await until(edge.observe, holds=lambda state: state.converged)
         async with made.busy():
             await edge.prepare([new])
-            await eventually(followed)
+            await until(edge.observe, holds=lambda state: state.converged)
             assert await made.answers(Slot.ACTIVE) == "aaa"
 
 

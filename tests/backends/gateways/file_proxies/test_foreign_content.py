@@ -19,8 +19,8 @@ from tests.backends.gateways.file_proxies.envoy import EnvoyProxy
 from tests.backends.gateways.file_proxies.nginx import NginxProxy
 from tests.backends.gateways.file_proxies.proxy import SHOP, application, converge, switch
 from tests.backends.gateways.file_proxies.traefik import TraefikProxy
-from tests.metrics.servers.running import eventually
 from tests.support.manual import documented
+from tests.support.waiting import until
 
 PROXIES = [
     pytest.param(kind, marks=[pytest.mark.real, pytest.mark.servers]) for kind in (NginxProxy, TraefikProxy, EnvoyProxy)
@@ -70,7 +70,7 @@ async def test_a_rule_that_names_a_revision_holds_up_a_release_but_not_a_rollbac
             state = await router.observe()
             return not state.converged and state.note.endswith("still sends traffic to shop-aaa")
 
-        await eventually(is_reported, 20)
+        await until(is_reported, within_s=20)
         rule = r"(line \d+ of \S+nginx.conf|router direct@file|virtual host shop) names shop-aaa directly"
         with pytest.raises(PermanentBackendError, match=rule):
             await router.prepare([a, b, evolve(a, revision="ccc")])

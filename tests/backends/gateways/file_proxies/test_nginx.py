@@ -14,8 +14,8 @@ from bluegreen.core.spec import RevisionId
 from bluegreen.errors import BackendError, PermanentBackendError, SpecError
 from tests.backends.gateways.file_proxies.nginx import DebianNginxProxy, NginxProxy
 from tests.backends.gateways.file_proxies.proxy import SHOP
-from tests.metrics.servers.running import eventually
 from tests.support.manual import documented, documented_file
+from tests.support.waiting import until
 
 A = Target(RevisionId("aaa"), ("10.0.0.7:80", "[::1]:80"))
 
@@ -77,11 +77,7 @@ async def test_a_write_of_which_nginx_was_never_told_is_made_again(tmp_path) -> 
         os.utime(made.file, (0, 0))
         assert (await edge.observe()).prepared == frozenset()  # so that the engine prepares anew
         await edge.prepare([A])
-
-        async def followed() -> bool:
-            return (await edge.observe()).converged
-
-        await eventually(followed)
+        await until(edge.observe, holds=lambda state: state.converged)
         assert (await edge.observe()).active == "aaa"
 
 

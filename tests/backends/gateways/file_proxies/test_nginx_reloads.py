@@ -20,7 +20,8 @@ from bluegreen.core.spec import RolloutPolicy
 from bluegreen.errors import BackendError, PermanentBackendError
 from tests.backends.gateways.file_proxies.nginx import NginxProxy
 from tests.backends.gateways.file_proxies.proxy import SHOP, Proxy, application, converge, switch
-from tests.metrics.servers.running import Server, eventually
+from tests.metrics.servers.running import Server
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.servers]
 ROLLOUT = evolve(
@@ -48,11 +49,7 @@ async def test_a_release_reloads_once_for_the_preview_and_once_for_the_promotion
         await converge(router)
         before = proxy.reloads()
         revision = await engine.apply(ROLLOUT.with_image("shop:v2"))
-
-        async def old_revision_is_removed() -> bool:
-            return {target.revision for target in (await router.observe()).prepared} == {revision}
-
-        await eventually(old_revision_is_removed)
+        await until(router.observe, holds=lambda state: {target.revision for target in state.prepared} == {revision})
         await converge(router)
         assert proxy.reloads() - before == 2
 
@@ -101,14 +98,10 @@ async def test_a_switch_is_not_complete_while_a_slow_old_worker_can_still_accept
         workers = NginxMaster.find(proxy.options()["pid"]).workers()
         (worker,) = (pid for pid, is_old in workers.items() if not is_old)
         observer = proxy.router()
-
-        async def is_loaded() -> bool:
-            return "shop-bbb" in (await observer.in_force()).mark
-
         os.kill(worker, signal.SIGSTOP)
         try:
             await proxy.edit(Slot.ACTIVE, b.revision)
-            await eventually(is_loaded)
+            await until(observer.in_force, holds=lambda loaded: "shop-bbb" in loaded.mark)
             await observer.observe()
             await asyncio.sleep(SETTLE_S)
             state = await observer.observe()
@@ -153,11 +146,7 @@ async def test_a_worker_that_started_after_the_switch_does_not_keep_the_old_revi
         await switch(router, b)
         async with open_request(proxy):
             await switch(router, c)
-
-            async def only_its_own_revision_is_in_use() -> bool:
-                return (await router.observe()).in_flight == {"bbb"}
-
-            await eventually(only_its_own_revision_is_in_use, 5)
+            await until(router.observe, within_s=5, holds=lambda state: state.in_flight == {"bbb"})
 
 
 class NginxDaemon(NginxProxy):
@@ -198,7 +187,7 @@ class NginxDaemon(NginxProxy):
 
         os.kill(old, signal.SIGUSR2)
         try:
-            await eventually(started, 20)
+            await until(started, within_s=20)
         finally:
             os.kill(old, signal.SIGQUIT)
 

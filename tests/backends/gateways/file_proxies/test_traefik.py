@@ -11,8 +11,8 @@ from bluegreen.errors import BackendError, PermanentBackendError, SpecError
 from tests.backends.gateways.file_proxies.proxy import SHOP
 from tests.backends.gateways.file_proxies.traefik import TraefikProxy, manual_file
 from tests.backends.gateways.haproxy.gateway import replicas
-from tests.metrics.servers.running import eventually
 from tests.support.manual import documented
+from tests.support.waiting import until
 
 A = Target(RevisionId("aaa"), ("10.0.0.7:80", "[::1]:80"))
 FIRST = manual_file("dynamic/shop.yaml")
@@ -24,10 +24,7 @@ async def switch(edge, target) -> None:
 
 
 async def follows(edge) -> None:
-    async def followed() -> bool:
-        return (await edge.observe()).converged
-
-    await eventually(followed)
+    await until(edge.observe, holds=lambda state: state.converged)
 
 
 @pytest.mark.real

@@ -10,8 +10,9 @@ from bluegreen.backends.gateways.traefik import Traefik
 from bluegreen.core.snapshot import Slot
 from tests.backends.gateways.file_proxies.proxy import Proxy, takeover_file
 from tests.cluster import conda
-from tests.metrics.servers.running import Server, eventually
+from tests.metrics.servers.running import Server
 from tests.support.manual import documented_file
+from tests.support.waiting import until
 
 OFFLINE = "global: {checkNewVersion: false, sendAnonymousUsage: false}\n"
 
@@ -79,7 +80,7 @@ class TraefikProxy(Proxy):
         async def is_loaded() -> bool:
             return pool in await router.direct_routes([pool])
 
-        await eventually(is_loaded)
+        await until(is_loaded)
 
     def edited(self, text: str, slot: Slot, pool: str) -> str:
         found = yaml.safe_load(text)

@@ -11,6 +11,7 @@ from bluegreen.core.snapshot import NOTHING, Foreign, Slot, Target
 from bluegreen.errors import BackendError, PermanentBackendError, SpecError
 from tests.backends.gateways.google_cloud.compute_server import SHOP, GoogleEdge, google_edge, options, url
 from tests.support.manual import documented
+from tests.support.waiting import until
 
 pytestmark = pytest.mark.real
 A, B = (Target(f"v{one}", (f"10.0.0.{one}:80",)) for one in (1, 2))
@@ -97,8 +98,7 @@ async def test_what_a_cancelled_prepare_has_begun_does_not_undo_the_next_one(cal
         edge.google.late_s = 0.2
         edge.google.calls.clear()
         cancelled = asyncio.create_task(router.prepare([A]))
-        while f"compute.{call}" not in edge.google.calls:
-            await asyncio.sleep(0.001)
+        await until(lambda: f"compute.{call}" in edge.google.calls, every_s=0.001)
         cancelled.cancel()
         await router.prepare([A, B])
         edge.google.hurry()

@@ -19,8 +19,9 @@ from bluegreen.backends.router_context import RouterContext
 from bluegreen.core.snapshot import Slot, Target
 from bluegreen.core.spec import BlueGreen, RevisionId, Rollout
 from bluegreen.errors import BackendError
-from tests.metrics.servers.running import WITHIN_S, free_port, needed
+from tests.metrics.servers.running import free_port, needed
 from tests.support.manual import documented_file
+from tests.support.waiting import WITHIN_S, until
 
 BACKENDS = ("shop-1", "shop-2", "shop-3")
 SHOP = Rollout(name="shop", strategy=BlueGreen("shop", preview_service="shop-preview"))
@@ -80,10 +81,8 @@ class Gateway:
             self._process = await asyncio.create_subprocess_exec(*command, stdout=log, stderr=log)
         if old is not None:
             await asyncio.wait_for(old.wait(), WITHIN_S)
-        async with asyncio.timeout(WITHIN_S):
-            while not await self._begun():
-                assert self._process.returncode is None, (self.folder / "haproxy.log").read_text()
-                await asyncio.sleep(0.01)
+        await until(lambda: self._process.returncode is not None or self._begun())
+        assert self._process.returncode is None, (self.folder / "haproxy.log").read_text()
 
     async def reload(self, *change: tuple[str, str]) -> None:
         """Save the state, and reload with these replacements in the manual's configuration."""
@@ -130,9 +129,7 @@ class Gateway:
         """A request is in flight to whom the active slot shows now."""
         reader, writer = await asyncio.open_connection("127.0.0.1", self.ports[Slot.ACTIVE])
         writer.write(b"POST / HTTP/1.1\r\nHost: shop\r\nContent-Length: 1\r\nConnection: close\r\n\r\n")
-        async with asyncio.timeout(WITHIN_S):
-            while not re.search(r"^shop-\d,BACKEND,(\d*,){2}[1-9]", await self.say("show stat"), re.MULTILINE):
-                await asyncio.sleep(0.01)
+        await until(lambda: self.say("show stat"), holds=re.compile(r"(?m)^shop-\d,BACKEND,(\d*,){2}[1-9]").search)
         yield
         writer.write(b"x")
         assert b" 200 OK" in await reader.readline()

@@ -14,6 +14,7 @@ from bluegreen.core.snapshot import NOTHING, Slot, Target
 from bluegreen.core.spec import RevisionId
 from tests.backends.gateways.haproxy.gateway import Gateway, gateway, replicas, target
 from tests.support.load import load
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.servers, pytest.mark.timeout(120)]
 SWITCHES = 20
@@ -21,17 +22,13 @@ SWITCHES = 20
 
 async def settled(router: HAProxy) -> None:
     """Waits until the layer has converged, and what was in flight to other revisions has been answered."""
-    async with asyncio.timeout(60):
-        while not ((state := await router.observe()).converged and state.drained):
-            await asyncio.sleep(0.01)
+    await until(router.observe, holds=lambda state: state.converged and state.drained)
 
 
 async def let_go(haproxy: Gateway) -> None:
     """Waits until the servers that were taken out have answered what they had in flight."""
     busy = re.compile(r"^(?:[^,]*,){4}[1-9]\d*,.*,MAINT", re.MULTILINE)  # the fifth field counts its sessions
-    async with asyncio.timeout(60):
-        while busy.search(await haproxy.say("show stat")):
-            await asyncio.sleep(0.01)
+    await until(lambda: haproxy.say("show stat"), holds=lambda statistics: not busy.search(statistics))
 
 
 @asynccontextmanager
@@ -147,9 +144,7 @@ async def test_what_has_not_passed_its_health_check_is_no_target(
         router = made.router()
         await router.prepare([target(a.revision, [*a.addresses, dead])])
         up = a if passed else target(a.revision, [])
-        async with asyncio.timeout(60):
-            while (state := await router.observe()).prepared != frozenset({up}) or said not in state.note:
-                await asyncio.sleep(0.05)
+        state = await until(router.observe, holds=lambda state: state.prepared == {up} and said in state.note)
         assert f"HAProxy is not routing to {dead} of revision {a.revision}: {said}" in state.note
         assert len(state.note.split("; ")) == (1 if passed else 3)
 

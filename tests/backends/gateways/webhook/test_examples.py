@@ -23,10 +23,11 @@ from examples.webhook import apigee, caddy, edge
 from tests.backends.gateways.alb.load_balancer import replicas
 from tests.backends.gateways.haproxy.sample_requests import STATUSES, echo_servers, sample, statuses
 from tests.backends.gateways.webhook.server import SECRET, served, webhook
-from tests.metrics.servers.running import Server, eventually, free_port
+from tests.metrics.servers.running import Server, free_port
 from tests.support.discovery import discovery
 from tests.support.load import load
 from tests.support.manual import documented_file
+from tests.support.waiting import until
 
 pytestmark = pytest.mark.real
 OLD = Target(RevisionId("old"), ("10.0.0.1:8080",))
@@ -59,7 +60,7 @@ async def running_caddy(folder: Path, port: int, rules: str = "") -> AsyncGenera
     command = [str(binary()), "run", "--config", str(folder / "Caddyfile")]
     async with Server(command, f"http://127.0.0.1:{ready}", folder, env={"HOME": str(folder)}):
         for route_port in ports.values():  # Caddy starts its servers one at a time, in random order
-            await eventually(partial(accepts_connections, route_port))
+            await until(partial(accepts_connections, route_port))
         yield ports
 
 

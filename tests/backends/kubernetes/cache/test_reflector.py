@@ -15,8 +15,9 @@ from bluegreen.backends.kubernetes.client.api import Api, connect
 from bluegreen.backends.kubernetes.client.errors import Forbidden, NotInstalled
 from bluegreen.backends.kubernetes.client.kinds import CONFIG_MAP, ROLLOUT_LABEL, SERVICE, Kind
 from tests.backends.kubernetes.fault_proxy import Faults, Trouble, faulty
-from tests.backends.kubernetes.shop import WITHIN_S, eventually
+from tests.backends.kubernetes.shop import WITHIN_S
 from tests.cluster.cluster import Cluster
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster]
 LABELS = {ROLLOUT_LABEL: "shop"}
@@ -109,7 +110,7 @@ async def test_a_watch_that_is_half_open_is_noticed_and_begun_anew(
     waiting = asyncio.create_task(maps.newer(seen, namespace, name="one"))
     await api.create(CONFIG_MAP, namespace, {"metadata": {"name": "one"}})
     assert await rung(waiting)
-    await eventually(lambda: watched(faults, 2))  # no watch delivers anything, so it is a list that rings
+    await until(lambda: watched(faults, 2))  # no watch delivers anything, so it is a list that rings
 
 
 async def test_a_watch_that_keeps_failing_is_begun_more_and_more_rarely(
@@ -119,7 +120,7 @@ async def test_a_watch_that_keeps_failing_is_begun_more_and_more_rarely(
     disturbed.of(CONFIG_MAP, namespace)
     await asyncio.sleep(2)
     assert faults.watches < 8
-    await eventually(lambda: watched(faults, 3))
+    await until(lambda: watched(faults, 3))
 
 
 @pytest.mark.parametrize(

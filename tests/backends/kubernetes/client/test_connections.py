@@ -17,6 +17,7 @@ from bluegreen.backends.kubernetes.client.kinds import CONFIG_MAP, SERVICE
 from bluegreen.errors import BackendError, Conflict, PermanentBackendError
 from tests.backends.kubernetes.client.test_api import answered
 from tests.backends.kubernetes.fault_proxy import changed_access
+from tests.support.waiting import until
 
 pytestmark = pytest.mark.real
 
@@ -176,8 +177,7 @@ async def test_a_replaced_client_finishes_its_requests_and_is_then_closed(tmp_pa
     async with answered(tmp_path, peer) as (api, server):
         old = api._transport._client.rest_client.pool_manager
         slow = asyncio.create_task(api.get(SERVICE, "shop", "slow"))
-        while not server.asked:
-            await asyncio.sleep(0.01)
+        await until(lambda: server.asked)
         with changed_access(api, proxy=server.url):
             assert (await api.get(SERVICE, "shop", "a"))["name"] == "a"
             assert (await slow)["name"] == "slow"

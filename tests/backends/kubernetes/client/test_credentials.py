@@ -24,6 +24,7 @@ from bluegreen.errors import BackendError, PermanentBackendError
 from tests.backends.kubernetes.authority import Authority
 from tests.backends.kubernetes.fault_proxy import write_kubeconfig
 from tests.hooks.server import Server, serving
+from tests.support.waiting import until
 
 pytestmark = pytest.mark.real
 VERSION = "client.authentication.k8s.io/v1"
@@ -73,13 +74,6 @@ def config_for(server, folder, user):
     """Write a kubeconfig for the server, and return its path."""
     write_kubeconfig(folder / "config", f"https://127.0.0.1:{server.port}", user, ca="ca.crt")
     return str(folder / "config")
-
-
-async def until(condition):
-    """Wait until the condition holds."""
-    async with asyncio.timeout(60):
-        while not condition():
-            await asyncio.sleep(0.01)
 
 
 async def who(api: Api) -> str:
@@ -140,8 +134,7 @@ async def test_requests_do_not_wait_for_an_early_renewal(door, server, tmp_path,
         wall_clock.time = lambda: time.time() + 850
         assert [await who(api), await who(api)] == ["one", "one"]
         (tmp_path / "hold").unlink()
-        while await who(api) == "one":
-            await asyncio.sleep(0.02)
+        await until(lambda: who(api), holds=lambda user: user != "one")
     assert runs(tmp_path) == 2
 
 

@@ -25,8 +25,9 @@ from tests.backends.kubernetes.client.login_server import (  # noqa: F401
     server,
     user_info,
 )
-from tests.backends.kubernetes.client.test_credentials import in_seconds, plugin, prints, runs, until, wall_clock  # noqa: F401
+from tests.backends.kubernetes.client.test_credentials import in_seconds, plugin, prints, runs, wall_clock  # noqa: F401
 from tests.backends.kubernetes.fault_proxy import write_kubeconfig
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.cluster, pytest.mark.real, pytest.mark.recent]
 

@@ -20,6 +20,7 @@ from bluegreen.core.spec import JSON, Metric, RevisionId
 from bluegreen.errors import PermanentBackendError
 from bluegreen.testing.conformance import metrics
 from tests.backends.kubernetes.jobs.support import job, rollout_in
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster]
 
@@ -138,8 +139,7 @@ async def test_where_there_is_no_cluster_a_query_is_checked_and_not_measured() -
 
 async def test_a_measurement_that_nobody_waits_for_leaves_no_job(api: Api, caches: Informers, namespace: str) -> None:
     measuring = asyncio.create_task(JobMetric(api, caches, rollout_in(namespace)).measure(job("exec sleep 600")))
-    while not (await api.list(JOB, namespace))[0]:
-        await asyncio.sleep(0.05)
+    await until(lambda: api.list(JOB, namespace), holds=lambda listing: listing[0])
     measuring.cancel()
     await asyncio.wait([measuring])
     left = [one for one in (await api.list(JOB, namespace))[0] if not one["metadata"].get("deletionTimestamp")]

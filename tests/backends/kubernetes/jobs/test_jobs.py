@@ -22,7 +22,7 @@ from bluegreen.errors import BackendError, PermanentBackendError, RolloutDegrade
 from bluegreen.ports import Hooks
 from bluegreen.testing.conformance import hooks
 from tests.backends.kubernetes.jobs.support import job, marking, rollout_in, times_run
-from tests.backends.kubernetes.shop import eventually
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster]
 ALONE = "interrupted at any await it stays usable, and a repeat repairs"
@@ -38,10 +38,7 @@ def hook(script: str, **more: Any) -> dict[str, Any]:
 
 async def outcome(of: Hooks, key: Key = KEY) -> Outcome:
     """What becomes of a step that was started."""
-    async with asyncio.timeout(60):
-        while (ended := await of.poll(key)) is None:
-            pass
-    return ended
+    return await until(lambda: of.poll(key), holds=lambda ended: ended is not None)
 
 
 def case(api: Api, caches: Informers, rollout: Rollout, where: Path) -> hooks.HooksCase:
@@ -186,8 +183,7 @@ async def test_what_cannot_run_is_stopped_and_says_why(
     monkeypatch.setattr(completion, "IMAGE_S", 0)
     jobs = Jobs(api, caches, rollout_in(namespace))
     await jobs.start(KEY, hook("", does={"test.bluegreen.dev/fate": fate}))
-    while not (pods := (await api.list(POD, namespace))[0]):  # a busy cluster takes its time
-        await asyncio.sleep(0.1)
+    pods, _ = await until(lambda: api.list(POD, namespace), holds=lambda listing: listing[0])
     for one in pods:  # which Kubernetes 1.26 and older do not write
         missing = {"metadata": {"labels": {"batch.kubernetes.io/job-name": None}}}
         await api.patch(POD, namespace, one["metadata"]["name"], missing)
@@ -200,7 +196,7 @@ async def test_what_cannot_run_is_stopped_and_says_why(
     async def gone() -> bool:  # the Job ends when the node says that its pod has, which it removes only then
         return (await api.list(POD, namespace))[0] == []
 
-    await eventually(gone)
+    await until(gone)
 
 
 async def test_a_migration_that_fails_starts_nothing(api: Api, caches: Informers, namespace: str) -> None:

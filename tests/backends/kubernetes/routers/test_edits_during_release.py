@@ -21,6 +21,7 @@ from tests.backends.kubernetes.releases import NEW, NEXT, OLD, assert_only_rollb
 from tests.backends.kubernetes.virtual_services import SUBSETS, Shop, to
 from tests.cluster.cluster import Cluster
 from tests.cluster.traefik import Traefik
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster]
 INGRESS = KINDS["Ingress"][0]
@@ -92,16 +93,9 @@ async def test_a_missing_service_of_another_rule_does_not_hold_up_a_rollback(
         "backendRefs": [{"name": "x", "port": 80}],
     }
     await routed.edit(("/spec/rules/-", help_page))
-
-    async def is_unresolved() -> bool:
-        return "ResolvedRefs=False" in (await router.observe()).note
-
-    async def is_converged() -> bool:
-        return (await router.observe()).converged
-
-    await shop.eventually(is_unresolved)
+    await until(router.observe, holds=lambda state: "ResolvedRefs=False" in state.note)
     await point(router, OLD)
-    await shop.eventually(is_converged, 30)
+    await until(router.observe, within_s=30, holds=lambda state: state.converged)
 
 
 async def test_a_rollback_needs_no_root_service(routed: RoutedShop, caches: Informers) -> None:

@@ -17,6 +17,7 @@ from tests.backends.kubernetes.gateway_routes import RoutedShop
 from tests.backends.kubernetes.load import until_copied
 from tests.cluster.mesh import Mesh
 from tests.cluster.traefik import Traefik
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster]
 A, B = (RevisionId(letter * 10) for letter in "ab")
@@ -39,7 +40,7 @@ async def test_live_requests_are_copied_to_the_preview_until_it_is_live_itself(
     servers: dict[str, server.Server] = {}
     make = server.Server
     monkeypatch.setattr(server, "Server", lambda name: servers.setdefault(name, make(name)))
-    await shop.eventually(partial(has_class, api))
+    await until(partial(has_class, api))
     await api.create(GATEWAY, "istio-system", {"metadata": {"name": namespace}, "spec": SPEC})
     front = RoutedShop(api, namespace, Traefik(mesh.url))
     await front.open(parentRefs=[{"name": namespace, "namespace": "istio-system"}])
@@ -63,7 +64,7 @@ async def test_live_requests_are_copied_to_the_preview_until_it_is_live_itself(
             while servers[B].requests == before_copies:
                 async with http.get(front.url) as reply:
                     assert reply.headers["X-Revision"] == A
-        await shop.eventually(partial(converged, router))
+        await until(partial(converged, router))
         assert (await router.observe()).preview == B
         await point(Slot.ACTIVE, B)
         assert await front.answers(Slot.ACTIVE, B) == B

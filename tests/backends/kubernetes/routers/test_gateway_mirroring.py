@@ -12,11 +12,11 @@ from bluegreen.backends.kubernetes.client.kinds import GATEWAY, GATEWAY_CLASS, H
 from bluegreen.backends.kubernetes.routers.gateway_api import GatewayApiRouter, features, options
 from bluegreen.core.snapshot import NOTHING, Foreign, Slot, Target
 from bluegreen.errors import BackendError, PermanentBackendError
-from tests.backends.kubernetes import shop
 from tests.backends.kubernetes.gateway_routes import RoutedShop
 from tests.backends.kubernetes.releases import NEW, OLD, point
 from tests.cluster.cluster import DEFINITIONS, Cluster
 from tests.cluster.traefik import Traefik
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.recent]
 MIRROR = "HTTPRouteRequestMirror"
@@ -69,7 +69,7 @@ async def old_kind(cluster: Cluster, api: Api, namespace: str, monkeypatch: pyte
         except BackendError:
             return False
 
-    await shop.eventually(is_created)
+    await until(is_created)
     return kind
 
 

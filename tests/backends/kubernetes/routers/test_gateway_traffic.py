@@ -19,6 +19,7 @@ from tests.backends.kubernetes import shop
 from tests.backends.kubernetes.gateway_routes import PREVIEW, RoutedShop, followed
 from tests.backends.kubernetes.load import load
 from tests.cluster.traefik import GATEWAY, Traefik
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster]
 A, B, C = (RevisionId(letter * 10) for letter in "abc")
@@ -54,7 +55,7 @@ async def test_no_request_fails_over_twenty_switches(front: RoutedShop, caches: 
                 if number < 4:
                     await prepare(A, B)
                 await point(router, Slot.ACTIVE, revision)
-                await shop.eventually(partial(followed, traffic, revision))
+                await until(partial(followed, traffic, revision))
                 if number < 3:  # the other revision has no Service any more
                     await router.prepare([Target(revision)])
             assert await traffic.kept.after() == {A}
@@ -116,7 +117,7 @@ async def test_what_others_write_in_the_route_is_seen_and_left_alone(front: Rout
         assert not state.converged
         return "ResolvedRefs=False" in state.note  # Traefik may have yet to say anything of the route
 
-    await shop.eventually(misses_the_service_help)
+    await until(misses_the_service_help)
     await front.edit(("/spec/rules/1/backendRefs", [{"name": "help", "port": 80}]))
     assert (await router.observe()).active == Foreign("Service help")
     await front.edit(("/spec/rules", before[:1]))
@@ -138,7 +139,7 @@ async def test_a_route_for_grpc_is_switched_in_the_same_way(front: RoutedShop, c
         state = await router.observe()
         return state.converged and state.active == A
 
-    await shop.eventually(converged)
+    await until(converged)
 
 
 async def test_a_release_goes_through_a_service_and_a_route_and_back(front: RoutedShop, caches: Informers) -> None:
@@ -164,7 +165,7 @@ async def test_a_release_goes_through_a_service_and_a_route_and_back(front: Rout
             await engine.wait_for(Healthy, timeout_s=100)
             assert await traffic.new.after() == {second}
             await engine.abort(second, by="ann")
-            await shop.eventually(partial(traffic.reaches, str(first)))
+            await until(partial(traffic.reaches, str(first)))
         assert traffic.failed == []
 
 
@@ -189,8 +190,8 @@ async def test_a_rule_added_during_a_release_holds_it_up_until_it_is_aborted(
         matches = [{"path": {"value": f"/{front.namespace}/api"}}]
         await front.edit(("/spec/rules/-", {"matches": matches, "backendRefs": [{"name": "shop-all", "port": 80}]}))
         await engine.promote(second, by="ann")
-        await shop.eventually(partial(is_at, second, converged=False))
+        await until(partial(is_at, second, converged=False))
         await engine.abort(second, by="ann")
-        await shop.eventually(partial(is_at, first, converged=True))
+        await until(partial(is_at, first, converged=True))
         await engine.wait_for(Degraded, timeout_s=100)
         assert await front.answers(Slot.ACTIVE, first) == first

@@ -29,6 +29,7 @@ from tests.backends.kubernetes.load import load
 from tests.backends.kubernetes.sample_requests import OTHER_RULES
 from tests.cluster.cluster import Cluster
 from tests.cluster.traefik import Traefik, definition
+from tests.support.waiting import until
 
 A, B, C = (RevisionId(letter * 10) for letter in "abc")
 TRAEFIK = {
@@ -117,7 +118,7 @@ async def test_no_request_fails_over_twenty_switches(
         async with load(front.url, per_s=50) as traffic:
             for revision in (B, A) * 10:
                 await layer.point(Slot.ACTIVE, revision, if_version=(await layer.observe()).version)
-                await shop.eventually(partial(followed, traffic, revision))
+                await until(partial(followed, traffic, revision))
     answered = len(traffic.kept.answers), len(traffic.new.answers)
     print(f"kept and new connections: {answered} requests, {len(traffic.failed)} failed")  # noqa: T201
     assert traffic.failed == []
@@ -145,7 +146,7 @@ async def test_objects_of_other_gateways_are_led_to_a_revision_and_else_stay_as_
     kind: str, cluster: Cluster, api: Api, namespace: str, caches: Informers
 ) -> None:
     cluster.define([DEFINED[kind]] if kind in DEFINED else [])
-    await shop.eventually(lambda: served(api, kind, namespace))
+    await until(lambda: served(api, kind, namespace))
     await shop.record(api, namespace)
     await shop.expose(api, namespace, "shop-all")
     text = json.dumps(SPECS[kind]).replace("NAMESPACE", namespace)

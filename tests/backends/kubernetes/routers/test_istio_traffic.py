@@ -20,6 +20,7 @@ from tests.backends.kubernetes.load import load, until_copied
 from tests.backends.kubernetes.virtual_services import SETTLE_S, SUBSETS, Shop, to
 from tests.cluster.cluster import Cluster
 from tests.cluster.mesh import Mesh
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster]
 A, B = (RevisionId(letter * 10) for letter in "ab")
@@ -54,7 +55,7 @@ async def test_no_request_fails_while_subsets_come_take_over_and_go(front: Shop,
         for revision in (B, A) * 5:
             await router.prepare([Target(A), Target(B)])
             await point(router, Slot.ACTIVE, revision)
-            await shop.eventually(partial(traffic.reaches, revision))
+            await until(partial(traffic.reaches, revision))
             await router.prepare([Target(revision)])
         await router.prepare([Target(A), Target(B)])
         await point(probed, Slot.ACTIVE, B)

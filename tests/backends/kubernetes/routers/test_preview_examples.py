@@ -13,6 +13,7 @@ from bluegreen.core.spec import RevisionId
 from tests.backends.kubernetes import shop
 from tests.cluster.traefik import Traefik
 from tests.support.manual import DOCS, code_blocks
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster]
 PAGE = DOCS / "how-to" / "restrict-preview.md"
@@ -45,4 +46,4 @@ async def test_they_let_in_whom_they_should(api: Api, namespace: str, traefik: T
 
         for host, requests in ASKED.items():
             for asked, wanted in requests:
-                await shop.eventually(lambda h=host, a=asked, w=wanted: answers(h, a, w))
+                await until(lambda h=host, a=asked, w=wanted: answers(h, a, w))

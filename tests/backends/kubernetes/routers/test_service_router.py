@@ -22,6 +22,7 @@ from bluegreen.testing.conformance import router
 from tests.backends.kubernetes import shop
 from tests.backends.kubernetes.fault_proxy import changed_access
 from tests.backends.kubernetes.sample_requests import OTHER_RULES
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster]
 A, B, C = (RevisionId(letter * 10) for letter in "abc")
@@ -119,7 +120,7 @@ async def test_a_revision_has_the_traffic_only_once_its_pods_are_behind_the_serv
     noticed = asyncio.create_task(pointed.changed())
     async with shop.answering(api, namespace, A):
         await asyncio.wait_for(noticed, 60)
-        await shop.eventually(lambda: converged(pointed))
+        await until(lambda: converged(pointed))
     await api.delete(POD, namespace, f"shop-{A}")
     await shop.whole(api, namespace, A, 0)
     assert await converged(pointed), "pods come and go, and the selector stays in force"
@@ -132,20 +133,16 @@ async def test_addresses_that_a_mesh_of_clusters_adds_to_the_service_hold_nothin
     endpoints = [{"addresses": ["10.9.0.1"], "conditions": {"ready": True}}]
     body = {"metadata": {"name": "elsewhere", "labels": labels}, "addressType": "IPv4", "endpoints": endpoints}
     await api.create(ENDPOINT_SLICE, namespace, body)
-
-    async def is_missing_pods() -> bool:
-        return (await pointed.observe()).note.startswith("Service shop: no endpoint is ready yet (")
-
-    await shop.eventually(is_missing_pods)
+    await until(pointed.observe, holds=lambda state: state.note.startswith("Service shop: no endpoint is ready yet ("))
     async with shop.answering(api, namespace, A):
-        await shop.eventually(lambda: converged(pointed))
+        await until(lambda: converged(pointed))
 
 
 async def test_a_preview_that_shows_nothing_has_no_pod_behind_it(
     api: Api, namespace: str, pointed: ServiceRouter
 ) -> None:
     async with shop.answering(api, namespace, A):
-        await shop.eventually(lambda: converged(pointed))
+        await until(lambda: converged(pointed))
         preview = await api.get(SERVICE, namespace, "shop-preview")
         url = f"http://{preview['spec']['clusterIP']}:{preview['spec']['ports'][0]['port']}/"
         assert await answered(url, A) == A

@@ -13,6 +13,7 @@ from bluegreen.core.snapshot import Slot
 from bluegreen.core.spec import RevisionId
 from tests.backends.kubernetes import shop
 from tests.backends.kubernetes.load import load
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster]
 A, B = (RevisionId(letter * 10) for letter in "ab")
@@ -37,5 +38,5 @@ async def test_no_request_fails_and_none_goes_to_the_old_side_once_it_has_conver
     async with load(url) as traffic:
         for revision in (B, A, B):
             assert await traffic.new.after(await switched(router, revision)) == {revision}
-        await shop.eventually(lambda: traffic.reaches(B))
+        await until(lambda: traffic.reaches(B))
     assert traffic.failed == []

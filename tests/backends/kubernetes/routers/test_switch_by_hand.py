@@ -13,6 +13,7 @@ from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, REPLICA_SET, 
 from bluegreen.core.spec import BlueGreen, ProbeSpec, RevisionId, RolloutPolicy, RouterSpec
 from tests.backends.kubernetes import shop
 from tests.backends.kubernetes.load import load
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster]
 RELEASES = [RevisionId(letter * 10) for letter in "abcdef"]
@@ -37,7 +38,7 @@ async def test_requests_are_refused_when_the_old_side_goes_as_soon_as_the_select
             await api.patch(SERVICE, namespace, "shop", {"spec": {"selector": {HASH_LABEL: new}}})
             await api.patch(REPLICA_SET, namespace, f"shop-{old}", {"spec": {"replicas": 0}})
             await shop.whole(api, namespace, old, 0)
-            await shop.eventually(partial(traffic.reaches, new))
+            await until(partial(traffic.reaches, new))
             if refused():  # kube-proxy may have rested long enough: then the next release has to show it
                 break
     assert refused()
@@ -65,6 +66,6 @@ async def test_the_same_pods_lose_nothing_when_the_engine_releases_them_over_two
             await engine.wait_for(Healthy, timeout_s=100)
             assert [(await one.observe()).active for one in backend.routers] == [new, new]
             await shop.whole(api, namespace, old, 0)
-            await shop.eventually(lambda: traffic.reaches(new))
+            await until(lambda: traffic.reaches(new))
     assert set(traffic.new.bodies) == {old, new}
     assert traffic.failed == []

@@ -27,6 +27,7 @@ from tests.backends.kubernetes.virtual_services import Shop
 from tests.cluster.cluster import Cluster
 from tests.cluster.mesh import Mesh
 from tests.cluster.traefik import Traefik
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster]
 NEWER = shop.template("finish", image="shop:v2")
@@ -102,7 +103,7 @@ async def under_load(stack: AsyncExitStack, place: Front) -> dict[str, Traffic]:
 
 async def everywhere(place: Front, traffic: Mapping[str, Traffic], revision: RevisionId) -> None:
     """All layers have converged on the revision, and from then on no new connection is answered by another."""
-    await shop.eventually(lambda: place.shows(revision), within_s=LATEST_S)
+    await until(lambda: place.shows(revision), within_s=LATEST_S)
     since = asyncio.get_running_loop().time()
     answered = {name: await own.new.after(since) for name, own in traffic.items()}
     assert answered == {name: {revision} for name in place.urls}

@@ -1,6 +1,5 @@
 """What runs already is taken over under load: no pod restarted, no request failed, no gate skipped."""
 
-import asyncio
 import sys
 from pathlib import Path
 from typing import Any
@@ -23,7 +22,8 @@ from bluegreen.errors import PermanentBackendError
 from bluegreen.ports import Backend
 from tests.backends.kubernetes import server, shop
 from tests.backends.kubernetes.load import load
-from tests.backends.kubernetes.replicasets import pods, replica_sets, rollout_of, until
+from tests.backends.kubernetes.replicasets import pods, replica_sets, rollout_of
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster]
 
@@ -140,9 +140,7 @@ async def test_a_deployment_that_has_the_template_is_replaced_once_the_gates_sai
         first = await engine.wait_for(Paused, timeout_s=100)
         image = [{"op": "replace", "path": "/spec/template/spec/containers/0/image", "value": "shop:v2"}]
         await api.patch(DEPLOYMENT, namespace, "shop", image)
-        async with asyncio.timeout(60):
-            while (paused := await engine.wait_for(Paused)).revision == first.revision:
-                await asyncio.sleep(0.05)
+        paused = await until(lambda: engine.wait_for(Paused), holds=lambda phase: phase.revision != first.revision)
         old = (await router.observe()).active
         assert old not in (first.revision, paused.revision, EVERYTHING)
         assert before <= {one["metadata"]["uid"] for one in await pods(api, namespace)}, "no gate has said yes"

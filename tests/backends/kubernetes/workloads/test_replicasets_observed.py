@@ -11,7 +11,8 @@ from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, REPLICA_SET, 
 from bluegreen.backends.kubernetes.workloads.replicasets import ReplicaSets
 from bluegreen.backends.kubernetes.workloads.revisions import ORDINAL
 from bluegreen.core.spec import PodMetadata, RolloutPolicy, RouterSpec, Service, ServicePort
-from tests.backends.kubernetes.replicasets import made, pods, replica_sets, rollout_of, seen, until
+from tests.backends.kubernetes.replicasets import made, pods, replica_sets, rollout_of, seen
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster]
 FATE = "test.bluegreen.dev/fate"

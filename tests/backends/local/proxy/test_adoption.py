@@ -23,8 +23,8 @@ from bluegreen.backends.local.runtime.process import Process, base_environment
 from bluegreen.core.snapshot import Slot
 from bluegreen.core.spec import RevisionId
 from bluegreen.errors import PermanentBackendError
-from tests.backends.local.support import eventually
 from tests.metrics.servers.running import free_port
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.search]
 
@@ -49,7 +49,7 @@ async def other_caddy(folder: Path, env: dict[str, str], *wrapper: str) -> Async
         return port in listening_ports(started.pid)
 
     try:
-        await eventually(is_listening)
+        await until(is_listening)
         yield started, port
     finally:
         await process.stop(started, 0)
@@ -72,7 +72,7 @@ async def test_a_switch_that_is_being_saved_while_the_proxy_starts_is_served(
     try:
         with routes.locked():
             starting = asyncio.create_task(caddy.start(binary(), in_memory=True))
-            await eventually(has_read_the_routes_or_waits)
+            await until(has_read_the_routes_or_waits)
             routes.save(Slot.ACTIVE, switch)
         await starting
         assert routes.served(Slot.ACTIVE) == switch

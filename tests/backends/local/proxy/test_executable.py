@@ -12,7 +12,8 @@ from bluegreen.backends import local
 from bluegreen.backends.local.proxy import executable
 from bluegreen.backends.local.proxy.caddy import Caddy
 from bluegreen.errors import PermanentBackendError
-from tests.backends.local.support import active_url, end, eventually, point, start
+from tests.backends.local.support import active_url, end, point, start
+from tests.support.waiting import until
 
 ROOT = Path(__file__).parents[4]
 REAL_CADDY = executable._package_files()[0]
@@ -246,7 +247,7 @@ async def test_the_proxy_restarts_without_the_package_when_its_executable_disapp
         caddy = Caddy(proxy_folder)
         await end(caddy.running())
         await caddy.close()
-        await eventually(serves)
+        await until(serves)
         assert (proxy_folder / "executable").read_text() == f"{on_path}\n"
         assert on_path.with_name("started").exists()
 

@@ -13,7 +13,8 @@ from bluegreen.codec import dump_rollout, load_rollout
 from bluegreen.core.record import Healthy
 from bluegreen.core.spec import Rollout, Service, ServicePort
 from bluegreen.engine import Engine
-from tests.backends.local.support import MakeRollout, active_url, eventually, point, rows, start
+from tests.backends.local.support import MakeRollout, active_url, point, rows, start
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.servers]
 HTTP2 = "--http2-prior-knowledge"
@@ -69,27 +70,21 @@ async def test_a_program_that_speaks_only_h2c_is_released_and_drained(
         async def is_streaming() -> bool:
             return bool((await Caddy(local.place(state_dir, "shop").folder / "proxy").in_flight()).get(old.address))
 
-        async def is_draining() -> bool:
-            return old.revision in ((await backend.routers[0].observe()).in_flight or ())
-
-        async def is_retired() -> bool:
-            return all(row.revision != old.revision for row in rows(state_dir))
-
         async def is_idle() -> bool:
             return not await is_streaming()
 
-        await eventually(is_idle)
+        await until(is_idle)
         stream = await start_curl(HTTP2, "--upload-file", "-", url)
         try:
-            await eventually(is_streaming)
+            await until(is_streaming)
             await engine.apply(second)
-            await eventually(is_draining)
+            await until(backend.routers[0].observe, holds=lambda state: old.revision in (state.in_flight or ()))
             assert await curl(HTTP2, url) == "v2 HTTP/2.0"
         finally:
             answer, _ = await stream.communicate(b" late")
         assert answer == b"v1 HTTP/2.0 late"
         await engine.wait_for(Healthy, timeout_s=60)
-        await eventually(is_retired)
+        await until(lambda: all(row.revision != old.revision for row in rows(state_dir)))
 
 
 async def test_the_routing_probe_confirms_a_grpc_server_that_resets_every_get(

@@ -23,9 +23,10 @@ from bluegreen.backends.local.runtime.process import Process
 from bluegreen.core.snapshot import Slot
 from bluegreen.core.spec import RevisionId
 from bluegreen.errors import BackendError, PermanentBackendError
-from tests.backends.local.support import APP, end, eventually
+from tests.backends.local.support import APP, end
 from tests.metrics.servers.running import free_port
 from tests.support.load import load
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.search, pytest.mark.usefixtures("each_caddy")]
 V1, V2 = RevisionId("v1"), RevisionId("v2")
@@ -69,11 +70,7 @@ class Machine:
             proxy.caddy.save_config(caddy_config(self.listen))
             await proxy.caddy.start(binary())
             storage = proxy.caddy.folder / "caddy"
-
-            async def has_finished_writing() -> bool:
-                return (storage / "last_clean.json").exists() and not list(storage.glob("locks/*"))
-
-            await eventually(has_finished_writing)
+            await until(lambda: (storage / "last_clean.json").exists() and not list(storage.glob("locks/*")))
         await proxy.start(self.listen)
         self.caddies.append(proxy.caddy.must_run())
         await switch(proxy, V1)
@@ -89,10 +86,7 @@ class Machine:
             return None
 
     async def wait_for(self, expected: str, url: str = "") -> None:
-        async def is_answered() -> bool:
-            return await self.answer(url) == expected
-
-        await eventually(is_answered)
+        await until(lambda: self.answer(url), holds=lambda answer: answer == expected)
 
 
 @pytest.fixture

@@ -13,7 +13,8 @@ from bluegreen.backends.local.proxy.memory import ProxyMemory
 from bluegreen.core.snapshot import NOTHING, Foreign, Slot
 from bluegreen.core.spec import Rollout
 from bluegreen.errors import BackendError, Conflict, PermanentBackendError, SpecError
-from tests.backends.local.support import MakeRollout, active_url, end, eventually, point, start
+from tests.backends.local.support import MakeRollout, active_url, end, point, start
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.usefixtures("each_caddy")]
 
@@ -130,7 +131,7 @@ async def test_a_killed_proxy_is_started_again_as_it_was(
         before = await backend.routers[0].observe()
         caddy = proxy_of(state_dir)
         await end(caddy.running())
-        await eventually(lambda: _answers(http, rollout, "v1"))
+        await until(lambda: _answers(http, rollout, "v1"))
         after = await backend.routers[0].observe()
         assert (after.active, after.version) == (before.active, before.version)
         await caddy.close()
@@ -175,11 +176,7 @@ async def test_a_slot_leads_to_no_port_whose_process_is_gone(
         before = set(file.read_text().split()[3:])
         async with http.post(active_url(rollout, "/exit/1")) as reply:  # a GET would be tried at the other one, too
             assert reply.status == 502
-
-        async def one_is_out() -> bool:
-            return not before <= set(file.read_text().split()[3:])
-
-        await eventually(one_is_out)
+        await until(lambda: not before <= set(file.read_text().split()[3:]))
         for _ in range(4):
             async with http.post(active_url(rollout)) as reply:
                 assert reply.status == 200

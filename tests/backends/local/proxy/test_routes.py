@@ -15,8 +15,8 @@ from bluegreen.backends.local.proxy.routes import MARKER_HEADER, REPLICAS_MAX, S
 from bluegreen.core.snapshot import Foreign, Slot
 from bluegreen.core.spec import RevisionId
 from bluegreen.errors import BackendError
-from tests.backends.local.support import eventually
 from tests.metrics.servers.running import free_port
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.usefixtures("each_caddy")]
 REVISION = RevisionId("5d8f7c2ab1")
@@ -134,7 +134,7 @@ async def test_an_idle_supervisor_reads_nothing_until_a_refresh_fails(
     async def follows() -> bool:
         return servers[1] in await answers(http, listen[Slot.ACTIVE], 1)
 
-    await eventually(follows)
+    await until(follows)
     supervising.cancel()
     await asyncio.wait([supervising])
 
@@ -169,11 +169,7 @@ async def test_a_websocket_lives_through_switches_and_counts_as_in_flight(
             await talk.send_str(revision)
             assert await talk.receive_str() == revision
         assert (await proxy.in_flight()).get(servers[0]) == 1
-
-    async def ended() -> bool:
-        return not (await proxy.in_flight()).get(servers[0])
-
-    await eventually(ended)
+    await until(proxy.in_flight, holds=lambda requests: not requests.get(servers[0]))
 
 
 async def test_only_trusted_proxies_say_who_the_client_is(
@@ -286,7 +282,7 @@ async def test_whatever_fails_the_proxy_is_supervised_on(
         found, _ = proxy.route(Slot.ACTIVE)
         return isinstance(found, SlotRoute) and set(found.addresses) == set(servers[:2])
 
-    await eventually(follows)
+    await until(follows)
     supervising.cancel()
 
 

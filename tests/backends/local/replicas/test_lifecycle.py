@@ -17,7 +17,8 @@ from bluegreen.backends.local.runtime.process import MARKER, Process, adopt, ali
 from bluegreen.backends.local.runtime.replica_processes import ReplicaProcesses
 from bluegreen.core.spec import Rollout
 from bluegreen.ports import Backend
-from tests.backends.local.support import APP, MakeRollout, available, end, eventually, rows, start
+from tests.backends.local.support import APP, MakeRollout, available, end, rows, start
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.search]
 
@@ -36,13 +37,6 @@ class Handler(http.server.BaseHTTPRequestHandler):
         self.end_headers()
 http.server.HTTPServer(("127.0.0.1", int(os.environ["PORT"])), Handler).serve_forever()
 """
-
-
-async def until(condition: Callable[[], object]) -> None:
-    async def holds() -> bool:
-        return bool(condition())
-
-    await eventually(holds)
 
 
 def lines(path: Path) -> list[str]:

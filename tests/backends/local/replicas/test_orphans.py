@@ -12,9 +12,10 @@ from bluegreen.backends.local.state.members import members_of
 from bluegreen.backends.local.state.store import StateStore
 from bluegreen.core.spec import RouterSpec
 from tests.backends.gateways.file_proxies.nginx import NginxProxy
-from tests.backends.local.support import MakeRollout, eventually, point, rows, start
+from tests.backends.local.support import MakeRollout, point, rows, start
 from tests.backends.local.test_gateways import behind
 from tests.support.load import load
+from tests.support.waiting import until
 
 pytestmark = pytest.mark.real
 
@@ -39,7 +40,7 @@ async def test_a_release_after_the_state_was_lost_fails_no_request_behind_nginx(
             shutil.rmtree(state_dir)
             async with local.connect(second, state_dir=state_dir) as backend, Engine(second, backend) as engine:
                 await engine.wait_for(Healthy, timeout_s=60)
-                await eventually(only_known_replicas_run)
+                await until(only_known_replicas_run)
             assert await seen.after() == {version}
         assert seen.failed == []
 
@@ -50,16 +51,12 @@ async def test_replicas_whose_numbers_do_not_start_at_one_are_adopted(
 ) -> None:
     where = local.place(state_dir, "shop")
     rollout = make_rollout()
-
-    async def the_first_is_gone() -> bool:
-        return len(rows(state_dir)) == 2
-
     async with local.connect(rollout, state_dir=state_dir) as backend:
         await start(backend, rollout, 2)
         await point(backend, (await start(backend, rollout, 3)).id)
         with closing(StateStore(where)) as store:
             store.mark_leaving(store.replicas()[0])
-        await eventually(the_first_is_gone)
+        await until(lambda: len(rows(state_dir)) == 2)
     before = [(row.number, row.pid) for row in rows(state_dir)]
     for path in where.folder.glob("state.db*"):
         path.unlink()

@@ -18,7 +18,8 @@ from bluegreen.backends.local.runtime.process import MARKER, Process, adopt, ali
 from bluegreen.backends.local.state.store import StateStore
 from bluegreen.core.snapshot import Target
 from bluegreen.errors import Conflict, PermanentBackendError
-from tests.backends.local.support import MakeRollout, active_url, available, eventually, point, rows, start
+from tests.backends.local.support import MakeRollout, active_url, available, point, rows, start
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.search]
 
@@ -31,11 +32,7 @@ async def test_a_killed_replica_comes_back_on_a_new_port_and_the_others_stay(
         before = await start(backend, rollout, 3)
         victim, *others = rows(state_dir)
         os.kill(victim.pid, signal.SIGKILL)
-
-        async def noticed() -> bool:
-            return rows(state_dir)[0].pid not in (0, victim.pid)
-
-        await eventually(noticed)
+        await until(lambda: rows(state_dir)[0].pid not in (0, victim.pid))
         after = await available(backend, rollout, 3)
         assert len(set(before.addresses) - set(after.addresses)) == 1
         assert len(set(before.addresses) & set(after.addresses)) == 2
@@ -51,11 +48,7 @@ async def test_a_crash_loop_says_how_it_ends_when_it_goes_on_and_its_last_words(
     async with local.connect(rollout, state_dir=state_dir) as backend:
         revision = (await backend.workloads.observe(rollout)).template
         await backend.workloads.ensure(rollout, revision, 1)
-
-        async def looping() -> bool:
-            return rows(state_dir)[0].crashes >= 3
-
-        await eventually(looping)
+        await until(lambda: rows(state_dir)[0].crashes >= 3)
         [reason] = (await backend.workloads.observe(rollout)).revisions[0].reasons
         assert reason.startswith("replica 1 crash loop: exited with code 3, 3 times in a row, next start at ")
         assert reason.endswith("; last log line: no database")
@@ -160,7 +153,7 @@ async def test_a_replica_finishes_its_slow_request_before_it_is_stopped(
             await backend.routers[0].prepare([Target(new.id, new.addresses)])
             assert (await backend.workloads.observe(first)).revisions[0].addresses == ()
         assert slow.result() == 200
-        await eventually(lambda: _gone(state_dir, old.id))
+        await until(lambda: _gone(state_dir, old.id))
         assert (await backend.routers[0].observe()).drained
 
 
@@ -186,7 +179,7 @@ async def test_stopping_is_pre_stop_then_sigterm_then_sigkill_for_the_whole_sess
         began = time.monotonic()
         await backend.workloads.retire(state.id, if_version=state.version)
         assert time.monotonic() - began < 0.9, "retire does not wait"
-        await eventually(lambda: _gone(state_dir, state.id))
+        await until(lambda: _gone(state_dir, state.id))
         assert said.read_text().split("\n")[:2] == ["preStop v1", "SIGTERM"]
         assert 1.0 <= time.monotonic() - began < 60
         assert _session_of(process) == []
@@ -205,7 +198,7 @@ async def test_a_driver_that_dies_while_stopping_a_replica_leaves_it_to_the_next
     assert row.leaving
     assert alive(Process(row.pid, row.started))
     async with local.connect(rollout, state_dir=state_dir):
-        await eventually(lambda: _gone(state_dir, state.id))
+        await until(lambda: _gone(state_dir, state.id))
     assert adopt(row.pid) != row.process
 
 
@@ -220,7 +213,7 @@ async def test_a_ready_replica_is_available_after_min_ready_seconds(state_dir: P
             looks.append(time.monotonic())
             return (await backend.workloads.observe(rollout)).revisions[0].ready == 1
 
-        await eventually(ready)
+        await until(ready)
         began = looks[-2]  # it was not ready then; the look that found it so may have come late
         assert (await backend.workloads.observe(rollout)).revisions[0].available == 0
         assert (await backend.workloads.observe(rollout)).revisions[0].addresses == ()
@@ -245,7 +238,7 @@ async def test_a_replica_that_never_gets_ready_says_what_its_probe_saw(
                 all("is not ready" in one.reasons[0] for one in states) and "returned HTTP 503" in states[0].reasons[0]
             )
 
-        await eventually(said)
+        await until(said)
         slow, quiet = (await backend.workloads.observe(rollout)).revisions
         assert slow.reasons[0].startswith("replica 1 is not ready: GET http://127.0.0.1:")
         assert "must listen on the port in its PORT environment variable" in quiet.reasons[0]
@@ -271,7 +264,7 @@ async def test_versions_fence_retire_and_forget_and_ensure_never_lowers(
         assert third.version != second.version
         await backend.routers[0].prepare([])
         await backend.workloads.retire(first.id, if_version=third.version)
-        await eventually(lambda: _gone(state_dir, first.id))
+        await until(lambda: _gone(state_dir, first.id))
         last = (await backend.workloads.observe(rollout)).revisions[0]
         assert last.template == rollout.template
         assert len(local.replica_logs(local.place(state_dir, "shop"))) == 2
@@ -308,11 +301,7 @@ async def _status(http: ClientSession, url: str) -> int:
 async def _in_flight(state_dir: Path, address: str) -> None:
     """Waits until the proxy has a request under way to this address."""
     caddy = Caddy(local.place(state_dir, "shop").folder / "proxy")
-
-    async def under_way() -> bool:
-        return bool((await caddy.in_flight()).get(address))
-
-    await eventually(under_way)
+    await until(caddy.in_flight, holds=lambda requests: requests.get(address))
     await caddy.close()
 
 

@@ -29,7 +29,8 @@ from bluegreen.codec import dump_rollout
 from bluegreen.core.snapshot import RevisionState, Slot
 from bluegreen.core.spec import BlueGreen
 from bluegreen.ports import Backend
-from tests.backends.local.support import APP, MakeRollout, active_url, available, end, eventually, point, rows, start
+from tests.backends.local.support import APP, MakeRollout, active_url, available, end, point, rows, start
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.search]
 
@@ -49,7 +50,7 @@ async def given_up(backend: Backend, rollout: Rollout) -> RevisionState:
         seen[:] = (await backend.workloads.observe(rollout)).revisions
         return bool(seen[-1].cannot_start)
 
-    await eventually(said)
+    await until(said)
     return seen[-1]
 
 
@@ -71,11 +72,7 @@ async def test_what_never_was_ready_cannot_start_after_three_tries_and_is_tried_
         assert state.cannot_start.endswith(words), "of its last try alone"
         tries = rows(state_dir)[0].crashes
         assert tries >= 3
-
-        async def tried_again() -> bool:
-            return rows(state_dir)[0].crashes > tries
-
-        await eventually(tried_again)
+        await until(lambda: rows(state_dir)[0].crashes > tries)
         await begin(backend, rollout)  # asked for anew, as by `retry`
         assert (await backend.workloads.observe(rollout)).revisions[0].cannot_start == ""
         await given_up(backend, rollout)
@@ -106,11 +103,7 @@ async def test_what_once_was_ready_is_never_said_to_be_unable_to_start(
         await start(backend, rollout)
         (tmp_path / "off").touch()
         os.kill(rows(state_dir)[0].pid, signal.SIGKILL)
-
-        async def looping() -> bool:
-            return rows(state_dir)[0].crashes >= 4
-
-        await eventually(looping)
+        await until(lambda: rows(state_dir)[0].crashes >= 4)
         assert (await backend.workloads.observe(rollout)).revisions[0].cannot_start == ""
         (tmp_path / "off").unlink()
         await available(backend, rollout, 1)
@@ -133,11 +126,7 @@ async def test_a_command_can_be_corrected_only_until_the_revision_has_been_ready
         await backend.workloads.ensure(broken, state.id, 2)
         state = await available(backend, mended, 2)
         await backend.workloads.retire(state.id, if_version=state.version)
-
-        async def gone() -> bool:
-            return not rows(state_dir)
-
-        await eventually(gone)
+        await until(lambda: not rows(state_dir))
         await start(backend, broken)
 
 

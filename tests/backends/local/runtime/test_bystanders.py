@@ -15,7 +15,8 @@ from bluegreen.backends.local.runtime.process import MARKER, Process, adopt, ali
 from bluegreen.backends.local.runtime.replica_processes import ReplicaProcesses
 from bluegreen.backends.local.state.members import marker_suffix
 from bluegreen.backends.local.state.store import StateStore
-from tests.backends.local.support import end, eventually
+from tests.backends.local.support import end
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.search]
 
@@ -38,11 +39,7 @@ def start(tmp_path: Path) -> Iterator[Start]:
 
 async def process_in(file: Path) -> Process:
     """Wait until a process has written its pid to the file, and return it."""
-
-    async def is_written() -> bool:
-        return file.exists() and file.read_text().endswith("\n")
-
-    await eventually(is_written)
+    await until(lambda: file.exists() and file.read_text().endswith("\n"))
     process = adopt(int(file.read_text()))
     assert process is not None
     return process

@@ -1,6 +1,5 @@
 """Processes in sessions of their own: started, known again, stopped whole."""
 
-import asyncio
 import ctypes
 import errno
 import json
@@ -17,6 +16,7 @@ import pytest
 from bluegreen.backends.local.runtime import process
 from bluegreen.backends.local.runtime.process import Process
 from bluegreen.io import processes
+from tests.support.waiting import until
 
 PATH = {"PATH": "/usr/bin:/bin"}
 Start = Callable[[str], Process]
@@ -24,8 +24,7 @@ Start = Callable[[str], Process]
 
 async def ended(started):
     """The exit code, once the process has ended."""
-    while process.alive(started):
-        await asyncio.sleep(0.01)
+    await until(lambda: not process.alive(started))
     return process.exit_code(started)
 
 
@@ -46,9 +45,7 @@ async def shell(tmp_path: Path) -> AsyncIterator[Start]:
 
 async def written(path: Path) -> str:
     """A file's content, once there is any."""
-    async with asyncio.timeout(60):
-        while not path.exists() or not path.read_text().endswith("\n"):
-            await asyncio.sleep(0.01)
+    await until(lambda: path.exists() and path.read_text().endswith("\n"))
     return path.read_text()
 
 
@@ -188,9 +185,7 @@ async def test_the_orphans_of_a_dead_leader_are_found_and_a_stranger_s_session_i
     await ended(started)
     assert process.session(started) == [child]
     process.kill(started)
-    async with asyncio.timeout(60):
-        while process.adopt(child):
-            await asyncio.sleep(0.01)
+    await until(lambda: not process.adopt(child))
 
 
 async def test_a_process_has_ended_only_with_its_last_thread() -> None:
@@ -198,9 +193,7 @@ async def test_a_process_has_ended_only_with_its_last_thread() -> None:
     code = "import ctypes, threading, time; threading.Thread(target=time.sleep, args=[100]).start(); "
     with subprocess.Popen([sys.executable, "-c", code + "ctypes.CDLL(None).pthread_exit(0)"]) as child:
         try:
-            async with asyncio.timeout(60):
-                while "State:\tZ" not in Path(f"/proc/{child.pid}/status").read_text():
-                    await asyncio.sleep(0.01)
+            await until(lambda: "State:\tZ" in Path(f"/proc/{child.pid}/status").read_text())
             assert process.adopt(child.pid) is not None
         finally:
             child.kill()

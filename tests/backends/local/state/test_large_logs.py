@@ -1,6 +1,5 @@
 """Logs of any size are read and rotated in constant memory and disk space."""
 
-import asyncio
 import errno
 import os
 import random
@@ -17,6 +16,7 @@ from bluegreen.backends.local import Place, follow, place, read_lines
 from bluegreen.backends.local.state import log_files, log_times, logs
 from bluegreen.backends.local.state.log_times import LogKeeper
 from bluegreen.core.spec import RevisionId
+from tests.support.waiting import until
 
 MIB = 1024 * 1024
 
@@ -174,6 +174,4 @@ async def test_polling_does_not_wait_for_a_slow_rotation(where: Place, monkeypat
     keeper.poll()
     assert path.stat().st_size == 5 * MIB
     may_finish.set()
-    async with asyncio.timeout(60):
-        while log_files.size_of(log_files.older_log(path)) != 5 * MIB:
-            await asyncio.sleep(0.01)
+    await until(lambda: log_files.size_of(log_files.older_log(path)) == 5 * MIB)

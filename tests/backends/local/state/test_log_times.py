@@ -12,6 +12,7 @@ from bluegreen.backends.local.state import log_times
 from bluegreen.backends.local.state.log_times import LogKeeper, LogLine
 from bluegreen.backends.local.state.logs import log_path, rotate
 from bluegreen.core.spec import RevisionId
+from tests.support.waiting import until
 
 OLD, NEW = RevisionId("aaa"), RevisionId("bbb")
 NOON = datetime(2026, 1, 2, 12, tzinfo=UTC)
@@ -117,9 +118,7 @@ async def test_new_lines_are_followed_across_a_cut_each_once(where: Place, write
             seen.append(line)
 
     async def sees(*texts: str) -> None:
-        async with asyncio.timeout(60):
-            while len(seen) < len(texts):
-                await asyncio.sleep(0.01)
+        await until(lambda: len(seen) >= len(texts))
         assert [line.text for line in seen] == list(texts)
 
     reading = asyncio.create_task(follow())

@@ -9,6 +9,7 @@ from bluegreen.backends.local import Place, follow, place, replica_logs, tail
 from bluegreen.backends.local.runtime import process
 from bluegreen.backends.local.state import logs as local_logs
 from bluegreen.core.spec import RevisionId
+from tests.support.waiting import until
 
 REVISION = RevisionId("abc")
 
@@ -61,9 +62,7 @@ async def test_logs_are_followed_across_a_cut_and_new_replicas_join_in(where: Pl
             seen.append((log.number, line))
 
     async def sees(*expected: tuple[int, str]) -> None:
-        async with asyncio.timeout(60):
-            while seen[-len(expected) :] != list(expected):
-                await asyncio.sleep(0.01)
+        await until(lambda: seen[-len(expected) :] == list(expected))
 
     reading = asyncio.create_task(read())
     await sees((1, "older"), (1, "now"))

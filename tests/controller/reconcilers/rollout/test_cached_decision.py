@@ -22,6 +22,7 @@ from bluegreen.testing import virtual_time
 from tests.controller.reconcilers.rollout.test_release_calls import READS, Listening, declared
 from tests.controller.simulated.life import Process, Team
 from tests.controller.simulated.server import Change
+from tests.support.waiting import until
 
 NAME = "shop"
 
@@ -172,8 +173,7 @@ def test_only_what_is_no_news_is_put_off(what: str) -> None:
     async def scene(server: Silent, team: Team) -> None:
         old = team.shows(NAME)
         declare(team, "v2")
-        while team.rollout(NAME)["status"]["stableRS"] == old:
-            await asyncio.sleep(0.1)
+        await until(lambda: team.rollout(NAME)["status"]["stableRS"] != old, every_s=0.1)
         new = team.shows(NAME)
         await asyncio.sleep(0.2)
         if what == "aborted":

@@ -16,9 +16,10 @@ from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, POD, ROLLOUT,
 from bluegreen.backends.kubernetes.workloads.pods import ready_since
 from bluegreen.controller.controller import Controller
 from bluegreen.controller.status.parser import format_time
-from tests.backends.kubernetes.replicasets import pods, until
+from tests.backends.kubernetes.replicasets import pods
 from tests.backends.kubernetes.shop import expose
 from tests.cluster.cluster import Cluster
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(240)]
 BUDGET = Kind("policy/v1", "PodDisruptionBudget", "poddisruptionbudgets")

@@ -17,6 +17,7 @@ from bluegreen.testing import virtual_time
 from tests.controller.argo.test_argo_annotations import NAME, notes, play
 from tests.controller.simulated.life import Process, Team
 from tests.controller.simulated.server import Server
+from tests.support.waiting import until
 
 REVISION = "rollout.argoproj.io/revision"
 
@@ -33,8 +34,7 @@ def test_annotations_wait_while_the_queue_is_behind_but_no_release_does_and_not_
         old, now = team.shows(NAME), asyncio.get_running_loop().time
         until_s[0] = now() + (busy_s and 1000)
         team.release(NAME)
-        while team.rollout(NAME)["status"]["stableRS"] == old:
-            await asyncio.sleep(0.1)
+        await until(lambda: team.rollout(NAME)["status"]["stableRS"] != old, every_s=0.1)
         assert team.rollout(NAME)["status"]["phase"] == "Healthy"
         until_s[0] = now() + busy_s
         await asyncio.sleep(3)

@@ -1,23 +1,22 @@
-"""Waiting for what a cluster has: told by a watch, so that nobody asks without end."""
+"""Waits for objects in a cluster with a watch, which sees every state. Polling would miss the short-lived ones."""
 
 from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Mapping
 from contextlib import aclosing
-from typing import Any, Final, TypeAlias
+from typing import Any, TypeAlias
 
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.kinds import Kind
 from bluegreen.errors import BackendError
+from tests.support.waiting import WITHIN_S
 
-WITHIN_S: Final = 100.0
-"""So long a busy machine may take for anything. When all is well nobody waits for it."""
 There: TypeAlias = Mapping[str, Any]
 """The objects of a kind, by their names."""
 
 
-async def until(
+async def watch_until(
     api: Api, kind: Kind, namespace: str, holds: Callable[[There], Any], what: str, within_s: float = WITHIN_S
 ) -> There:
     """The objects of a kind in a namespace, as soon as this holds of them; fails with these words when it does not in
