@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import asyncio
 import subprocess
 import sys
+import time
 from collections.abc import AsyncGenerator, Mapping
+from contextlib import aclosing
 from datetime import datetime, timedelta
 from pathlib import Path
 from typing import Any
@@ -15,7 +18,9 @@ from aiohttp import ClientError, ClientSession, TCPConnector
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import NotFound
 from bluegreen.backends.kubernetes.client.kinds import ENDPOINT_SLICE, JOB, POD, REPLICA_SET, SERVICE, Object
-from tests.support.waiting import until
+from tests.cluster.node.back_off import BackOff
+from tests.cluster.node.pod import Pod
+from tests.support.waiting import WITHIN_S, until
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster]
 
@@ -109,6 +114,36 @@ async def test_a_pod_falls_ill_and_recovers_as_its_annotations_say(seen: Seen) -
     await seen.api.patch(POD, seen.namespace, "shop", {"metadata": {"annotations": script(fate=None)}})
     well = await until(lambda: seen.ready("shop"))
     assert well["status"]["containerStatuses"][0]["restartCount"] >= 1
+
+
+@pytest.mark.parametrize("annotations", [{"crash_after": "1s"}, {"run": "true"}], ids=["status only", "real"])
+async def test_a_crashing_pod_is_ready_between_crashes(seen: Seen, annotations: dict[str, str]) -> None:
+    _, version = await seen.api.list(POD, seen.namespace)
+    start_s = time.monotonic()
+    container = APP | {"command": ["sh", "-c", "sleep 1; exit 1"]}
+    await create(seen, "shop", pod(container, back_off="500ms", **annotations))
+    history = []
+    async with asyncio.timeout(WITHIN_S), aclosing(seen.api.watch(POD, seen.namespace, version)) as changes:
+        while not history or history[-1][0] < 3:
+            _, body = await anext(changes)
+            for status in body.get("status", {}).get("containerStatuses", ()):
+                ((state, details),) = status["state"].items()
+                state = details.get("message", state).partition(" restarting failed container=app pod=shop_")[0]
+                last_code = status["lastState"].get("terminated", {}).get("exitCode")
+                history.append((status["restartCount"], state, conditions(body)["Ready"], last_code))
+    assert history == [
+        *[(0, "running", "True", None), (0, "terminated", "False", None)],
+        *[(1, "running", "True", 1), (1, "terminated", "False", 1), (1, "back-off 0.5s", "False", 1)],
+        *[(2, "running", "True", 1), (2, "terminated", "False", 1), (2, "back-off 1s", "False", 1)],
+        (3, "running", "True", 1),
+    ]
+    assert time.monotonic() - start_s >= 3 * 1 + 0.5 + 1
+
+
+def test_the_back_off_has_the_delays_of_a_kubelet() -> None:
+    back_off = BackOff(Pod(None, pod(), "node", "host"))
+    assert [back_off.next_s(ran_s=12) for _ in range(8)] == [0, 10, 20, 40, 80, 160, 300, 300]
+    assert [back_off.next_s(ran_s) for ran_s in (601, 12)] == [0, 10]
 
 
 async def test_a_pod_that_is_not_ready_says_why(seen: Seen) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import re
 from collections.abc import Mapping
 from contextlib import suppress
 from typing import Final
@@ -13,6 +14,7 @@ from tests.cluster.node.client import JSON, PATCH, Client, Object, Refusal
 from tests.cluster.node.status import Container, closed_gates, status
 
 PREFIX: Final = "test.bluegreen.dev/"
+_UNITS_S: Final = {"ms": 0.001, "s": 1.0, "m": 60.0, "h": 3600.0}
 
 
 @define(eq=False)
@@ -111,3 +113,8 @@ def script(pod: Object) -> Mapping[str, str]:
     """What a pod's annotations tell this node, without their prefix."""
     annotations = pod["metadata"].get("annotations") or {}
     return {key.removeprefix(PREFIX): value for key, value in annotations.items() if key.startswith(PREFIX)}
+
+
+def duration_s(text: str) -> float:
+    """Seconds in a duration as Go writes it: `1m30s`, `500ms`. (The package's own reader takes a second to import.)"""
+    return sum(float(number) * _UNITS_S[unit] for number, unit in re.findall(r"([\d.]+)(ms|s|m|h)", text))

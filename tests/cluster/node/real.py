@@ -11,15 +11,13 @@ from typing import Any, Final
 
 from attrs import define, evolve, field, frozen
 
+from tests.cluster.node.back_off import BackOff
 from tests.cluster.node.client import Object, Refusal
 from tests.cluster.node.environment import environment, expand
 from tests.cluster.node.pod import Pod
 from tests.cluster.node.probes import Target, verdicts
 from tests.cluster.node.status import Container, now, running, terminated, waiting
 
-BACK_OFF_S: Final = 0.5
-"""Before the second restart (the first is at once); it doubles. Kubelet takes 10 s."""
-BACK_OFF_MAX_S: Final = 30.0
 LAST_GRACE_S: Final = 2.0
 """A process has at least this between SIGTERM and SIGKILL, whatever its preStop hook took, as kubelet gives it."""
 
@@ -92,18 +90,17 @@ class Program:
         await self.pod.remove()
 
     async def _live(self) -> None:
-        delay_s = 0.0
+        back_off = BackOff(self.pod)
+        clock = asyncio.get_running_loop().time
         while True:
+            start_s = clock()
             code = await self._once()
             done = self.pod.policy == "Never" or (self.pod.policy == "OnFailure" and code == 0)
             if done or self.pod.deleted.is_set():
                 return
             last = self._told.state
-            if delay_s:
-                message = f"back-off {delay_s:g}s restarting failed container"
-                await self._tell(state=waiting("CrashLoopBackOff", message), last=last)
-            await asyncio.sleep(delay_s)
-            delay_s = min(max(BACK_OFF_S, delay_s * 2), BACK_OFF_MAX_S)
+            if delay_s := back_off.next_s(clock() - start_s):
+                await asyncio.gather(self._tell(state=back_off.state(), last=last), asyncio.sleep(delay_s))
             self._told = evolve(self._told, last=last, restarts=self._told.restarts + 1)
 
     async def _once(self) -> int:
