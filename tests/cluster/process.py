@@ -101,3 +101,14 @@ def answers(url: str) -> int:
         connection.request("GET", server.path or "/")
         return connection.getresponse().status
     return 0
+
+
+def mentioned(word: str) -> list[str]:
+    """The command lines of all processes in which this word is."""
+    found = list[str]()
+    for path in Path("/proc").glob("[0-9]*/cmdline"):
+        try:
+            found += [text] if word in (text := path.read_text().replace("\0", " ")) else []
+        except OSError:  # it has just ended
+            continue
+    return found

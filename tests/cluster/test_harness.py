@@ -17,7 +17,7 @@ import pytest
 
 from tests.cluster.cache import Missing, kept, once
 from tests.cluster.network import NODE, Network, new_network
-from tests.cluster.process import Processes
+from tests.cluster.process import Processes, mentioned
 from tests.cluster.programs import MODULES, find, on_path
 from tests.cluster.skipping import skipping
 from tests.support.waiting import until_blocking
@@ -46,17 +46,6 @@ def python(*arguments: str) -> Generator[tuple[subprocess.Popen[str], IO[str]]]:
             yield process, process.stdout
         finally:
             process.kill()
-
-
-def mentioned(word: str) -> list[str]:
-    """The command lines of all processes in which this word is."""
-    found = list[str]()
-    for path in Path("/proc").glob("[0-9]*/cmdline"):
-        try:
-            found += [text] if word in (text := path.read_text().replace("\0", " ")) else []
-        except OSError:  # it has just ended
-            continue
-    return found
 
 
 def test_a_program_that_ends_early_tells_why(network: Network, tmp_path: Path) -> None:

@@ -4,7 +4,7 @@ The header `X-Received` has the request's path, and the value of its header `X-T
 
     python server.py REVISION [finish]
 
-listens on port 8080 of `POD_IP`. SIGTERM ends it at once, as it ends most programs; with `finish` it takes no more
+listens on port 8080 of `POD_IP`. SIGTERM ends it at once, as it ends many programs; with `finish` it takes no more
 connections then, and lets go of its clients first: each is told with its next answer that the connection closes.
 """
 
@@ -56,8 +56,8 @@ class Server:
 async def main(revision: str, how: str = "exit") -> None:
     """Serves until SIGTERM."""
     server, told = Server(revision), asyncio.Event()
-    if how == "finish":
-        asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, told.set)
+    leave = told.set if how == "finish" else lambda: os._exit(143)  # without a handler, PID 1 ignores the signal
+    asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, leave)
     listening = await asyncio.start_server(server.serve, os.environ["POD_IP"], PORT)
     await told.wait()
     server.stopping = True

@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 import yaml
 
+from tests.backends.kubernetes.jobs.support import SLEEPS
 from tests.cli.support import BLUEGREEN, environment, read_until
 from tests.cluster.cluster import Cluster
 
@@ -23,7 +24,7 @@ def shop(tmp_path: Path) -> Callable[..., str]:
     """Writes the manifest of a rollout whose pods say a word and are ready at once, and returns its path."""
 
     def write(image: str, **strategy: Any) -> str:
-        command = ["sh", "-c", f"echo here is {image}; exec sleep 600"]
+        command = ["sh", "-c", f"echo here is {image}; {SLEEPS}"]
         container = {"name": "shop", "image": image, "command": command, "ports": [{"containerPort": 8080}]}
         runs = {"test.bluegreen.dev/run": "true"}
         spec = {

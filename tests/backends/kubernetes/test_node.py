@@ -18,8 +18,10 @@ from aiohttp import ClientError, ClientSession, TCPConnector
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import NotFound
 from bluegreen.backends.kubernetes.client.kinds import ENDPOINT_SLICE, JOB, POD, REPLICA_SET, SERVICE, Object
+from tests.backends.kubernetes.jobs.support import SLEEPS
 from tests.cluster.node.back_off import BackOff
 from tests.cluster.node.pod import Pod
+from tests.cluster.process import mentioned
 from tests.support.waiting import WITHIN_S, until
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster]
@@ -230,7 +232,7 @@ async def test_a_process_whose_liveness_fails_is_replaced(seen: Seen, tmp_path: 
     alive = tmp_path / "alive"
     probe = {"exec": {"command": ["test", "-e", str(alive)]}, "periodSeconds": 1, "failureThreshold": 1}
     container = {
-        "command": ["sh", "-c", f"touch {alive}; exec sleep 60"],
+        "command": ["sh", "-c", f"touch {alive}; {SLEEPS}"],
         "readinessProbe": probe,
         "livenessProbe": probe | {"initialDelaySeconds": 1},
     }
@@ -245,15 +247,31 @@ async def test_a_process_whose_liveness_fails_is_replaced(seen: Seen, tmp_path: 
     await until(replaced)
 
 
+@pytest.mark.parametrize(("trap", "code"), [(":", 137), ("trap 'exit 7' TERM", 7)], ids=["no handler", "handler"])
+async def test_the_command_is_pid_1(seen: Seen, trap: str, code: int) -> None:
+    seconds = f"6{time.time_ns() % 10**9}"
+    container = APP | {"command": ["sh", "-c", f"[ $$ = 1 ] || exit; {trap}; setsid sleep {seconds} & wait"]}
+    body = pod(container, {"terminationGracePeriodSeconds": 3 if code == 137 else 600}, run="true")
+    body["metadata"]["finalizers"] = ["test.bluegreen.dev/held"]  # keeps the final status readable
+    await create(seen, "shop", body)
+    await until(lambda: f"sleep {seconds} " in mentioned(seconds))
+    start_s = time.monotonic()
+    await seen.api.delete(POD, seen.namespace, "shop")
+    ended = await until(lambda: seen.pod("shop"), holds=lambda pod: pod["status"]["phase"] == "Failed")
+    assert code != 137 or time.monotonic() - start_s >= 3
+    await seen.api.patch(POD, seen.namespace, "shop", {"metadata": {"finalizers": None}})
+    assert ended["status"]["containerStatuses"][0]["state"]["terminated"]["exitCode"] == code
+    await until(lambda: not mentioned(seconds))
+
+
 NODE = """\
-import asyncio, pathlib
+import asyncio, pathlib, sys
 from tests.cluster.node.probes import Target
 from tests.cluster.node.real import Process
 
 async def main():
-    target = Target({"command": ["sleep", "60"]}, "127.0.0.1", {"PATH": "/usr/bin:/bin"})
-    started = await Process.start(target, pathlib.Path("/dev/null"))
-    print(started.process.pid, flush=True)
+    target = Target({"command": ["sleep", sys.argv[1]]}, "127.0.0.1", {"PATH": "/usr/bin:/bin"})
+    await Process.start(target, pathlib.Path("/dev/null"))
     await asyncio.sleep(60)
 
 asyncio.run(main())
@@ -261,21 +279,8 @@ asyncio.run(main())
 
 
 async def test_a_process_dies_with_the_node() -> None:
-    with subprocess.Popen([sys.executable, "-c", NODE], stdout=subprocess.PIPE, text=True) as node:
-        assert node.stdout
-        running = Path("/proc", node.stdout.readline().strip(), "cmdline")
-
-        async def runs() -> bool:
-            # Before that it is setpriv, which has the word among its arguments, and has yet to tie it to the node.
-            return running.read_bytes().startswith(b"sleep")
-
-        await until(runs)
+    seconds = f"6{time.time_ns() % 10**9}"
+    with subprocess.Popen([sys.executable, "-c", NODE, seconds]) as node:
+        await until(lambda: f"sleep {seconds} " in mentioned(seconds))
         node.kill()
-
-    async def gone() -> bool:
-        try:
-            return not running.read_bytes()  # nobody may have reaped it yet
-        except (FileNotFoundError, ProcessLookupError):
-            return True
-
-    await until(gone)
+    await until(lambda: not mentioned(seconds))

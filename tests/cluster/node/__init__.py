@@ -13,4 +13,8 @@ annotations say, all of them under `test.bluegreen.dev/`; they may change while 
 
 A container that exits is restarted at once the first time. Then it waits in CrashLoopBackOff for 10, 20, 40 s and so
 on, up to 5 minutes. Between crashes it is ready like any other, so pods that start together fail and return together.
+
+A command that really runs is PID 1 of its own PID namespace, and nothing that it starts outlives it. Without a handler
+it ignores SIGTERM, and is killed with exit code 137 after the grace period (at least 2 s). To keep a test quick, give
+the command a handler or the pod a short `terminationGracePeriodSeconds`. Probes and hooks run outside that namespace.
 """

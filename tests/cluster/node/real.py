@@ -24,10 +24,14 @@ LAST_GRACE_S: Final = 2.0
 
 @frozen
 class Process:
-    """The process of a container, in a group of its own; it dies with this program."""
+    """The command of a container, as PID 1 of its own namespace; it dies with this program.
+
+    The kernel drops each signal that PID 1 does not handle, except SIGKILL, and kills the namespace when PID 1 ends.
+    """
 
     target: Target
     process: asyncio.subprocess.Process
+    """`unshare`, which is the parent of the command and exits with its code."""
 
     @staticmethod
     async def start(target: Target, log: Path) -> Process:
@@ -35,7 +39,8 @@ class Process:
         argv = [expand(one, target.env) for key in ("command", "args") for one in target.spec.get(key, ())]
         with log.open("ab") as output:
             process = await asyncio.create_subprocess_exec(
-                *("setpriv", "--pdeathsig", "KILL", "--", *argv),
+                *("setpriv", "--pdeathsig", "KILL", "--"),
+                *("unshare", "--pid", "--fork", "--kill-child", "--mount-proc", "--", *argv),
                 env=target.env,
                 cwd=target.spec.get("workingDir"),
                 stdin=asyncio.subprocess.DEVNULL,
@@ -51,8 +56,9 @@ class Process:
         end = clock() + grace_s
         if hook := self.target.spec.get("lifecycle", {}).get("preStop"):
             await self.target.perform(hook, grace_s)
-        with suppress(ProcessLookupError):
-            self.process.terminate()
+        with suppress(FileNotFoundError, ProcessLookupError):  # `unshare` does not pass signals on
+            for child in Path(f"/proc/{self.process.pid}/task/{self.process.pid}/children").read_text().split():
+                os.kill(int(child), signal.SIGTERM)
         with suppress(TimeoutError):
             async with asyncio.timeout(max(end - clock(), LAST_GRACE_S)):
                 await self.process.wait()

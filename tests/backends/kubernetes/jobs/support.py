@@ -8,6 +8,8 @@ from typing import Any
 from bluegreen.core.spec import BlueGreen, Rollout
 
 RUNS = {"test.bluegreen.dev/run": "true"}
+SLEEPS = "trap 'exit 143' TERM; sleep 600 & wait"
+"""A line of shell that runs until SIGTERM. A plain `sleep` would ignore that signal, because it is PID 1."""
 
 
 def rollout_in(namespace: str, name: str = "shop", **more: Any) -> Rollout:
@@ -18,7 +20,8 @@ def rollout_in(namespace: str, name: str = "shop", **more: Any) -> Rollout:
 def job(script: str, *, does: Mapping[str, str] = RUNS, env: Any = (), **spec: Any) -> dict[str, Any]:
     """A Job that runs a line of shell. `does` tells the node what to do instead."""
     container = {"name": "step", "image": "shop:v2", "command": ["sh", "-c", script], "env": list(env)}
-    template = {"metadata": {"annotations": dict(does)}, "spec": {"containers": [container]}}
+    pod = {"containers": [container], "terminationGracePeriodSeconds": 2}  # SIGTERM may arrive before a trap is set
+    template = {"metadata": {"annotations": dict(does)}, "spec": pod}
     return {"spec": {"template": template, **spec}}
 
 

@@ -19,7 +19,7 @@ from bluegreen.core.snapshot import Key, Outcome
 from bluegreen.core.spec import JSON, Metric, RevisionId
 from bluegreen.errors import PermanentBackendError
 from bluegreen.testing.conformance import metrics
-from tests.backends.kubernetes.jobs.support import job, rollout_in
+from tests.backends.kubernetes.jobs.support import SLEEPS, job, rollout_in
 from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster]
@@ -90,7 +90,7 @@ async def test_the_result_has_the_exit_code_and_a_failed_job_fails(api: Api, cac
         job("true"),
         job("""echo '{"exitCode": 7}'"""),
         job("""echo '{"exitCode": 0, "succeeded": true, "failed": false}'; exit 4"""),
-        job("exec sleep 600", activeDeadlineSeconds=1),
+        job(SLEEPS, activeDeadlineSeconds=1),
     )
     results = await asyncio.gather(*map(JobMetric(api, caches, rollout_in(namespace)).measure, queries))
     assert [result["exitCode"] for result in results[:3]] == [0, 7, 4]
@@ -138,7 +138,7 @@ async def test_where_there_is_no_cluster_a_query_is_checked_and_not_measured() -
 
 
 async def test_a_measurement_that_nobody_waits_for_leaves_no_job(api: Api, caches: Informers, namespace: str) -> None:
-    measuring = asyncio.create_task(JobMetric(api, caches, rollout_in(namespace)).measure(job("exec sleep 600")))
+    measuring = asyncio.create_task(JobMetric(api, caches, rollout_in(namespace)).measure(job(SLEEPS)))
     await until(lambda: api.list(JOB, namespace), holds=lambda listing: listing[0])
     measuring.cancel()
     await asyncio.wait([measuring])

@@ -1,7 +1,6 @@
 """Hooks as Jobs of a real cluster: begun once, found again, and told how they ended."""
 
 import asyncio
-import shlex
 from collections.abc import AsyncGenerator, Mapping
 from contextlib import asynccontextmanager
 from pathlib import Path
@@ -21,7 +20,8 @@ from bluegreen.core.spec import Hook, HookPoint, RevisionId, Rollout, RolloutPol
 from bluegreen.errors import BackendError, PermanentBackendError, RolloutDegraded
 from bluegreen.ports import Hooks
 from bluegreen.testing.conformance import hooks
-from tests.backends.kubernetes.jobs.support import job, marking, rollout_in, times_run
+from tests.backends.kubernetes.jobs.support import SLEEPS, job, marking, rollout_in, times_run
+from tests.cluster.process import mentioned
 from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster]
@@ -45,11 +45,10 @@ def case(api: Api, caches: Informers, rollout: Rollout, where: Path) -> hooks.Ho
     """Jobs whose commands run on this machine."""
 
     def endless(mark: str) -> Mapping[str, Any]:
-        return hook(f"echo $$ > {shlex.quote(str(where / f'{mark}.pid'))}; exec sleep 600")
+        return hook(f"{SLEEPS} # {where / mark}.")
 
     def runs(mark: str) -> bool:
-        text = (where / f"{mark}.pid").read_text() if (where / f"{mark}.pid").exists() else ""
-        return bool(text) and Path(f"/proc/{text.strip()}/stat").exists()
+        return bool(mentioned(f"# {where / mark}."))
 
     async def reopened() -> Hooks:
         return Jobs(api, caches, rollout)
@@ -66,7 +65,7 @@ def case(api: Api, caches: Informers, rollout: Rollout, where: Path) -> hooks.Ho
             runs=runs,
             failing={
                 "a program that fails": hook("echo no such table; exit 3"),
-                "a program that takes too long": hook("exec sleep 600", activeDeadlineSeconds=1),
+                "a program that takes too long": hook(SLEEPS, activeDeadlineSeconds=1),
             },
             wrong={
                 "a Job without containers": {"kind": "job", "spec": {"template": {}}},
@@ -145,7 +144,7 @@ async def test_a_step_that_was_cancelled_is_not_begun_by_who_comes_late(
     api: Api, caches: Informers, namespace: str, tmp_path: Path
 ) -> None:
     jobs, late = (Jobs(api, caches, rollout_in(namespace)) for _ in range(2))
-    await jobs.start(KEY, hook("exec sleep 600"))
+    await jobs.start(KEY, hook(SLEEPS))
     await jobs.cancel(KEY)
     await late.start(KEY, hook(marking(tmp_path / "ran")))
     ended = await outcome(late)
