@@ -5,7 +5,9 @@ from __future__ import annotations
 import asyncio
 import subprocess
 import sys
-from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping
+import time
+from collections.abc import AsyncGenerator, Mapping
+from contextlib import aclosing
 from datetime import datetime, timedelta
 from pathlib import Path
 from typing import Any
@@ -16,6 +18,11 @@ from aiohttp import ClientError, ClientSession, TCPConnector
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import NotFound
 from bluegreen.backends.kubernetes.client.kinds import ENDPOINT_SLICE, JOB, POD, REPLICA_SET, SERVICE, Object
+from tests.backends.kubernetes.jobs.support import SLEEPS
+from tests.cluster.node.back_off import BackOff
+from tests.cluster.node.pod import Pod
+from tests.cluster.process import mentioned
+from tests.support.waiting import WITHIN_S, until
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster]
 
@@ -37,14 +44,6 @@ def pod(container: Mapping[str, Any] = APP, spec: Mapping[str, Any] | None = Non
     """A pod, or the template of one."""
     meta = {"labels": {"app": "shop"}, "annotations": script(**annotations)}
     return {"metadata": meta, "spec": {"containers": [container], **(spec or {})}}
-
-
-async def until(look: Callable[[], Awaitable[Any]], within_s: float = 60) -> Any:
-    """What a look returns, once that is something."""
-    async with asyncio.timeout(within_s):
-        while not (found := await look()):
-            await asyncio.sleep(0.05)
-    return found
 
 
 def conditions(pod: Object) -> Mapping[str, str]:
@@ -100,11 +99,8 @@ async def test_a_replica_set_is_available_and_its_service_has_every_address(seen
         found = await seen.api.get(REPLICA_SET, seen.namespace, "shop")
         return bool(found["status"].get("availableReplicas") == 20)
 
-    async def everywhere() -> bool:
-        return sum(one["ready"] for one in (await seen.endpoints()).values()) == 20
-
     await until(available)
-    await until(everywhere)
+    await until(seen.endpoints, holds=lambda endpoints: sum(one["ready"] for one in endpoints.values()) == 20)
 
 
 async def test_a_pod_falls_ill_and_recovers_as_its_annotations_say(seen: Seen) -> None:
@@ -122,20 +118,43 @@ async def test_a_pod_falls_ill_and_recovers_as_its_annotations_say(seen: Seen) -
     assert well["status"]["containerStatuses"][0]["restartCount"] >= 1
 
 
+@pytest.mark.parametrize("annotations", [{"crash_after": "1s"}, {"run": "true"}], ids=["status only", "real"])
+async def test_a_crashing_pod_is_ready_between_crashes(seen: Seen, annotations: dict[str, str]) -> None:
+    _, version = await seen.api.list(POD, seen.namespace)
+    start_s = time.monotonic()
+    container = APP | {"command": ["sh", "-c", "sleep 1; exit 1"]}
+    await create(seen, "shop", pod(container, back_off="500ms", **annotations))
+    history = []
+    async with asyncio.timeout(WITHIN_S), aclosing(seen.api.watch(POD, seen.namespace, version)) as changes:
+        while not history or history[-1][0] < 3:
+            _, body = await anext(changes)
+            for status in body.get("status", {}).get("containerStatuses", ()):
+                ((state, details),) = status["state"].items()
+                state = details.get("message", state).partition(" restarting failed container=app pod=shop_")[0]
+                last_code = status["lastState"].get("terminated", {}).get("exitCode")
+                history.append((status["restartCount"], state, conditions(body)["Ready"], last_code))
+    assert history == [
+        *[(0, "running", "True", None), (0, "terminated", "False", None)],
+        *[(1, "running", "True", 1), (1, "terminated", "False", 1), (1, "back-off 0.5s", "False", 1)],
+        *[(2, "running", "True", 1), (2, "terminated", "False", 1), (2, "back-off 1s", "False", 1)],
+        (3, "running", "True", 1),
+    ]
+    assert time.monotonic() - start_s >= 3 * 1 + 0.5 + 1
+
+
+def test_the_back_off_has_the_delays_of_a_kubelet() -> None:
+    back_off = BackOff(Pod(None, pod(), "node", "host"))
+    assert [back_off.next_s(ran_s=12) for _ in range(8)] == [0, 10, 20, 40, 80, 160, 300, 300]
+    assert [back_off.next_s(ran_s) for ran_s in (601, 12)] == [0, 10]
+
+
 async def test_a_pod_that_is_not_ready_says_why(seen: Seen) -> None:
     for fate in ("image-pull", "never-ready", "unschedulable"):
         await create(seen, fate, pod(fate=fate))
     await create(seen, "slow", pod(ready_after="2s"))
     await create(seen, "slower", pod(ready_after="1h"))  # a busy machine may let two seconds pass unseen
-
-    async def pulls() -> bool:
-        return why(await seen.pod("image-pull")) == "ImagePullBackOff"
-
-    async def waits() -> bool:
-        return conditions(await seen.pod("unschedulable")).get("PodScheduled") == "False"
-
-    await until(pulls)
-    await until(waits)
+    await until(lambda: seen.pod("image-pull"), holds=lambda pod: why(pod) == "ImagePullBackOff")
+    await until(lambda: seen.pod("unschedulable"), holds=lambda pod: conditions(pod).get("PodScheduled") == "False")
     slow = (await until(lambda: seen.ready("slow")))["status"]
     since = next(one["lastTransitionTime"] for one in slow["conditions"] if one["type"] == "Ready")
     assert datetime.fromisoformat(since) - datetime.fromisoformat(slow["startTime"]) >= timedelta(seconds=1)
@@ -213,7 +232,7 @@ async def test_a_process_whose_liveness_fails_is_replaced(seen: Seen, tmp_path: 
     alive = tmp_path / "alive"
     probe = {"exec": {"command": ["test", "-e", str(alive)]}, "periodSeconds": 1, "failureThreshold": 1}
     container = {
-        "command": ["sh", "-c", f"touch {alive}; exec sleep 60"],
+        "command": ["sh", "-c", f"touch {alive}; {SLEEPS}"],
         "readinessProbe": probe,
         "livenessProbe": probe | {"initialDelaySeconds": 1},
     }
@@ -228,15 +247,31 @@ async def test_a_process_whose_liveness_fails_is_replaced(seen: Seen, tmp_path: 
     await until(replaced)
 
 
+@pytest.mark.parametrize(("trap", "code"), [(":", 137), ("trap 'exit 7' TERM", 7)], ids=["no handler", "handler"])
+async def test_the_command_is_pid_1(seen: Seen, trap: str, code: int) -> None:
+    seconds = f"6{time.time_ns() % 10**9}"
+    container = APP | {"command": ["sh", "-c", f"[ $$ = 1 ] || exit; {trap}; setsid sleep {seconds} & wait"]}
+    body = pod(container, {"terminationGracePeriodSeconds": 3 if code == 137 else 600}, run="true")
+    body["metadata"]["finalizers"] = ["test.bluegreen.dev/held"]  # keeps the final status readable
+    await create(seen, "shop", body)
+    await until(lambda: f"sleep {seconds} " in mentioned(seconds))
+    start_s = time.monotonic()
+    await seen.api.delete(POD, seen.namespace, "shop")
+    ended = await until(lambda: seen.pod("shop"), holds=lambda pod: pod["status"]["phase"] == "Failed")
+    assert code != 137 or time.monotonic() - start_s >= 3
+    await seen.api.patch(POD, seen.namespace, "shop", {"metadata": {"finalizers": None}})
+    assert ended["status"]["containerStatuses"][0]["state"]["terminated"]["exitCode"] == code
+    await until(lambda: not mentioned(seconds))
+
+
 NODE = """\
-import asyncio, pathlib
+import asyncio, pathlib, sys
 from tests.cluster.node.probes import Target
 from tests.cluster.node.real import Process
 
 async def main():
-    target = Target({"command": ["sleep", "60"]}, "127.0.0.1", {"PATH": "/usr/bin:/bin"})
-    started = await Process.start(target, pathlib.Path("/dev/null"))
-    print(started.process.pid, flush=True)
+    target = Target({"command": ["sleep", sys.argv[1]]}, "127.0.0.1", {"PATH": "/usr/bin:/bin"})
+    await Process.start(target, pathlib.Path("/dev/null"))
     await asyncio.sleep(60)
 
 asyncio.run(main())
@@ -244,21 +279,8 @@ asyncio.run(main())
 
 
 async def test_a_process_dies_with_the_node() -> None:
-    with subprocess.Popen([sys.executable, "-c", NODE], stdout=subprocess.PIPE, text=True) as node:
-        assert node.stdout
-        running = Path("/proc", node.stdout.readline().strip(), "cmdline")
-
-        async def runs() -> bool:
-            # Before that it is setpriv, which has the word among its arguments, and has yet to tie it to the node.
-            return running.read_bytes().startswith(b"sleep")
-
-        await until(runs)
+    seconds = f"6{time.time_ns() % 10**9}"
+    with subprocess.Popen([sys.executable, "-c", NODE, seconds]) as node:
+        await until(lambda: f"sleep {seconds} " in mentioned(seconds))
         node.kill()
-
-    async def gone() -> bool:
-        try:
-            return not running.read_bytes()  # nobody may have reaped it yet
-        except (FileNotFoundError, ProcessLookupError):
-            return True
-
-    await until(gone)
+    await until(lambda: not mentioned(seconds))

@@ -11,25 +11,27 @@ from typing import Any, Final
 
 from attrs import define, evolve, field, frozen
 
+from tests.cluster.node.back_off import BackOff
 from tests.cluster.node.client import Object, Refusal
 from tests.cluster.node.environment import environment, expand
 from tests.cluster.node.pod import Pod
 from tests.cluster.node.probes import Target, verdicts
 from tests.cluster.node.status import Container, now, running, terminated, waiting
 
-BACK_OFF_S: Final = 0.5
-"""Before the second restart (the first is at once); it doubles. Kubelet takes 10 s."""
-BACK_OFF_MAX_S: Final = 30.0
 LAST_GRACE_S: Final = 2.0
 """A process has at least this between SIGTERM and SIGKILL, whatever its preStop hook took, as kubelet gives it."""
 
 
 @frozen
 class Process:
-    """The process of a container, in a group of its own; it dies with this program."""
+    """The command of a container, as PID 1 of its own namespace; it dies with this program.
+
+    The kernel drops each signal that PID 1 does not handle, except SIGKILL, and kills the namespace when PID 1 ends.
+    """
 
     target: Target
     process: asyncio.subprocess.Process
+    """`unshare`, which is the parent of the command and exits with its code."""
 
     @staticmethod
     async def start(target: Target, log: Path) -> Process:
@@ -37,7 +39,8 @@ class Process:
         argv = [expand(one, target.env) for key in ("command", "args") for one in target.spec.get(key, ())]
         with log.open("ab") as output:
             process = await asyncio.create_subprocess_exec(
-                *("setpriv", "--pdeathsig", "KILL", "--", *argv),
+                *("setpriv", "--pdeathsig", "KILL", "--"),
+                *("unshare", "--pid", "--fork", "--kill-child", "--mount-proc", "--", *argv),
                 env=target.env,
                 cwd=target.spec.get("workingDir"),
                 stdin=asyncio.subprocess.DEVNULL,
@@ -53,8 +56,9 @@ class Process:
         end = clock() + grace_s
         if hook := self.target.spec.get("lifecycle", {}).get("preStop"):
             await self.target.perform(hook, grace_s)
-        with suppress(ProcessLookupError):
-            self.process.terminate()
+        with suppress(FileNotFoundError, ProcessLookupError):  # `unshare` does not pass signals on
+            for child in Path(f"/proc/{self.process.pid}/task/{self.process.pid}/children").read_text().split():
+                os.kill(int(child), signal.SIGTERM)
         with suppress(TimeoutError):
             async with asyncio.timeout(max(end - clock(), LAST_GRACE_S)):
                 await self.process.wait()
@@ -92,18 +96,17 @@ class Program:
         await self.pod.remove()
 
     async def _live(self) -> None:
-        delay_s = 0.0
+        back_off = BackOff(self.pod)
+        clock = asyncio.get_running_loop().time
         while True:
+            start_s = clock()
             code = await self._once()
             done = self.pod.policy == "Never" or (self.pod.policy == "OnFailure" and code == 0)
             if done or self.pod.deleted.is_set():
                 return
             last = self._told.state
-            if delay_s:
-                message = f"back-off {delay_s:g}s restarting failed container"
-                await self._tell(state=waiting("CrashLoopBackOff", message), last=last)
-            await asyncio.sleep(delay_s)
-            delay_s = min(max(BACK_OFF_S, delay_s * 2), BACK_OFF_MAX_S)
+            if delay_s := back_off.next_s(clock() - start_s):
+                await asyncio.gather(self._tell(state=back_off.state(), last=last), asyncio.sleep(delay_s))
             self._told = evolve(self._told, last=last, restarts=self._told.restarts + 1)
 
     async def _once(self) -> int:

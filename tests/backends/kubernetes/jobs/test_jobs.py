@@ -1,7 +1,6 @@
 """Hooks as Jobs of a real cluster: begun once, found again, and told how they ended."""
 
 import asyncio
-import shlex
 from collections.abc import AsyncGenerator, Mapping
 from contextlib import asynccontextmanager
 from pathlib import Path
@@ -21,8 +20,9 @@ from bluegreen.core.spec import Hook, HookPoint, RevisionId, Rollout, RolloutPol
 from bluegreen.errors import BackendError, PermanentBackendError, RolloutDegraded
 from bluegreen.ports import Hooks
 from bluegreen.testing.conformance import hooks
-from tests.backends.kubernetes.jobs.support import job, marking, rollout_in, times_run
-from tests.backends.kubernetes.shop import eventually
+from tests.backends.kubernetes.jobs.support import SLEEPS, job, marking, rollout_in, times_run
+from tests.cluster.process import mentioned
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster]
 ALONE = "interrupted at any await it stays usable, and a repeat repairs"
@@ -38,21 +38,17 @@ def hook(script: str, **more: Any) -> dict[str, Any]:
 
 async def outcome(of: Hooks, key: Key = KEY) -> Outcome:
     """What becomes of a step that was started."""
-    async with asyncio.timeout(60):
-        while (ended := await of.poll(key)) is None:
-            pass
-    return ended
+    return await until(lambda: of.poll(key), holds=lambda ended: ended is not None)
 
 
 def case(api: Api, caches: Informers, rollout: Rollout, where: Path) -> hooks.HooksCase:
     """Jobs whose commands run on this machine."""
 
     def endless(mark: str) -> Mapping[str, Any]:
-        return hook(f"echo $$ > {shlex.quote(str(where / f'{mark}.pid'))}; exec sleep 600")
+        return hook(f"{SLEEPS} # {where / mark}.")
 
     def runs(mark: str) -> bool:
-        text = (where / f"{mark}.pid").read_text() if (where / f"{mark}.pid").exists() else ""
-        return bool(text) and Path(f"/proc/{text.strip()}/stat").exists()
+        return bool(mentioned(f"# {where / mark}."))
 
     async def reopened() -> Hooks:
         return Jobs(api, caches, rollout)
@@ -69,7 +65,7 @@ def case(api: Api, caches: Informers, rollout: Rollout, where: Path) -> hooks.Ho
             runs=runs,
             failing={
                 "a program that fails": hook("echo no such table; exit 3"),
-                "a program that takes too long": hook("exec sleep 600", activeDeadlineSeconds=1),
+                "a program that takes too long": hook(SLEEPS, activeDeadlineSeconds=1),
             },
             wrong={
                 "a Job without containers": {"kind": "job", "spec": {"template": {}}},
@@ -148,7 +144,7 @@ async def test_a_step_that_was_cancelled_is_not_begun_by_who_comes_late(
     api: Api, caches: Informers, namespace: str, tmp_path: Path
 ) -> None:
     jobs, late = (Jobs(api, caches, rollout_in(namespace)) for _ in range(2))
-    await jobs.start(KEY, hook("exec sleep 600"))
+    await jobs.start(KEY, hook(SLEEPS))
     await jobs.cancel(KEY)
     await late.start(KEY, hook(marking(tmp_path / "ran")))
     ended = await outcome(late)
@@ -186,8 +182,7 @@ async def test_what_cannot_run_is_stopped_and_says_why(
     monkeypatch.setattr(completion, "IMAGE_S", 0)
     jobs = Jobs(api, caches, rollout_in(namespace))
     await jobs.start(KEY, hook("", does={"test.bluegreen.dev/fate": fate}))
-    while not (pods := (await api.list(POD, namespace))[0]):  # a busy cluster takes its time
-        await asyncio.sleep(0.1)
+    pods, _ = await until(lambda: api.list(POD, namespace), holds=lambda listing: listing[0])
     for one in pods:  # which Kubernetes 1.26 and older do not write
         missing = {"metadata": {"labels": {"batch.kubernetes.io/job-name": None}}}
         await api.patch(POD, namespace, one["metadata"]["name"], missing)
@@ -200,7 +195,7 @@ async def test_what_cannot_run_is_stopped_and_says_why(
     async def gone() -> bool:  # the Job ends when the node says that its pod has, which it removes only then
         return (await api.list(POD, namespace))[0] == []
 
-    await eventually(gone)
+    await until(gone)
 
 
 async def test_a_migration_that_fails_starts_nothing(api: Api, caches: Informers, namespace: str) -> None:
