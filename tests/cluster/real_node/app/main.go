@@ -1,0 +1,63 @@
+// The application that the tests release. It listens on port 8080, and answers with the value of REVISION.
+//
+//	FAULT=crash    exit with code 1 before listening
+//	FAULT=errors   become ready, but answer all other requests with status 500
+package main
+
+import (
+	"fmt"
+	"log"
+	"net"
+	"net/http"
+	"os"
+	"os/signal"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+)
+
+func main() {
+	if os.Getenv("FAULT") == "crash" {
+		log.Fatal("cannot reach the database")
+	}
+	var stopping atomic.Bool
+	http.HandleFunc("/ready", func(http.ResponseWriter, *http.Request) {})
+	http.HandleFunc("/", func(response http.ResponseWriter, _ *http.Request) {
+		time.Sleep(50 * time.Millisecond) // so that requests are in flight at any moment
+		if stopping.Load() {
+			response.Header().Set("Connection", "close")
+		}
+		if os.Getenv("FAULT") == "errors" {
+			response.WriteHeader(http.StatusInternalServerError)
+		}
+		fmt.Fprint(response, os.Getenv("REVISION"))
+	})
+
+	var connections sync.WaitGroup
+	server := http.Server{ConnState: func(_ net.Conn, state http.ConnState) {
+		switch state {
+		case http.StateNew:
+			connections.Add(1)
+		case http.StateClosed:
+			connections.Done()
+		}
+	}}
+	listener, err := net.Listen("tcp", ":8080")
+	if err != nil {
+		log.Fatal(err)
+	}
+
+	// After SIGTERM, new connections are refused at once, so a pod that is stopped too early fails requests.
+	// An open connection is closed only after a response that announces it. Server.Shutdown would close idle
+	// connections, and a request that a client sends at that moment would fail whatever the controller does.
+	terminated := make(chan os.Signal, 1)
+	signal.Notify(terminated, syscall.SIGTERM)
+	go func() {
+		<-terminated
+		stopping.Store(true)
+		listener.Close()
+	}()
+	log.Println(server.Serve(listener))
+	connections.Wait()
+}
