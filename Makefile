@@ -55,7 +55,7 @@ searches: stages ## property tests at full size, the safety model, crash drills 
 
 servers: stages ## the tests with metric servers, databases, proxies and a browser, from Debian and conda-forge
 	@.ci/debian
-	@$(BIN)/python -m tests.cluster.conda
+	@$(BIN)/python -m tests.cluster.conda actionlint caddy nginx traefik
 	@$(call stage,servers,-n 4)
 
 programs: $(READY) ## install the test cluster's programs, and build Istio and Argo Rollouts with Go: several minutes, once
@@ -67,8 +67,7 @@ cluster: programs stages ## the tests on a real Kubernetes control plane and Ist
 	@$(call stage,alone,-n 0 $(ON_CLUSTER),$(CLUSTER))
 
 pods: stages ## releases on real pods, with a kubelet and containerd, as root with cgroup v1
-	@.ci/debian
-	@$(call stage,pods,-n 4,$(NODE))
+	@$(call stage,pods,-n 4 --dist load,$(NODE))
 
 nightly: stages ## what CI leaves out: exhaustive variants, new random seeds, the newest Kubernetes (AREA="core cli")
 	@BLUEGREEN_NIGHTLY=1 $(MAKE) --no-print-directory --keep-going --old-file stages searches servers cluster pods manual
