@@ -4,8 +4,7 @@
     .venv/bin/python -m tests.compat.record COMMIT
 
 Run it once per release, as root, before the package changes: it refuses to record code that differs from COMMIT. If the
-package has changed already, run it in a worktree of COMMIT and copy the folder. First update `surface.NAMED` to the
-modules that the release's manual names. Existing files are never overwritten.
+package has changed already, run it in a worktree of COMMIT and copy the folder. No existing file is overwritten.
 
     names.json          public names and their parameters
     commands.json       commands and their options
@@ -79,7 +78,8 @@ def _chart():
 
 
 def _names():
-    return {name: how for place in surface.names() for name, how in surface.described(place).items()}
+    places = surface.names(CHECKOUT / "docs")
+    return {name: how for place in places for name, how in surface.described(place).items()}
 
 
 def _records():

@@ -15,6 +15,7 @@ import yaml
 
 from bluegreen.backends.kubernetes.client import kinds
 from bluegreen.backends.kubernetes.client.api import connect
+from bluegreen.backends.local.proxy import executable
 from bluegreen.controller.install import bluegreen_crds
 from bluegreen.controller.manager import ManagerOptions, run_manager
 from tests.cluster.control_plane import control_plane
@@ -23,6 +24,7 @@ from tests.cluster.network import new_network
 from tests.compat import scenario
 from tests.controller.shop import template
 from tests.controller.world import AT_ONCE, World, beside
+from tests.support.waiting import until
 
 SERVER = """\
 import http.server, os
@@ -45,6 +47,8 @@ STRATEGY = {
     },
 }
 INSTANCE = "recorded"
+NEUTRAL_ENV = {"PATH": "/usr/local/bin:/usr/bin:/bin", "HOME": "/", "LANG": "C.UTF-8"}
+"""A revision stores these variables, so they must be valid on every machine that runs the tests."""
 
 
 def machine():
@@ -59,10 +63,13 @@ def machine():
     with tempfile.TemporaryDirectory() as folder:
         state_dir = Path(folder) / "state"
         options = ["--state-dir", str(state_dir)]
+        caddy = Path(folder) / "caddy"  # The state has this path, which must not show where the checkout is.
+        caddy.symlink_to(executable.choose())
+        env = {**NEUTRAL_ENV, "BLUEGREEN_CADDY": str(caddy)}
         try:
-            _release_until_analysis(_write_manifest(folder, pod, port), port, options)
+            _release_until_analysis(_write_manifest(folder, pod, port), port, options, env)
             scenario.replace_folder(state_dir, folder, scenario.FOLDER)
-            return _archive(state_dir)
+            return archive(state_dir)
         finally:
             scenario.bluegreen("delete", "shop", "--yes", *options)
 
@@ -97,10 +104,17 @@ async def _controller_objects(kubeconfig, namespace):
             shop = await World(api, namespace, INSTANCE).deploy(replicas=2, strategy=STRATEGY)
             await shop.release("v2")
             assert await asyncio.to_thread(server.blocked.wait, 120), "the analysis did not start"
-            await asyncio.sleep(3)  # The controller updates the AnalysisRun object after the record.
+            await until(lambda: _shows_measurements(api, namespace), "the AnalysisRun object has the measurements")
             owned = [kinds.REPLICA_SET, kinds.ANALYSIS_RUN]
             others = [kinds.SERVICE, kinds.ROLLOUT_POLICY, kinds.ANALYSIS_TEMPLATE]
             return await _objects(api, namespace, [kinds.ROLLOUT, *owned, *others])
+
+
+async def _shows_measurements(api, namespace):
+    """Return True once the controller has updated the AnalysisRun object, which it does after the record."""
+    runs, _ = await api.list(kinds.ANALYSIS_RUN, namespace)
+    results = [result for run in runs for result in run.get("status", {}).get("metricResults", ())]
+    return [result.get("successful") for result in results] == [scenario.RECORDED_MEASUREMENTS]
 
 
 async def _objects(api, namespace, wanted_kinds):
@@ -154,11 +168,13 @@ def _release_until_analysis(manifest, port, options, env=None):
                 process.terminate()
 
 
-def _archive(state_dir):
+def archive(folder):
+    """Return the folder as a compressed tar archive."""
+
     def without_owner(member):
-        return member.replace(uid=0, gid=0, uname="", gname="")
+        return member.replace(uid=0, gid=0, uname="", gname="", deep=False)  # A deep copy includes the archive.
 
     content = io.BytesIO()
-    with tarfile.open(fileobj=content, mode="w") as archive:
-        archive.add(state_dir, ".", filter=without_owner)
+    with tarfile.open(fileobj=content, mode="w") as tar:
+        tar.add(folder, ".", filter=without_owner)
     return gzip.compress(content.getvalue(), mtime=0)

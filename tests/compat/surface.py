@@ -6,6 +6,7 @@ It runs with the released version, to write `released/` (see `record.py`), and w
 import importlib
 import inspect
 import pkgutil
+import re
 from datetime import datetime
 from enum import Enum
 from unittest.mock import patch
@@ -16,25 +17,19 @@ import click
 import bluegreen
 from bluegreen import cli
 
-NAMED = """
-actions codec commands errors gates ports record runs snapshot json_values backends.router_context backends.probed
-backends.kubernetes.informer metrics.function metrics.providers controller.controller controller.leader_election
-controller.workqueue engine.events engine.clock testing.virtual_time
-"""
-"""Modules without `__all__` that the manual of the latest release names. Used only to record a release."""
 
-
-def names():
-    """Every `module:name` that a program may import."""
+def names(manual):
+    """Yield each public `module:name`: those in an `__all__`, and those in a `:::` directive in the folder `manual`."""
     yield from (f"bluegreen:{name}" for name in bluegreen.__all__)
     for found in pkgutil.walk_packages(bluegreen.__path__, "bluegreen."):
         short = found.name.removeprefix("bluegreen.")
         if short.startswith(("cli", "_")) or short.endswith("__main__"):
             continue
         module = importlib.import_module(found.name)
-        own = [name for name, one in vars(module).items() if getattr(one, "__module__", "") == found.name]
-        public = [name for name in own if name[0] != "_"] if short in NAMED.split() else []
-        yield from (f"{found.name}:{name}" for name in getattr(module, "__all__", public))
+        yield from (f"{found.name}:{name}" for name in getattr(module, "__all__", ()))
+    for page in manual.rglob("*.md"):
+        directives = re.findall(r"^::: (\S+)\.(\w+)$", page.read_text(), re.MULTILINE)
+        yield from (f"{module}:{name}" for module, name in directives)
 
 
 def parameters(thing):
