@@ -89,6 +89,8 @@ def replace_folder(state_dir, old, new):
     with closing(sqlite3.connect(state_dir / "default.shop" / "state.db", isolation_level=None)) as database:
         database.execute("UPDATE revisions SET folder = ?", (new,))
         database.execute("UPDATE stored SET rollout = replace(rollout, ?, ?)", (old, new))
+        if database.execute("SELECT 1 FROM sqlite_master WHERE name = 'declarations'").fetchall():  # since 09603f7
+            database.execute("UPDATE declarations SET settings = replace(settings, ?, ?)", (old, new))
         database.execute("VACUUM")
 
 

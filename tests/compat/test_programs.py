@@ -5,22 +5,18 @@ import shutil
 import subprocess
 import sys
 import warnings
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
 
+from bluegreen.controller.install import bluegreen_crds
 from tests.compat import surface
 from tests.compat.releases import RELEASED, RELEASES, read_json
 
 HERE = Path(__file__).parent
-NAMES = {release: read_json(release, "names.json") for release in RELEASES}
-PLACES = [(release, place) for release in RELEASES for place in NAMES[release] if "." not in place.partition(":")[2]]
-SLOW_PROGRAMS = {"policy.py", "runtime.py"}
-PROGRAMS = [
-    pytest.param(release, path.name, marks=[pytest.mark.search] if path.name in SLOW_PROGRAMS else [])
-    for release in RELEASES
-    for path in sorted((RELEASED / release / "programs").glob("*.py"))
-]
+PROGRAMS = [(release, path.name) for release in RELEASES for path in sorted(RELEASED.glob(f"{release}/programs/*.py"))]
+NEEDS_CLUSTER = "controller.py"
 
 
 def broken(before, now):
@@ -37,15 +33,17 @@ def broken(before, now):
     return gone + due + ["its parameters have another order"] * (moved and not gone)
 
 
-@pytest.mark.parametrize(("release", "place"), PLACES)
-def test_a_public_name_can_be_used_as_before(release, place):
-    with warnings.catch_warnings():
-        warnings.simplefilter("ignore", DeprecationWarning)
-        now = surface.described(place)
-    for one, how in NAMES[release].items():
-        if one == place or one.startswith(f"{place}."):
-            assert one in now, f"{one} is gone"
-            assert broken(how, now[one]) == [], one
+@pytest.mark.parametrize("release", RELEASES)
+def test_every_public_name_can_be_used_as_before(release):
+    before = read_json(release, "names.json")
+    now = {}
+    for place in before:
+        if "." not in place.partition(":")[2]:  # Members are described with their class.
+            with warnings.catch_warnings(), suppress(ImportError, AttributeError):
+                warnings.simplefilter("ignore", DeprecationWarning)
+                now |= surface.described(place)
+    problems = {name: broken(how, now[name]) if name in now else ["it is gone"] for name, how in before.items()}
+    assert {name: problem for name, problem in problems.items() if problem} == {}
 
 
 @pytest.mark.parametrize("release", RELEASES)
@@ -67,13 +65,29 @@ def test_an_old_place_says_where_the_new_one_is():
 @pytest.mark.search
 @pytest.mark.real
 @pytest.mark.timeout(300)
-@pytest.mark.parametrize(("release", "program"), PROGRAMS)
+@pytest.mark.parametrize(("release", "program"), [entry for entry in PROGRAMS if NEEDS_CLUSTER not in entry])
 def test_a_program_from_the_released_manual_runs(release, program, tmp_path):
+    run_program(release, program, tmp_path)
+
+
+@pytest.mark.cluster
+@pytest.mark.real
+@pytest.mark.timeout(400)
+@pytest.mark.parametrize(("release", "program"), [entry for entry in PROGRAMS if NEEDS_CLUSTER in entry])
+def test_a_program_from_the_released_manual_runs_in_a_cluster(release, program, tmp_path, cluster, namespace):
+    cluster.define(bluegreen_crds())
+    run_program(release, program, tmp_path, KUBECONFIG=str(cluster.kubeconfig), NAMESPACE=namespace)
+
+
+def run_program(release, program, tmp_path, **variables):
+    """Run a copy of a recorded program with pytest, with these additional environment variables."""
     shutil.copytree(RELEASED / release / "programs", tmp_path, dirs_exist_ok=True)
     command = [sys.executable, "-m", "pytest", "-q", "-c", "/dev/null", "-p", "no:cacheprovider", program]
     command += ["-o", "asyncio_mode=auto", "-o", "asyncio_default_fixture_loop_scope=function"]
     # `site` holds a program's own modules and the metadata of its entry points.
-    env = {**os.environ, "PYTHONPATH": os.pathsep.join([str(HERE.parents[1]), str(tmp_path / "site")])}
+    env = {**os.environ, **variables, "PYTHONPATH": os.pathsep.join([str(HERE.parents[1]), str(tmp_path / "site")])}
+    # Without its cache, Hypothesis first parses the whole package to find constants.
+    env.setdefault("HYPOTHESIS_STORAGE_DIRECTORY", str(HERE.parents[1] / ".hypothesis"))
     run = subprocess.run(command, cwd=tmp_path, env=env, capture_output=True, text=True, check=False)
     assert run.returncode == 0, run.stdout[-5000:]
 

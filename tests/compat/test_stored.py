@@ -1,5 +1,6 @@
 """Data stored by a released version loads completely, keeps its meaning, and its release continues."""
 
+import copy
 import json
 import sqlite3
 import tarfile
@@ -34,7 +35,10 @@ def test_a_stored_record_means_what_it_meant(example):
 
 @pytest.mark.parametrize("example", examples("manifests.json.gz"))
 def test_a_stored_rollout_and_its_manifest_mean_what_they_meant(example):
-    assert surface.lost(example["means"], surface.whole(codec.load_rollout(example["stored"]))) == []
+    stored = copy.deepcopy(example["means"])
+    for service in stored["services"]:
+        service.pop("manifest", None)  # It is used only to create the Service, and is never stored.
+    assert surface.lost(stored, surface.whole(codec.load_rollout(example["stored"]))) == []
     assert surface.lost(example["means"], surface.whole(load(example["manifest"]))) == []
 
 
