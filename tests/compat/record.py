@@ -12,10 +12,13 @@ package has changed already, run it in a worktree of COMMIT and copy the folder.
     manifests.json.gz   manifests, their stored rollouts, and the values that both load as
     machine.tar.gz      the state directory of one machine in mid-release (see `scenario.py`)
     cluster.json        the objects of the controller and of the command in mid-release
+    situations.json     releases stopped in many situations (see `situations.py`): what each means, and how it continues
+    situations.tar.gz   their states, each in a state directory, in a ConfigMap and in a Rollout's status
     chart.tgz           the Helm chart
 
 `programs/` is not generated. It holds pytest files that use the release as its manual describes. They must not depend
-on the wording of messages.
+on the wording of messages, on a known fault, or on an exact value from a seeded simulation. A program named
+`controller.py` gets a test cluster.
 """
 
 import argparse
@@ -33,7 +36,7 @@ from bluegreen.manifests import load
 from bluegreen.testing import soak
 from bluegreen.testing.strategies import manifests
 from tests.cluster import programs
-from tests.compat import record_state, surface
+from tests.compat import record_situations, record_state, surface
 from tests.compat.releases import RELEASED
 
 CHECKOUT = Path(bluegreen.__file__).parents[1]
@@ -49,6 +52,8 @@ def main():
         "manifests.json.gz": _manifests,
         "machine.tar.gz": record_state.machine,
         "cluster.json": record_state.cluster,
+        "situations.json": record_situations.descriptions,
+        "situations.tar.gz": record_situations.stored_states,
         "chart.tgz": _chart,
     }
     parser = argparse.ArgumentParser(prog="python -m tests.compat.record", description="Record a released commit.")

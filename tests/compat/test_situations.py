@@ -1,0 +1,80 @@
+"""A release that was stopped in any situation opens completely from every place, and continues to the same result.
+
+`situations.json` of a release says what each state means and how it continues. `situations.tar.gz` has the states.
+"""
+
+import copy
+import json
+import tarfile
+
+import pytest
+
+from bluegreen.testing import virtual_time
+from tests.compat import stores, surface
+from tests.compat.releases import RELEASED, read_json
+from tests.compat.simulation import Simulation
+
+RECORDINGS = {
+    path.parent.name: read_json(path.parent.name, path.name) for path in sorted(RELEASED.glob("*/situations.json"))
+}
+STATES = [
+    (release, name, place)
+    for release, recording in RECORDINGS.items()
+    for name, situation in recording["situations"].items()
+    for place in situation["places"]
+]
+
+
+@pytest.fixture(scope="module")
+def unpacked(tmp_path_factory):
+    """A folder with the stored states, by release and then by situation."""
+    folder = tmp_path_factory.mktemp("situations")
+    for release in RECORDINGS:
+        with tarfile.open(RELEASED / release / "situations.tar.gz") as archive:
+            archive.extraction_filter = lambda member, _: member.replace(uid=None, gid=None, deep=False)
+            archive.extractall(folder / release)
+    return folder
+
+
+def note_kind(entry):
+    """Return the name of a note in a schema 1 record, without the revision that some names end with."""
+    name = entry["name"]
+    return next((prefix for prefix in ("time/retained/", "unserved/") if name.startswith(prefix)), name)
+
+
+def approval_kind(entry):
+    """Return what an entry in the `approvals` of a schema 1 record stands for."""
+    if entry["gate"].startswith("approver/"):
+        return "withdrawn" if entry.get("again") else "verified"
+    return "rerun" if entry.get("again") else "operator"
+
+
+@pytest.mark.parametrize("place", stores.PLACES)
+@pytest.mark.parametrize("release", RECORDINGS)
+def test_every_note_phase_and_approval_is_recorded(release, place, unpacked):
+    recording = RECORDINGS[release]
+    names = [name for name, situation in recording["situations"].items() if place in situation["places"]]
+    records = [stores.raw_record(unpacked / release / name, place) for name in names]
+    notes = [entry for record in records for entry in record["layers"] if not stores.is_route(entry["name"])]
+    approvals = [entry for record in records for entry in record.get("approvals", ())]
+    assert {note_kind(entry) for entry in notes if entry.get("on")} == set(recording["notes"])
+    assert {record["phase"]["phase"] for record in records} == set(recording["phases"])
+    assert {approval_kind(entry) for entry in approvals} == set(recording["approvals"][place])
+
+
+@pytest.mark.parametrize(("release", "name", "place"), STATES)
+def test_a_stopped_release_opens_and_continues(release, name, place, unpacked):
+    situation = RECORDINGS[release]["situations"][name]
+    folder = unpacked / release / name
+
+    async def open_and_continue():
+        stored = await stores.load(folder, place)
+        fields = json.loads((folder / f"{place}.fields.json").read_text())
+        assert surface.lost(fields, stores.public_fields(stored)) == []
+        simulation = await Simulation.restore(stored.rollout, stored.record, copy.deepcopy(situation["environment"]))
+        assert simulation.standing() == situation["standing"]
+        for part in situation["continuation"]:
+            result = await simulation.play(part["steps"])
+            assert result == part["result"], f"{situation['meaning']} Steps: {part['steps']}"
+
+    virtual_time.run(open_and_continue())
