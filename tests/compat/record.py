@@ -4,8 +4,7 @@
     .venv/bin/python -m tests.compat.record COMMIT
 
 Run it once per release, as root, before the package changes: it refuses to record code that differs from COMMIT. If the
-package has changed already, run it in a worktree of COMMIT and copy the folder. First update `surface.NAMED` to the
-modules that the release's manual names. Existing files are never overwritten.
+package has changed already, run it in a worktree of COMMIT and copy the folder. No existing file is overwritten.
 
     names.json          public names and their parameters
     commands.json       commands and their options
@@ -13,10 +12,13 @@ modules that the release's manual names. Existing files are never overwritten.
     manifests.json.gz   manifests, their stored rollouts, and the values that both load as
     machine.tar.gz      the state directory of one machine in mid-release (see `scenario.py`)
     cluster.json        the objects of the controller and of the command in mid-release
+    situations.json     releases stopped in many situations (see `situations.py`): what each means, and how it continues
+    situations.tar.gz   their states, each in a state directory, in a ConfigMap and in a Rollout's status
     chart.tgz           the Helm chart
 
 `programs/` is not generated. It holds pytest files that use the release as its manual describes. They must not depend
-on the wording of messages.
+on the wording of messages, on a known fault, or on an exact value from a seeded simulation. A program named
+`controller.py` gets a test cluster.
 """
 
 import argparse
@@ -34,7 +36,7 @@ from bluegreen.manifests import load
 from bluegreen.testing import soak
 from bluegreen.testing.strategies import manifests
 from tests.cluster import programs
-from tests.compat import record_state, surface
+from tests.compat import record_situations, record_state, surface
 from tests.compat.releases import RELEASED
 
 CHECKOUT = Path(bluegreen.__file__).parents[1]
@@ -50,6 +52,8 @@ def main():
         "manifests.json.gz": _manifests,
         "machine.tar.gz": record_state.machine,
         "cluster.json": record_state.cluster,
+        "situations.json": record_situations.descriptions,
+        "situations.tar.gz": record_situations.stored_states,
         "chart.tgz": _chart,
     }
     parser = argparse.ArgumentParser(prog="python -m tests.compat.record", description="Record a released commit.")
@@ -79,7 +83,8 @@ def _chart():
 
 
 def _names():
-    return {name: how for place in surface.names() for name, how in surface.described(place).items()}
+    places = surface.names(CHECKOUT / "docs")
+    return {name: how for place in places for name, how in surface.described(place).items()}
 
 
 def _records():
