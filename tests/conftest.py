@@ -92,6 +92,13 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         config.option.session_timeout = 0
 
 
+def pytest_itemcollected(item: pytest.Item) -> None:
+    """Leave the cases of a `sampled` test that its marker does not name to `make nightly`."""
+    sample = item.get_closest_marker("sampled")
+    if sample and item.callspec.id not in sample.args:
+        item.add_marker(pytest.mark.nightly)
+
+
 def pytest_collection_finish() -> None:
     """What is there now stays to the end. Looking through it for garbage would stop some test for a second or more."""
     gc.freeze()

@@ -68,6 +68,7 @@ def pytest_collection_finish(session: pytest.Session) -> None:
     shutil.rmtree(LISTS, ignore_errors=True)
     if session.testsfailed:
         return
+    _check_samples(session.items)
     files: dict[str, set[str]] = {stage: set() for stage in STAGES}
     for item in session.items:
         for stage in _stages(item):
@@ -75,6 +76,16 @@ def pytest_collection_finish(session: pytest.Session) -> None:
     LISTS.mkdir(parents=True)
     for stage, names in files.items():
         (LISTS / stage).write_text("".join(f"{name}\n" for name in sorted(names)))
+
+
+def _check_samples(items: list[pytest.Item]) -> None:
+    """Refuse a `sampled` marker that names no existing case. A renamed case would leave CI unnoticed."""
+    existing = {item.nodeid for item in items}
+    for item in items:
+        for sample in item.iter_markers("sampled"):
+            named = {f"{item.nodeid.partition('[')[0]}[{case}]" for case in sample.args}
+            if missing := named - existing:
+                raise pytest.UsageError(f"the marker `sampled` names a case that does not exist: {min(missing)}")
 
 
 def _stages(item: pytest.Item) -> set[str]:

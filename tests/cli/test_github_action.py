@@ -93,7 +93,6 @@ def active_commands(log: str) -> list[str]:
 
 
 @pytest.mark.real
-@pytest.mark.search
 def test_a_good_release_succeeds_and_a_bad_or_cancelled_one_is_rolled_back(runner: Runner, manifest: Manifest) -> None:
     check = runner.workspace / "check.sh"
     hooks = {"afterPromotion": [{"name": "smoke", "command": ["sh", str(check)]}]}

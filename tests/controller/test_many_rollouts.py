@@ -64,6 +64,7 @@ async def _fail(server: Server, process: Process, chance: Random) -> Process:
             return another
 
 
+@pytest.mark.nightly
 @pytest.mark.parametrize("seed", [1])
 def test_fifty_rollouts_live_on_whatever_people_and_machines_do(seed: int) -> None:
     async def main() -> tuple[Team, list[int]]:

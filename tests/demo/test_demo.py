@@ -55,6 +55,7 @@ def test_a_good_build_fails_no_request_and_a_bad_one_is_rolled_back(tmp_path: Pa
     assert processes_of(done.stdout.split("files are in ")[1].split()[0]) == []
 
 
+@pytest.mark.sampled("SIGINT")
 @pytest.mark.search
 @pytest.mark.real
 @pytest.mark.parametrize("how", [signal.SIGINT, signal.SIGTERM], ids=lambda one: one.name)

@@ -24,7 +24,7 @@ from bluegreen.backends import local
 from bluegreen.codec import dump_rollout
 from bluegreen.core.spec import Hook, HookPoint
 from tests.backends.local.support import MakeRollout, active_url
-from tests.backends.local.test_kill_drill import POINTS, REPOSITORY, look
+from tests.backends.local.test_kill_drill import POINTS, REPOSITORY, at_points, look
 from tests.hooks.conftest import stop_all
 from tests.hooks.server import Server, serving
 from tests.support.load import load
@@ -131,18 +131,20 @@ async def ends_well(world: World, rollout: Rollout) -> None:
     assert world.told(rollout) == 1
 
 
+@at_points("acted")
 async def test_a_driver_killed_as_it_begins_a_hook_is_continued_by_the_next(
-    state_dir: Path, make_rollout: MakeRollout
+    state_dir: Path, make_rollout: MakeRollout, points: tuple[str, ...]
 ) -> None:
     async with drilled(state_dir, make_rollout) as world, load(active_url(make_rollout()), per_s=50) as seen:
-        for number, point in enumerate(POINTS, 1):
+        for number, point in enumerate(points, 1):
             rollout = world.rollout(f"v{number}")
             assert await world.drive(rollout, "--apply", "--kill", point, "RunHook") == -signal.SIGKILL
             await ends_well(world, rollout)
     assert seen.failed == []
 
 
-@pytest.mark.parametrize(("flying", "points"), [("command", POINTS), ("webhook", ("look", "save", "act"))])
+@pytest.mark.parametrize("flying", ["command", "webhook"])
+@at_points("look", "save")
 async def test_a_driver_killed_while_a_hook_is_in_flight_is_continued_by_the_next(
     state_dir: Path, make_rollout: MakeRollout, flying: str, points: tuple[str, ...]
 ) -> None:

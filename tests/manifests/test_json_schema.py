@@ -154,6 +154,7 @@ def test_each_crd_fits_in_the_annotation_of_kubectl_apply() -> None:
     assert max(len(json.dumps(crd)) for crd in (*bluegreen_crds(), *argo_crds())) < 256 * 1024 / 2
 
 
+@pytest.mark.search
 @pytest.mark.parametrize(("version", "kind"), SPECS)
 def test_the_schema_has_the_fields_and_types_of_the_reader(version, kind, monkeypatch, tmp_path) -> None:
     tables = dict[Place, tuple[Field, dict[str, Reader]]]()

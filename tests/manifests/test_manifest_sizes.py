@@ -40,7 +40,7 @@ def repeated(times: int) -> str:
     return f"status: [&long {LONG}{', *long' * times}]\n"
 
 
-@pytest.mark.search
+@pytest.mark.nightly
 def test_two_thousand_rollouts_in_one_file_pass_lint_with_every_warning() -> None:
     text = rendered(2000)
     assert len(text) > 6 * 2**20

@@ -3,6 +3,8 @@
 import re
 from importlib import import_module
 
+import pytest
+
 from bluegreen.deprecated_names import RENAMED
 from tests.manual import api_reference
 from tests.manual.markdown import PAGES, blocks
@@ -25,6 +27,7 @@ def listed():
     return rows | set(api_reference.documented())
 
 
+@pytest.mark.search
 def test_the_page_of_low_level_names_is_current():
     assert api_reference.PAGE.read_text() == api_reference.render(), "run python -m tests.manual.api_reference"
 

@@ -34,6 +34,8 @@ TESTS = (
     "tests/*/test_properties_*.py",
 )
 """What a bug has to get past, the quick ones first."""
+IN_CI = "not nightly"
+"""Only the tests that `.ci/run` runs count: a bug that the others notice would be merged first."""
 LIMIT_S = 900.0
 """All the tests together take so long at most, on a busy machine too; what takes longer hangs, and is noticed by it."""
 FIRST_LIMIT_S = 30
@@ -94,7 +96,7 @@ def run(root: Path, tests: Iterable[str], *, each_s: int | None = None) -> str |
     if not paths:
         raise Unusable(f"there are no tests called {' '.join(tests)}")
     command = [sys.executable, "-m", "pytest", "-p", "tests.mutants.inside", "-p", "no:cacheprovider"]
-    command += ["-x", "-q", "--tb=no", "-rfE", *paths]
+    command += ["-x", "-q", "--tb=no", "-rfE", "-m", IN_CI, *paths]
     if each_s is not None:
         command += ["-o", f"timeout={each_s}"]
     process = subprocess.Popen(
@@ -132,4 +134,5 @@ def _environment(root: Path) -> dict[str, str]:
     """The copy comes before what is installed; properties try the same examples each time, as they do under CI."""
     kept = {name: value for name, value in os.environ.items() if not name.startswith(("COV_", "COVERAGE", "PYTEST"))}
     kept.pop("BLUEGREEN_EXAMPLES", None)
+    kept.pop("BLUEGREEN_NIGHTLY", None)
     return {**kept, "PYTHONPATH": str(root), "PYTHONDONTWRITEBYTECODE": "1", "CI": "true"}

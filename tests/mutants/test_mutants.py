@@ -119,6 +119,7 @@ def test_no_two_are_the_same() -> None:
 # What notices them.
 
 
+@pytest.mark.sampled("decide/a-revision-is-retired-without-a-whole-stable-one")
 @pytest.mark.property
 @pytest.mark.search
 @pytest.mark.timeout(120)

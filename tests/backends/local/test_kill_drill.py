@@ -23,6 +23,11 @@ REPOSITORY = Path(__file__).parents[3]
 pytestmark = [pytest.mark.search, pytest.mark.real, pytest.mark.timeout(600)]
 
 
+def at_points(*sample: str) -> pytest.MarkDecorator:
+    """Give a drill its `points`: these in CI, and all in `make nightly`. Together, the samples have every point."""
+    return pytest.mark.parametrize("points", [sample, pytest.param(POINTS, marks=pytest.mark.nightly)], ids="-".join)
+
+
 async def begin(state_dir: Path, rollout: Rollout, *options: str) -> Process:
     """Starts a driver in a process of its own."""
     file = state_dir.parent / "rollout.json"
@@ -50,12 +55,13 @@ async def look(state_dir: Path, rollout: Rollout) -> tuple[Stored, RouterState, 
         return stored, await backend.routers[0].observe(), {one.id: one.replicas for one in workloads.revisions}
 
 
+@at_points("save", "acted")
 async def test_a_driver_killed_in_a_promotion_is_continued_by_the_next(
-    state_dir: Path, make_rollout: MakeRollout
+    state_dir: Path, make_rollout: MakeRollout, points: tuple[str, ...]
 ) -> None:
     assert await drive(state_dir, make_rollout("v0"), "--apply") == 0
     async with load(active_url(make_rollout()), per_s=100) as seen:
-        for number, point in enumerate(POINTS, 1):
+        for number, point in enumerate(points, 1):
             rollout = make_rollout(f"v{number}")
             assert await drive(state_dir, rollout, "--apply", "--kill", point, "Point") == -signal.SIGKILL
             assert await drive(state_dir, rollout) == 0
@@ -69,14 +75,15 @@ async def test_a_driver_killed_in_a_promotion_is_continued_by_the_next(
     assert len(seen.answers) > 100
 
 
+@at_points("act")
 async def test_a_driver_killed_in_a_rollback_is_continued_by_the_next(
-    state_dir: Path, make_rollout: MakeRollout
+    state_dir: Path, make_rollout: MakeRollout, points: tuple[str, ...]
 ) -> None:
     patient = {"scale_down_delay_seconds": 600, "abort_scale_down_delay_seconds": 1}
     stable = make_rollout("v0", strategy=patient)
     assert await drive(state_dir, stable, "--apply", "--until", "healthy") == 0
     async with load(active_url(stable), per_s=100) as seen:
-        for number, point in enumerate(POINTS, 1):
+        for number, point in enumerate(points, 1):
             rollout = make_rollout(f"v{number}", strategy=patient)
             assert await drive(state_dir, rollout, "--apply", "--until", "healthy") == 0
             assert await drive(state_dir, rollout, "--abort", "--kill", point, "Point") == -signal.SIGKILL
@@ -89,12 +96,13 @@ async def test_a_driver_killed_in_a_rollback_is_continued_by_the_next(
     assert seen.failed == []
 
 
+@at_points("decide")
 async def test_a_driver_killed_while_the_old_revision_goes_is_continued_by_the_next(
-    state_dir: Path, make_rollout: MakeRollout
+    state_dir: Path, make_rollout: MakeRollout, points: tuple[str, ...]
 ) -> None:
     assert await drive(state_dir, make_rollout("v0"), "--apply") == 0
     async with load(active_url(make_rollout(), "/slow/0.3"), per_s=50, connections=20) as seen:
-        for number, point in enumerate(POINTS, 1):
+        for number, point in enumerate(points, 1):
             rollout = make_rollout(f"v{number}")
             assert await drive(state_dir, rollout, "--apply", "--kill", point, "Retire") == -signal.SIGKILL
             assert await drive(state_dir, rollout) == 0

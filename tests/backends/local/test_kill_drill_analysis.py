@@ -17,7 +17,7 @@ from bluegreen.core.record import Record
 from bluegreen.core.runs import AnalysisPhase, AnalysisRun
 from bluegreen.core.spec import Analysis, Arg, Metric, PodTemplateHash
 from tests.backends.local.support import MakeRollout, active_url
-from tests.backends.local.test_kill_drill import POINTS, drive, look
+from tests.backends.local.test_kill_drill import at_points, drive, look
 from tests.support.load import load
 
 pytestmark = [pytest.mark.search, pytest.mark.real, pytest.mark.timeout(600)]
@@ -76,13 +76,14 @@ def runs_of(record: Record) -> list[AnalysisRun]:
     return [memory.run for memory in record.gates if memory.run]
 
 
+@at_points("acted")
 async def test_a_driver_killed_while_it_measures_is_continued_and_counts_nothing_twice(
-    state_dir: Path, make_rollout: MakeRollout
+    state_dir: Path, make_rollout: MakeRollout, points: tuple[str, ...]
 ) -> None:
     async with judge() as (there, url):
         assert await drive(state_dir, measured(make_rollout, "v0", url), "--apply") == 0
         async with load(active_url(make_rollout()), per_s=50) as seen:
-            for number, point in enumerate(POINTS, 1):
+            for number, point in enumerate(points, 1):
                 rollout = measured(make_rollout, f"v{number}", url)
                 assert await drive(state_dir, rollout, "--apply", "--kill", point, "Measure") == -signal.SIGKILL
                 assert await drive(state_dir, rollout) == 0
@@ -97,14 +98,15 @@ async def test_a_driver_killed_while_it_measures_is_continued_and_counts_nothing
         assert seen.failed == []
 
 
+@at_points("look")
 async def test_a_bad_build_gets_no_traffic_wherever_its_driver_is_killed(
-    state_dir: Path, make_rollout: MakeRollout
+    state_dir: Path, make_rollout: MakeRollout, points: tuple[str, ...]
 ) -> None:
     async with judge() as (there, url):
         stable = measured(make_rollout, "v0", url)
         assert await drive(state_dir, stable, "--apply", "--until", "healthy") == 0
         async with load(active_url(make_rollout()), per_s=50) as seen:
-            for number, point in enumerate(POINTS, 1):
+            for number, point in enumerate(points, 1):
                 rollout = measured(make_rollout, f"v{number}", url)
                 there.bad.add(revision := local.revision_of(rollout.template))
                 assert await drive(state_dir, rollout, "--apply", "--kill", point, "Measure") == -signal.SIGKILL

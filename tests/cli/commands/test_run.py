@@ -13,7 +13,7 @@ from bluegreen.cli.exit_codes import Exit
 from tests.cli.support import Cli, Manifest, ask, read_until
 from tests.support.waiting import until_blocking
 
-pytestmark = [pytest.mark.real, pytest.mark.search]
+pytestmark = pytest.mark.real
 MANUAL = {"autoPromotionEnabled": False}
 
 
@@ -22,6 +22,7 @@ def phase(cli: Cli) -> str:
     return str(json.loads(cli("get", "-o", "json").stdout)["phase"])
 
 
+@pytest.mark.search
 def test_a_first_release_says_where_it_works_and_ends_when_nothing_is_due(cli: Cli, manifest: Manifest) -> None:
     said = cli("run", "-f", manifest.write()).stdout
     assert said.splitlines()[0] == f"Using backend local, state directory {cli.state_dir}"
@@ -31,6 +32,7 @@ def test_a_first_release_says_where_it_works_and_ends_when_nothing_is_due(cli: C
     assert manifest.live() == "shop:v1"
 
 
+@pytest.mark.search
 def test_run_warns_of_a_missing_readiness_probe_and_still_releases(cli: Cli, manifest: Manifest) -> None:
     output = cli("run", "-f", manifest.write(container={"readinessProbe": None})).stdout
     (warning,) = [line for line in output.splitlines() if line.startswith("warning: ")]
@@ -39,6 +41,7 @@ def test_run_warns_of_a_missing_readiness_probe_and_still_releases(cli: Cli, man
     assert manifest.live() == "shop:v1"
 
 
+@pytest.mark.search
 def test_a_release_that_waits_for_a_person_prints_the_very_command_that_goes_on(cli: Cli, manifest: Manifest) -> None:
     cli("run", "-f", manifest.write(strategy=MANUAL))
     paused = cli("run", "-f", manifest.write("shop:v2", strategy=MANUAL), code=Exit.PAUSED)
@@ -54,6 +57,7 @@ def test_a_release_that_waits_for_a_person_prints_the_very_command_that_goes_on(
     assert [one["reasons"] for one in view["revisions"]] == [[], []], "its replicas are gone"
 
 
+@pytest.mark.search
 def test_until_ends_a_run_early_and_says_what_is_left(cli: Cli, manifest: Manifest) -> None:
     slow = {**MANUAL, "scaleDownDelaySeconds": 600}
     cli("run", "-f", manifest.write(strategy=slow))
@@ -81,6 +85,7 @@ def test_an_abort_takes_traffic_back_and_a_retry_begins_again(cli: Cli, manifest
     assert manifest.live() == "shop:v2"
 
 
+@pytest.mark.search
 def test_undo_set_image_pause_and_resume_change_the_declaration(cli: Cli, manifest: Manifest) -> None:
     cli("run", "-f", manifest.write())
     assert "no other revision to roll back to" in cli("undo", code=Exit.BAD_INPUT).stderr
@@ -96,6 +101,7 @@ def test_undo_set_image_pause_and_resume_change_the_declaration(cli: Cli, manife
     assert "no such revision" in cli("undo", "--to-revision", "9", code=Exit.BAD_INPUT).stderr
 
 
+@pytest.mark.search
 def test_a_build_that_never_gets_ready_is_degraded_or_out_of_time(cli: Cli, manifest: Manifest) -> None:
     cli("run", "-f", manifest.write())
     deaf = ["sh", "-c", "exec sleep 1000"]
@@ -113,6 +119,7 @@ def test_a_build_that_never_gets_ready_is_degraded_or_out_of_time(cli: Cli, mani
     assert manifest.live() == "shop:v1"
 
 
+@pytest.mark.search
 def test_data_is_all_that_a_pipe_gets_and_no_secret_of_the_template_is_in_it(cli: Cli, manifest: Manifest) -> None:
     released = cli("run", "-f", manifest.write(), "-o", "json")
     assert json.loads(released.stdout)["phase"] == "Healthy"
@@ -128,6 +135,7 @@ def test_data_is_all_that_a_pipe_gets_and_no_secret_of_the_template_is_in_it(cli
     assert not [one for one in said if "correct-horse" in one]
 
 
+@pytest.mark.search
 def test_a_run_that_is_stopped_says_how_to_go_on_and_another_does(cli: Cli, manifest: Manifest) -> None:
     cli("run", "-f", manifest.write())
     slow = {"initialDelaySeconds": 3, "httpGet": {"path": "/healthz", "port": 8080}}
@@ -146,6 +154,7 @@ def test_a_run_that_is_stopped_says_how_to_go_on_and_another_does(cli: Cli, mani
     assert manifest.live() == "shop:v2"
 
 
+@pytest.mark.search
 def test_what_is_deleted_is_gone_with_all_its_processes(cli: Cli, manifest: Manifest) -> None:
     cli("run", "-f", manifest.write())
     assert "without a terminal: pass --yes" in cli("delete", "shop", code=Exit.BAD_INPUT).stderr
@@ -156,6 +165,7 @@ def test_what_is_deleted_is_gone_with_all_its_processes(cli: Cli, manifest: Mani
     assert "start with bluegreen run" in cli("get", code=Exit.BAD_INPUT).stderr
 
 
+@pytest.mark.search
 def test_a_port_that_is_taken_starts_nothing(cli: Cli, manifest: Manifest) -> None:
     with socket.create_server(("127.0.0.1", manifest.port)):
         refused = cli("run", "-f", manifest.write(), code=Exit.BACKEND)

@@ -1,7 +1,7 @@
 """Damages the state at a random moment of a release, under load, and then runs every command.
 
 The seed selects the damage, whether `serve` runs, and the moment. 24 consecutive seeds cover every combination of the
-first two. To run more seeds than CI does, or to repeat one:
+first two. To run more seeds than `make nightly` does, or to repeat one:
 
     BLUEGREEN_DRILL_SEEDS=0-47 pytest -s -m search tests/cli/state/test_damage_drill.py
 """
@@ -121,6 +121,7 @@ def has_only_its_replicas(shop: Shop) -> bool:
     return view["phase"] == "Healthy" and len(shop.replicas()) == 2
 
 
+@pytest.mark.sampled("7", "10")
 @pytest.mark.parametrize("seed", seeds())
 def test_damaged_state_never_interrupts_live_traffic(shop: Shop, seed: int) -> None:
     draw = random.Random(seed)

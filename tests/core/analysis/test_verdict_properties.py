@@ -222,7 +222,7 @@ PLANTS: list[tuple[str, Callable[..., Any], Callable[..., None]]] = [
 ]
 
 
-@pytest.mark.search
+@pytest.mark.nightly
 @pytest.mark.parametrize(("name", "broken", "search"), PLANTS)
 def test_a_planted_bug_is_found(name: str, broken: Callable[..., Any], search: Callable[..., None]) -> None:
     with planted(name, broken), pytest.raises((AssertionError, ExceptionGroup)):

@@ -185,7 +185,7 @@ def test_a_score_that_reaches_its_limit_exactly_is_rounded_as_in_the_engine(requ
     assert delays == {engine_run({"m0": case}, START, 0)[1] - START}
 
 
-@pytest.mark.search
+@pytest.mark.nightly
 def test_each_run_ends_as_in_the_engine_for_many_more_policies():
     for seed in range(30, 250):
         check(seed, 6)

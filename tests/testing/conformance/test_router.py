@@ -64,6 +64,7 @@ def test_what_is_wrong_about_two_objects_is_found_out_by_its_rule_and_named(wron
     assert wrong.words in said[wrong.rule]
 
 
+@pytest.mark.search
 @pytest.mark.parametrize("wrong", [*WRONG, *SLY, NEWER_ROUTER], ids=str)
 def test_what_is_wrong_is_found_out_by_its_rule_and_named(wrong: Wrong) -> None:
     said = broken(router.check, router.RULES, router_case(wrong.kind))

@@ -26,6 +26,7 @@ def _revisions_are_called_as_their_images() -> Generator[None]:
         yield
 
 
+@pytest.mark.sampled("one engine, and an abort")
 @pytest.mark.parametrize(
     ("engines", "aborts", "ticks"),
     [(1, 0, 2), (1, 1, 1), (2, 0, 0)],

@@ -63,6 +63,7 @@ def test_nor_do_those_that_begin_later(begins: str) -> None:
 CHECKED = (Check(), Check("post", Stage.POST_PROMOTION))
 
 
+@pytest.mark.sampled("pods", "a gate before", "a gate after", "prepared layers")
 @pytest.mark.timeout(240)
 @pytest.mark.parametrize(
     ("fields", "bounds"),

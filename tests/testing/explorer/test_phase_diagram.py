@@ -45,6 +45,7 @@ def test_the_state_diagram_has_an_arrow_for_each_transition() -> None:
     assert sorted(arrows) == sorted(documented_phase_changes())
 
 
+@pytest.mark.nightly
 def test_every_scene_is_a_rollout_that_goes_somewhere() -> None:
     for scene in SCENES:
         assert ("Promoting", "Healthy") in observed_phase_changes([scene]), scene

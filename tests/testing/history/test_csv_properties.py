@@ -30,7 +30,7 @@ PIECES = (
     *("Time", "Label", "Series", "sep=", "sep=\n", "NaN", " ms", " PM", " CET", " ../x", "+99", "e999", "unit", "tz"),
     *("\nMETRICDATARESULTS\t", "\nVALUES\t1", "\nDATAPOINTS\t", "\nEXTENDEDSTATISTICS\t", "0000-00-00", "1706695200"),
 )
-SIZES = [pytest.param(range(150), id="few"), pytest.param(range(150, 2500), id="many", marks=pytest.mark.search)]
+SIZES = [pytest.param(range(150), id="few"), pytest.param(range(150, 2500), id="many", marks=pytest.mark.nightly)]
 
 
 def export(rng: random.Random) -> tuple[str, list[dict[int, float]]]:

@@ -49,6 +49,7 @@ def _observes_outage(turn: Turn) -> bool:
     return any(layer.active not in (*serving, EVERYTHING) for layer in turn.layers.values())
 
 
+@pytest.mark.nightly
 @pytest.mark.parametrize(
     ("name", "invariant"),
     [

@@ -45,6 +45,7 @@ NAMES: dict[str, Any] = {
 """What the Python that a soak prints needs to know."""
 
 
+@pytest.mark.sampled("0", "3")
 @pytest.mark.parametrize("tens", range(6))
 def test_sixty_runs_of_an_hour_or_more_break_no_promise(tens: int) -> None:
     """`make soak` goes on from here."""
@@ -141,6 +142,7 @@ def test_a_run_is_told_again_by_its_seed(capsys: pytest.CaptureFixture[str]) -> 
     assert known["scenario"] == draw_scenario(3)
 
 
+@pytest.mark.nightly
 def test_two_processes_make_all_the_runs_and_say_how_many(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["--runs", "15", "--seed", "100", "--processes", "2"]) == 0
     last = capsys.readouterr().out.splitlines()[-1]

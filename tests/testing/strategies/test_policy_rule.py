@@ -44,6 +44,7 @@ def the_rule(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, policy: str) -> Ca
     return rule
 
 
+@pytest.mark.nightly
 @pytest.mark.timeout(300)
 def test_a_policy_that_looks_often_enough_keeps_two_minutes(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     the_rule(tmp_path, monkeypatch, POLICY)()

@@ -155,6 +155,7 @@ CHANGES = [deleted, replaced_by_a_copy, replaced_by_a_backup, overwritten_by_a_b
 CHANGES += [renamed, moved_to_another_disk]
 
 
+@pytest.mark.sampled("default-deleted", "default-replaced_by_a_backup", "conda-forge-deleted")
 @pytest.mark.parametrize("change", CHANGES)
 async def test_the_same_proxy_serves_every_request_and_is_adopted(machine: Machine, change: Change) -> None:
     caddy = await machine.serve_v2()
@@ -179,6 +180,7 @@ async def test_the_same_proxy_serves_every_request_and_is_adopted(machine: Machi
     assert proxy.caddy.running() == caddy
 
 
+@pytest.mark.sampled("default-deleted-False", "default-replaced_by_a_copy-True")
 @pytest.mark.parametrize("reads_files", [False, True])
 @pytest.mark.parametrize("change", [deleted, replaced_by_a_copy, moved_to_another_disk])
 async def test_the_proxy_can_be_stopped_without_being_adopted(

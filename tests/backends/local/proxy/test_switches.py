@@ -12,7 +12,7 @@ from tests.support.load import load
 SWITCHES = 100
 
 
-@pytest.mark.search
+@pytest.mark.nightly
 @pytest.mark.real
 @pytest.mark.usefixtures("each_caddy")
 @pytest.mark.timeout(600)
