@@ -4,22 +4,32 @@ on:
   push:
     branches: [main]
   pull_request:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+    inputs:
+      area:
+        description: Folders of tests/ for make nightly. Leave it empty for all.
+        required: false
 
 permissions:
   contents: read
 
 concurrency:
-  group: ${{ github.workflow }}-${{ github.ref }}
+  group: ${{ github.workflow }}-${{ github.event_name }}-${{ github.ref }}
   cancel-in-progress: true
 
 jobs:
   ci:
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 180
     # .ci/debian installs Debian's packages, and the test cluster needs root to create namespaces.
+    # The runners have cgroup v2, so the tests on real pods are left out.
     container:
       image: debian:12
       options: --privileged --init
+    env:
+      NIGHTLY: ${{ github.event_name == 'schedule' || github.event_name == 'workflow_dispatch' }}
     steps:
       - name: Install the build tools
         run: |
@@ -39,8 +49,13 @@ jobs:
         uses: actions/cache@v4
         with:
           path: ~/.cache/bluegreen
-          key: programs-${{ hashFiles('tests/cluster/go/**', 'tests/cluster/conda.py') }}
+          key: programs-${{ env.NIGHTLY }}-${{ hashFiles('tests/cluster/go/**', 'tests/cluster/conda.py') }}
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - name: Run all checks
-        run: |
-          git config --global --add safe.directory "$GITHUB_WORKSPACE"
-          .ci/run
+        if: env.NIGHTLY != 'true'
+        run: .ci/run
+      - name: Run the nightly tests
+        if: env.NIGHTLY == 'true'
+        env:
+          AREA: ${{ inputs.area }}
+        run: make nightly

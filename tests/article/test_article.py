@@ -204,6 +204,7 @@ async def test_good_builds_are_promoted_and_bad_ones_are_stopped_or_taken_back(t
             assert {one.status for one in customers.failed} == {500}, "its own errors, and no other"
 
 
+@pytest.mark.nightly
 async def test_with_mirrored_traffic_the_preview_is_measured_as_it_is_written(tmp_path: Path) -> None:
     first, good = IMAGE.format(1), IMAGE.format(2)
     async with place(tmp_path) as where, driven(where, where.rollout("as-written", first)) as engine:

@@ -40,6 +40,7 @@ def compared(where: Place, image: str) -> Rollout:
     return evolve(rollout, strategy=strategy)
 
 
+@pytest.mark.nightly
 async def test_a_build_with_more_errors_than_the_one_that_serves_is_stopped(tmp_path: Path) -> None:
     first, good, faulty = (IMAGE.format(number) for number in (1, 2, 3))
     async with place(tmp_path) as where, driven(where, compared(where, first)) as engine:

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from tests.cluster.skipping import skipping
-from tests.manual.markdown import PAGES, name_of
+from tests.manual.markdown import PAGES, ROOT, name_of
 from tests.manual.runner import is_runnable, needs, run_page
 
 pytestmark = [pytest.mark.real, pytest.mark.manual]
@@ -16,6 +16,8 @@ def case(page):
     """Each page may run in any process. The timeout also orders the tests: slow pages start first."""
     slow = needs(page) is not None or page.parent.name == "tutorials"
     marks = [pytest.mark.xdist_group(name_of(page)), pytest.mark.timeout(900 if slow else 600)]
+    if page != ROOT / "README.md" and page.parent.name != "tutorials":
+        marks.append(pytest.mark.nightly)
     return pytest.param(page, id=name_of(page), marks=marks)
 
 

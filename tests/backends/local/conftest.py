@@ -40,9 +40,11 @@ def state_dir(tmp_path: Path) -> Iterator[Path]:
             pass
 
 
-@pytest.fixture(params=["default", pytest.param("conda-forge", marks=[pytest.mark.real, pytest.mark.servers])])
+@pytest.fixture(
+    params=["default", pytest.param("conda-forge", marks=[pytest.mark.real, pytest.mark.servers, pytest.mark.nightly])]
+)
 def each_caddy(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Run a test with the Caddy that the backend chooses, and again with conda-forge's under `make servers`."""
+    """Run a test with the Caddy that the backend chooses, and under `make nightly` with the oldest supported one."""
     if request.param == "conda-forge":
         monkeypatch.setenv("BLUEGREEN_CADDY", conda.required("caddy"))
 

@@ -19,7 +19,8 @@ from tests.support.waiting import until
 pytestmark = pytest.mark.real
 PROXIES = [
     pytest.param(EnvoyProxy, marks=pytest.mark.search),
-    *(pytest.param(kind, marks=pytest.mark.servers) for kind in (NginxProxy, TraefikProxy, DebianNginxProxy)),
+    *(pytest.param(kind, marks=pytest.mark.servers) for kind in (NginxProxy, TraefikProxy)),
+    pytest.param(DebianNginxProxy, marks=[pytest.mark.servers, pytest.mark.nightly]),
 ]
 CUT = ("ServerDisconnectedError", "ClientOSError", "ClientConnectionResetError")
 

@@ -155,7 +155,7 @@ CHANGES = [deleted, replaced_by_a_copy, replaced_by_a_backup, overwritten_by_a_b
 CHANGES += [renamed, moved_to_another_disk]
 
 
-@pytest.mark.sampled("default-deleted", "default-replaced_by_a_backup", "conda-forge-deleted")
+@pytest.mark.sampled("default-deleted", "default-replaced_by_a_backup")
 @pytest.mark.parametrize("change", CHANGES)
 async def test_the_same_proxy_serves_every_request_and_is_adopted(machine: Machine, change: Change) -> None:
     caddy = await machine.serve_v2()
