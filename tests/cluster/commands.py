@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import sys
 from collections.abc import Sequence
 from pathlib import Path
@@ -37,8 +38,11 @@ def etcd(cluster: Cluster) -> Command:
 def api_server(cluster: Cluster) -> Command:
     """The API server, with real permissions, and a log of who has asked for what."""
     folder = cluster.folder
+    # conda-forge's etcd is too old for streaming lists, and with those a watch from version 0 fails.
+    gates = [] if os.environ.get("KUBEBUILDER_ASSETS") else ["--feature-gates=WatchList=false"]
     return [
         find("kube-apiserver"),
+        *gates,
         "--etcd-servers=http://127.0.0.1:2379",
         f"--secure-port={PORT}",
         "--bind-address=127.0.0.1",

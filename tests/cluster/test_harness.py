@@ -73,6 +73,7 @@ def test_what_is_started_ends_with_whoever_started_it_even_if_that_is_killed(tmp
         until_blocking(lambda: mentioned(seconds) == [])
 
 
+@pytest.mark.nightly
 @pytest.mark.usefixtures("network")
 def test_a_cluster_to_play_with_ends_without_a_trace(tmp_path: Path) -> None:
     with skipping():
@@ -91,6 +92,7 @@ def test_a_cluster_to_play_with_ends_without_a_trace(tmp_path: Path) -> None:
         assert not Path(folder).exists()
 
 
+@pytest.mark.nightly
 @pytest.mark.timeout(180)
 def test_the_processes_of_one_command_share_a_cluster_which_ends_with_it() -> None:
     with skipping():

@@ -129,6 +129,7 @@ async def test_the_api_server_rejects_a_malformed_window(
         await api.create(RELEASE_CALENDAR, "", {"metadata": {"name": namespace}, "spec": spec})
 
 
+@pytest.mark.nightly
 def test_run_needs_no_new_permission_and_obeys_a_freeze_once_it_can_read_it(
     own_cluster: Cluster, tmp_path: Path
 ) -> None:
@@ -156,6 +157,7 @@ def test_run_needs_no_new_permission_and_obeys_a_freeze_once_it_can_read_it(
     assert "denied by calendar bluegreen-freeze (outage)" in run("v3", code=4)
 
 
+@pytest.mark.nightly
 async def test_the_controller_holds_promotions_only_if_calendars_exist_and_cannot_be_read(
     own_cluster: Cluster, tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:

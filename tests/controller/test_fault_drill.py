@@ -98,9 +98,13 @@ async def drill(cluster: ControlPlane) -> AsyncGenerator[tuple[Shop, Controllers
         yield shop, controllers, seen, api
 
 
-async def test_releases_outlive_whatever_becomes_of_the_controller_and_of_the_server(own_cluster: ControlPlane) -> None:
+@pytest.mark.sampled("short")
+@pytest.mark.parametrize(("kills_s", "away_s"), [((0.1,), 10.0), (KILLED_AFTER_S, AWAY_S)], ids=["short", "long"])
+async def test_releases_outlive_whatever_becomes_of_the_controller_and_of_the_server(
+    own_cluster: ControlPlane, kills_s: tuple[float, ...], away_s: float
+) -> None:
     async with drill(own_cluster) as (shop, controllers, seen, api):
-        for number, after_s in enumerate(KILLED_AFTER_S):
+        for number, after_s in enumerate(kills_s):
             await shop.release(f"killed-{number}", ready_after="0.2s")
             await asyncio.sleep(after_s)
             seen.note("the controller is killed")
@@ -127,7 +131,7 @@ async def test_releases_outlive_whatever_becomes_of_the_controller_and_of_the_se
         await shop.release("without-a-server", ready_after="1s")
         seen.note("the API server is killed")
         own_cluster.kill_api_server()
-        await asyncio.sleep(AWAY_S)
+        await asyncio.sleep(away_s)
         await own_cluster.start_api_server()
         seen.note("it is back")
         await shop.becomes("Healthy")

@@ -45,6 +45,7 @@ async def measure_without_end(world: World, service: Meter) -> Shop:
     return shop
 
 
+@pytest.mark.nightly
 async def test_a_release_goes_on_beside_a_huge_one_a_loud_one_and_one_that_is_measured_without_end(
     cluster: Cluster, world: World
 ) -> None:

@@ -61,6 +61,7 @@ async def release_twice(cluster: Cluster, api: Api, namespace: str, folder: Path
     return output
 
 
+@pytest.mark.nightly
 async def test_the_command_releases_in_order(cluster: Cluster, api: Api, namespace: str, tmp_path: Path) -> None:
     write(tmp_path, "1")
     output = await release_twice(cluster, api, namespace, tmp_path)

@@ -4,5 +4,10 @@ import pytest
 
 from bluegreen.testing.conformance import router
 
-RULES = [pytest.param(one, marks=pytest.mark.search) if one.startswith("cancelled") else one for one in router.RULES]
-"""All of them. The one that makes a thousand requests is for `make searches`."""
+
+def cases(rules):
+    """Return the rules as test cases. The one that makes a thousand requests is for `make nightly`."""
+    return [pytest.param(rule, marks=pytest.mark.nightly) if rule.startswith("cancelled") else rule for rule in rules]
+
+
+RULES = cases(router.RULES)

@@ -87,6 +87,7 @@ async def driven(cluster: Connection, production: Production, rollout: Rollout) 
         yield engine
 
 
+@pytest.mark.nightly
 async def test_a_good_build_goes_live_and_one_that_breaks_under_its_customers_is_taken_back(
     api: Api, caches: Informers, namespace: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

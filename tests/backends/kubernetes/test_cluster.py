@@ -73,6 +73,7 @@ async def test_an_object_that_istio_would_not_take_is_refused(api: Api, namespac
         await api.create(VIRTUAL_SERVICE, namespace, wrong)
 
 
+@pytest.mark.nightly
 async def test_an_api_server_that_was_killed_comes_back_with_all_it_had(own_cluster: ControlPlane) -> None:
     async with connect(kubeconfig=str(own_cluster.kubeconfig)) as api:
         await api.create(CONFIG_MAP, "default", {"metadata": {"name": "kept"}})

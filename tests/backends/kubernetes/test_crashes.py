@@ -128,6 +128,7 @@ async def test_an_api_server_that_is_killed_in_mid_promotion_only_delays_it(own_
     assert seen.led == [old, new]
 
 
+@pytest.mark.nightly
 async def test_a_promotion_that_loses_istiod_is_undone_and_one_that_loses_haproxy_for_a_while_goes_on(
     cluster: Cluster, api: Api, caches: Informers, namespace: str, mesh: Mesh, tmp_path: Path
 ) -> None:

@@ -30,6 +30,7 @@ async def disturbed(faults: Faults) -> AsyncGenerator[Api]:
         yield api
 
 
+@pytest.mark.nightly
 async def test_writes_fail_as_often_as_they_should_and_in_their_way(
     faults: Faults, disturbed: Api, api: Api, namespace: str
 ) -> None:

@@ -49,6 +49,7 @@ def start(cluster: Cluster, namespace: str) -> Iterator[Callable[[], subprocess.
         process.wait()
 
 
+@pytest.mark.nightly
 @pytest.mark.real
 @pytest.mark.cluster
 @pytest.mark.timeout(400)

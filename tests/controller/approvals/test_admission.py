@@ -177,6 +177,7 @@ async def history(shop):
     return [(entry.what, entry.by, entry.why) for entry in record_in(await shop.get()).history if entry.by]
 
 
+@pytest.mark.nightly
 async def test_users_promote_abort_retry_and_approve_under_the_admission_policies(kubectl, tmp_path, monkeypatch):
     """The steps share one test, because each needs the state that the previous one left."""
     monkeypatch.setattr(enforcement, "PROPAGATION_S", 0)
@@ -330,6 +331,7 @@ async def the_abort_of_a_revert_warns(users, shop):
     assert await shop.live() == "v2"
 
 
+@pytest.mark.nightly
 async def test_installing_again_with_kubectl_or_helm_does_not_count_as_an_edit(
     kubectl: Kubectl, tmp_path: Path
 ) -> None:

@@ -133,6 +133,7 @@ async def take_over(controller: Program, *shops: Shop) -> None:
         await shop.becomes("Degraded|Paused")
 
 
+@pytest.mark.nightly
 async def test_both_controllers_send_the_same_release_and_a_change_of_controller_repeats_nothing(
     cluster: Cluster, worlds: list[World], processes: Processes, receiver: Receiver, tmp_path: Path
 ) -> None:

@@ -206,6 +206,7 @@ async def first_write(shop: Shop, kind: Kind, name: str, holds: Callable[[Object
     raise AssertionError(f"the watch of {kind.name} {name} has ended")
 
 
+@pytest.mark.nightly
 async def test_the_version_to_go_back_to_runs_until_its_delay_is_over(shop: Callable[[str], Shop]) -> None:
     retained = shop("retained")
     await retained.runs(v2=1)

@@ -64,6 +64,7 @@ async def dry_run(access: Path, namespace: str) -> AsyncGenerator[set[ObjectKey]
                 await asyncio.wait([leading])
 
 
+@pytest.mark.nightly
 async def test_thousands_of_unchanged_rollouts_are_not_parsed_or_hashed_again(
     api: Api, namespace: str, access: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -75,6 +75,7 @@ async def test_pods_that_do_not_start_are_explained_before_the_deadline(world: W
     await shop.becomes("Progressing", "pods are refused: exceeded quota: none")
 
 
+@pytest.mark.sampled("services-UPDATE")
 @pytest.mark.parametrize(
     ("resource", "operation"), [("pods", "CREATE"), ("replicasets", "CREATE"), ("services", "UPDATE")]
 )

@@ -50,6 +50,7 @@ async def back_up_and_delete(world: World, shop: Shop) -> dict[Kind, list[Object
     return backup
 
 
+@pytest.mark.sampled("as Velero does")
 @pytest.mark.parametrize(
     ("order", "marks", "pinned"),
     [

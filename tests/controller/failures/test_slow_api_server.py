@@ -168,6 +168,7 @@ async def cli_rolls_back(api: Api, namespace: str, kubeconfig: str) -> None:
     assert (await process.wait(), await shop.live()) == (0, "v1")
 
 
+@pytest.mark.nightly
 async def test_releases_and_rollbacks_succeed_behind_a_dead_admission_webhook(
     cluster: Cluster,
     api: Api,

@@ -61,6 +61,7 @@ def test_for_an_old_cluster_the_flow_schema_alone_is_left_out() -> None:
     assert [one["kind"] for one in usual if one not in old] == ["FlowSchema"]
 
 
+@pytest.mark.nightly
 def test_two_pods_run_where_only_harmless_ones_may(kubectl: Kubectl) -> None:
     pods = kubectl.json("pods", "-nbluegreen")["items"]
     assert [one["spec"]["serviceAccountName"] for one in pods] == [CONTROLLER] * 2
@@ -241,6 +242,7 @@ def released_twice(kubectl: Kubectl, name: str, spec: Mapping[str, Any]) -> None
         kubectl("-nshop", "create", "-f-", given=json.dumps(one))
 
 
+@pytest.mark.sampled("in the Rollout")
 @pytest.mark.parametrize("template", ["in the Rollout", "in a Deployment"])
 def test_each_role_allows_what_people_type_for_argos_plugin_and_no_more(
     kubectl: Kubectl, people: Mapping[str, Path], template: str
@@ -275,6 +277,7 @@ def test_who_has_one_namespace_installs_it_there(kubectl: Kubectl) -> None:
     assert kubectl.refuses("get", "rollouts", "--all-namespaces", as_=account)
 
 
+@pytest.mark.nightly
 def test_each_of_several_controllers_comes_and_goes_by_itself(kubectl: Kubectl, shop: str) -> None:
     for command in commands_in("Run several controllers"):
         kubectl.shell(command)

@@ -35,6 +35,7 @@ def kubectl() -> Iterator[Kubectl]:
         yield kubectl
 
 
+@pytest.mark.nightly
 @pytest.mark.real
 @pytest.mark.cluster
 @pytest.mark.timeout(240)

@@ -150,6 +150,7 @@ def account(kubectl: Kubectl, folder: Path) -> Path:
     return folder
 
 
+@pytest.mark.nightly
 def test_the_image_runs_with_nothing_to_write_to(kubectl: Kubectl, tmp_path: Path) -> None:
     outside = Path(f"/proc/{os.getppid()}")  # what is installed comes from outside the cluster
     if "\t00000000\t" not in (outside / "net" / "route").read_text():

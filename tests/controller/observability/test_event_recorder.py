@@ -222,7 +222,7 @@ async def test_a_rollout_that_cannot_be_minded_says_why(
     await api.create(roles, namespace, {**named, "rules": allowed})
     await api.create(bindings, namespace, {**named, "roleRef": role, "subjects": [{**subject, "name": "engine"}]})
     async with controller(cluster, namespace, tmp_path, "engine") as asking:
-        with pytest.raises(TimeoutError):
+        with pytest.raises(AssertionError, match="still waiting"):
             await release(api, namespace, "shop:v1", within_s=2)
         await until(lambda: _count(api, namespace, 1))
         async with asking.get("/metrics") as reply:

@@ -83,6 +83,7 @@ async def released(api: Api, namespace: str) -> None:
 CASCADING = [pytest.param(cascade, marks=pytest.mark.recent) for cascade in ("Background", "Foreground")]
 
 
+@pytest.mark.sampled("Background")
 @pytest.mark.parametrize("cascade", [*CASCADING, "Orphan"])
 async def test_a_deployment_takes_over_from_a_rollout_that_is_deleted(world: World, cascade: str) -> None:
     url = await shop.expose(world.api, world.namespace, "shop")

@@ -45,6 +45,7 @@ async def come_to_rest(shop: Shop) -> None:
             await shop.stays(7)
 
 
+@pytest.mark.sampled("paused")
 @pytest.mark.parametrize("how", [paused, aborted, unusable, asleep])
 async def test_a_rollout_at_rest_is_not_written(world: World, how: Callable[[Shop], Awaitable[None]]) -> None:
     shop = await world.deploy(strategy={"autoPromotionEnabled": False})

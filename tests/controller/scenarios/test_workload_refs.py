@@ -25,6 +25,7 @@ def running(replicas: int) -> Any:
     return holds
 
 
+@pytest.mark.sampled("Deployment")
 @pytest.mark.parametrize("kind", KINDS.values(), ids=KINDS)
 async def test_another_image_in_the_workload_is_a_release(world: World, kind: Kind) -> None:
     pods, spec = template("v1"), {"replicas": 0, "selector": SELECTOR}

@@ -14,6 +14,7 @@ from tests.backends.gateways.file_proxies.nginx import DebianNginxProxy, NginxPr
 from tests.backends.gateways.file_proxies.proxy import application
 from tests.backends.gateways.file_proxies.traefik import TraefikProxy
 from tests.support.load import load
+from tests.support.router_rules import RULES
 from tests.support.waiting import until
 
 pytestmark = pytest.mark.real
@@ -38,7 +39,7 @@ async def followed(edge) -> bool:
     return (await edge.observe()).converged
 
 
-@pytest.mark.parametrize("rule", router.RULES)
+@pytest.mark.parametrize("rule", RULES)
 @pytest.mark.parametrize("kind", PROXIES)
 async def test_it_keeps_the_rule(kind, rule, targets, tmp_path) -> None:
     @asynccontextmanager

@@ -15,6 +15,7 @@ pytestmark = [pytest.mark.real, pytest.mark.cluster]
 ROLE = "/apis/rbac.authorization.k8s.io/v1/namespaces/default"
 
 
+@pytest.mark.nightly
 async def test_a_restart_is_no_reason_to_give_up(own_cluster: ControlPlane) -> None:
     rule = {"apiGroups": ["*"], "resources": ["*"], "verbs": ["*"]}
     own_cluster.ask("POST", f"{ROLE}/roles", json.dumps({"metadata": {"name": "engine"}, "rules": [rule]}))

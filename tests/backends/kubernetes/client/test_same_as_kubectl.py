@@ -176,6 +176,19 @@ def login_of(result, proxy):
     return result if isinstance(result, str) else Login(result[0]["username"], result[1], proxied=tunnels > 0)
 
 
+@pytest.mark.sampled(
+    "a token",
+    "--kubeconfig before KUBECONFIG",
+    "a missing --context",
+    "another CA",
+    "a certificate",
+    "impersonation",
+    "an OIDC token",
+    "a plugin",
+    "a token over plain HTTP",
+    "proxy-url",
+    "a pod's account",
+)
 @pytest.mark.parametrize("case", CASES.values(), ids=CASES)
 async def test_a_kubeconfig_means_the_same_as_in_kubectl(server, shared, case, tmp_path, monkeypatch):  # noqa: F811
     files, values = shared

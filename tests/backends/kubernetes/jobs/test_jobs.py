@@ -87,6 +87,7 @@ async def test_jobs_keep_every_rule(api: Api, caches: Informers, namespace: str,
             group.create_task(hooks.check(rule, case(api, caches, rollout, where)))
 
 
+@pytest.mark.nightly
 async def test_jobs_can_be_interrupted_anywhere(api: Api, caches: Informers, namespace: str, tmp_path: Path) -> None:
     await hooks.check(ALONE, case(api, caches, rollout_in(namespace), tmp_path))
 

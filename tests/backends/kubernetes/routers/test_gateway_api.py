@@ -19,6 +19,7 @@ from tests.backends.kubernetes import shop
 from tests.backends.kubernetes.gateway_routes import RoutedShop
 from tests.backends.kubernetes.sample_requests import OTHER_RULES
 from tests.cluster.traefik import Traefik
+from tests.support.router_rules import cases
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster]
 A, B, C = (RevisionId(letter * 10) for letter in "abc")
@@ -61,7 +62,7 @@ async def a_case(front: RoutedShop, caches: Informers) -> AsyncGenerator[router.
         yield router.RouterCase(make, targets, shop.WITHIN_S, unknown_version="none.1")
 
 
-@pytest.mark.parametrize("rule", OTHER_RULES)
+@pytest.mark.parametrize("rule", cases(OTHER_RULES))
 async def test_it_keeps_the_rule(rule: str, front: RoutedShop, caches: Informers) -> None:
     async with a_case(front, caches) as case:
         await router.check(rule, case)

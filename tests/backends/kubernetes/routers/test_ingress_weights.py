@@ -29,6 +29,7 @@ from tests.backends.kubernetes.load import load
 from tests.backends.kubernetes.sample_requests import OTHER_RULES
 from tests.cluster.cluster import Cluster
 from tests.cluster.traefik import Traefik, definition
+from tests.support.router_rules import cases
 from tests.support.waiting import until
 
 A, B, C = (RevisionId(letter * 10) for letter in "abc")
@@ -96,7 +97,7 @@ async def a_case(front: RoutedShop, caches: Informers) -> AsyncGenerator[router.
 
 @pytest.mark.real
 @pytest.mark.cluster
-@pytest.mark.parametrize("rule", OTHER_RULES)
+@pytest.mark.parametrize("rule", cases(OTHER_RULES))
 async def test_it_keeps_the_rule(rule: str, api: Api, namespace: str, traefik: Traefik, caches: Informers) -> None:
     async with a_case(RoutedShop(api, namespace, traefik), caches) as case:
         await router.check(rule, case)

@@ -20,6 +20,7 @@ from tests.backends.kubernetes.sample_requests import OTHER_RULES
 from tests.backends.kubernetes.virtual_services import SERVICES, SUBSETS, Shop
 from tests.cluster.cluster import Cluster
 from tests.cluster.mesh import Mesh
+from tests.support.router_rules import cases
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster]
 A, B, C = (RevisionId(letter * 10) for letter in "abc")
@@ -69,7 +70,7 @@ async def a_case(front: Shop, caches: Informers, reached_by: Mapping[str, Any]) 
         yield router.RouterCase(make, targets, shop.WITHIN_S, unknown_version="1")
 
 
-@pytest.mark.parametrize("rule", OTHER_RULES)
+@pytest.mark.parametrize("rule", cases(OTHER_RULES))
 async def test_subsets_keep_the_rule(rule: str, front: Shop, caches: Informers) -> None:
     async with a_case(front, caches, SUBSETS) as case:
         await router.check(rule, case)

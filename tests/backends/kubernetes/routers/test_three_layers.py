@@ -135,6 +135,7 @@ async def test_three_layers_are_promoted_aborted_and_rolled_back_as_one_and_no_r
     assert answers[second] > 100
 
 
+@pytest.mark.nightly
 @pytest.mark.timeout(400)
 async def test_what_an_nginx_outside_refuses_is_undone_at_the_gateway_and_the_service(
     api: Api, caches: Informers, namespace: str, traefik: Traefik, tmp_path: Path

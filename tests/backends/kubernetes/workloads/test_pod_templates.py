@@ -64,6 +64,7 @@ def test_an_api_server_takes_and_refuses_the_same_jobs(cluster: Cluster, name: s
     assert bool(ours) == bool(theirs), (ours, theirs)
 
 
+@pytest.mark.nightly
 @pytest.mark.recent
 def test_the_types_are_those_that_an_api_server_describes(cluster: Cluster) -> None:
     """`make types` writes them anew."""

@@ -154,6 +154,7 @@ async def test_a_budget_that_is_against_it_is_waited_for(cluster: Cluster, api: 
         assert not before & await uids(api, namespace, revision)
 
 
+@pytest.mark.sampled("with its own size")
 @pytest.mark.parametrize(
     ("replicas", "strategy", "least"),
     [(2, {}, 1), (1, {}, 1), (2, {"previewReplicaCount": 1}, 0)],
