@@ -26,7 +26,7 @@ jobs:
     # .ci/debian installs Debian's packages, and the test cluster needs root to create namespaces.
     # The runners have cgroup v2, so the tests on real pods are left out.
     container:
-      image: debian:12
+      image: python:3.11-slim-bookworm # Debian 12, whose own Python 3.11.2 mismatches possessive quantifiers
       options: --privileged --init
     env:
       NIGHTLY: ${{ github.event_name == 'schedule' || github.event_name == 'workflow_dispatch' }}
@@ -34,7 +34,7 @@ jobs:
       - name: Install the build tools
         run: |
           apt-get update
-          apt-get install --yes --no-install-recommends bzip2 ca-certificates curl git make procps python3 python3-venv zstd
+          apt-get install --yes --no-install-recommends bzip2 ca-certificates curl git make procps zstd
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
