@@ -16,7 +16,20 @@ from tests.compat.releases import RELEASES, read_json
 
 ROOT: Final = Path(__file__).parents[2]
 UNRECORDED: Final = ("bluegreen.testing.conformance.metrics:RULES", "bluegreen.testing.conformance.records:RULES")
-"""Names that the manual has always used, but that are in no `__all__` and in no recorded release."""
+"""Names that the manual has always used, but that no `__all__` in the source lists."""
+COMPUTED_ALL: Final = tuple(
+    f"bluegreen.{module}:"
+    for module in (
+        "core.record",
+        "core.runs",
+        "core.snapshot",
+        "engine.events",
+        "testing.conformance.metrics",
+        "testing.conformance.records",
+    )
+)
+"""In 09603f7, `deprecated_names` gave these modules an `__all__` of everything in them, even their imports. Such names
+keep working, but the reference does not offer them."""
 
 
 class Name(NamedTuple):
@@ -37,7 +50,8 @@ def public_names() -> set[Name]:
 
 def released_places() -> set[str]:
     """Return every `module:name` and `module:Class.member` of the recorded releases."""
-    return {place for release in RELEASES for place in read_json(release, "names.json")}
+    recorded = ((release, place) for release in RELEASES for place in read_json(release, "names.json"))
+    return {place for release, place in recorded if release != "09603f7" or not place.startswith(COMPUTED_ALL)}
 
 
 def current(place: str) -> Name:

@@ -10,14 +10,8 @@ from tests.manual import api_reference
 from tests.manual.markdown import PAGES, blocks
 from tests.manual.public_names import Name, current, public_names, summary
 
-ADDED_BY_THE_MANUAL = {
-    Name("bluegreen.backends.kubernetes.client.kinds", "Kind"),
-    Name("bluegreen.engine.events", "Event"),
-    Name("bluegreen.engine.events", "Observer"),
-    Name("bluegreen.metrics.fields", "Fields"),
-    Name("bluegreen.metrics.fields", "parse_query"),
-}
-"""Public names that are in no `__all__` and in no recorded release. A name in the reference is kept for ever."""
+ADDED_BY_THE_MANUAL = {Name("bluegreen.engine.events", "Event"), Name("bluegreen.engine.events", "Observer")}
+"""Names that only the reference makes public. A name in the reference is kept for ever."""
 
 
 def listed():

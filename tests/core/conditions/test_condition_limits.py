@@ -54,7 +54,6 @@ def test_what_is_too_large_is_refused_at_once(source: str, message: str) -> None
     assert len(str(raised.value)) < 500
 
 
-@pytest.mark.search
 @pytest.mark.parametrize(
     ("source", "result", "message"),
     [
