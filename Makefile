@@ -55,7 +55,7 @@ searches: stages ## property tests at full size, the safety model, crash drills 
 
 servers: stages ## the tests with metric servers, databases, proxies and a browser, from Debian and conda-forge
 	@.ci/debian
-	@$(BIN)/python -m tests.cluster.conda actionlint caddy nginx traefik
+	@$(BIN)/python -m tests.cluster.conda actionlint caddy kubectl nginx traefik
 	@$(call stage,servers,-n 4)
 
 programs: $(READY) ## install the test cluster's programs, and build Istio and Argo Rollouts with Go: several minutes, once
@@ -88,7 +88,7 @@ demo: $(or $(wildcard $(READY)),$(DEMO_READY)) ## release a good build and a bad
 	@$(BIN)/python -m examples.demo build/demo.svg
 
 bench: programs ## run all benchmarks, as root
-	@$(BIN)/python -m benchmarks
+	@$(ON_NEWEST) $(BIN)/python -m benchmarks
 
 mutants: $(READY) ## mutation tests: check that a test detects each planted bug
 	@$(BIN)/python -m tests.mutants --jobs 2

@@ -135,3 +135,17 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestR
         report.outcome = "failed"
         report.longrepr = f"under CI=true nothing real is skipped: {why}"
     return report
+
+
+def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
+    """Print the requests of each scenario on real pods. xdist's main process loads no conftest of a subfolder."""
+    lines = [
+        f"{report.head_line.partition('@')[0]}: {value}"
+        for reports in terminalreporter.stats.values()
+        for report in reports
+        for name, value in getattr(report, "user_properties", ())
+        if name == "requests"
+    ]
+    if lines:
+        terminalreporter.section("requests on real pods, by connection kind and revision")
+        terminalreporter.line("\n".join(sorted(lines)))

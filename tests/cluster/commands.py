@@ -16,6 +16,8 @@ Command: TypeAlias = Sequence[str | Path]
 
 NODE_NAME: Final = "node-0"
 PROXY_HEALTH: Final = "http://127.0.0.1:10256/healthz"
+NO_STREAMING_LISTS: Final = "--feature-gates=WatchList=false"
+"""conda-forge's etcd is too old for streaming lists. While they are enabled, a watch from version 0 fails."""
 CONTROLLERS: Final = (
     "deployment",
     "disruption",
@@ -38,8 +40,7 @@ def etcd(cluster: Cluster) -> Command:
 def api_server(cluster: Cluster) -> Command:
     """The API server, with real permissions, and a log of who has asked for what."""
     folder = cluster.folder
-    # conda-forge's etcd is too old for streaming lists, and with those a watch from version 0 fails.
-    gates = [] if os.environ.get("KUBEBUILDER_ASSETS") else ["--feature-gates=WatchList=false"]
+    gates = [] if os.environ.get("KUBEBUILDER_ASSETS") else [NO_STREAMING_LISTS]
     return [
         find("kube-apiserver"),
         *gates,

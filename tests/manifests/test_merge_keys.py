@@ -1,12 +1,12 @@
 """A YAML merge key gets a warning if kubectl resolves it differently."""
 
 import json
-import shutil
 import subprocess
 
 import pytest
 
 from bluegreen.manifests import read_text
+from tests.cluster import conda
 from tests.manifests.test_manifests_errors import MINIMAL
 
 ANCHORS = "status:\n  a: &a {image: v1}\n  b: &b {image: v3}\n  c: &c {image: v4}\n  result: "
@@ -33,12 +33,12 @@ def test_there_is_a_warning_exactly_if_kubectl_uses_another_value(mapping: str, 
 
 
 @pytest.mark.servers
-@pytest.mark.skipif(not shutil.which("kubectl"), reason="needs kubectl")
+@pytest.mark.real
 def test_kubectl_uses_the_values_that_these_tests_assume() -> None:
     text = (
         f"apiVersion: a.example/v1\nkind: A\nmetadata: {{name: a}}\n{ANCHORS}[{', '.join(case[0] for case in CASES)}]"
     )
-    command = ["kubectl", "label", "--kubeconfig=/dev/null", "--local", "-f", "-", "a=b", "-o", "json"]
+    command = [conda.required("kubectl"), "label", "--kubeconfig=/dev/null", "--local", "-f", "-", "a=b", "-o", "json"]
     printed = subprocess.run(command, input=text, text=True, capture_output=True, check=True, timeout=60).stdout
     assert [result["image"] for result in json.loads(printed)["status"]["result"]] == [case[2] for case in CASES]
 

@@ -66,17 +66,3 @@ def shop(node: RealNode, controller: Controller, load: Load) -> Iterator[Shop]:
     with new_namespace(node, f"test-{uuid4().hex[:8]}") as namespace:
         yield Shop(node, namespace, controller, load)
         load.stop()  # before the pods are deleted
-
-
-def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
-    """Print one line with the requests of each scenario."""
-    lines = [
-        f"{report.head_line.partition('@')[0]}: {value}"
-        for reports in terminalreporter.stats.values()
-        for report in reports
-        for name, value in getattr(report, "user_properties", ())
-        if name == "requests"
-    ]
-    if lines:
-        terminalreporter.section("requests on real pods, by connection kind and revision")
-        terminalreporter.line("\n".join(sorted(lines)))

@@ -94,6 +94,7 @@ def _api_server(node: RealNode) -> commands.Command:
     folder = node.folder
     return [
         conda.find("kube-apiserver"),
+        commands.NO_STREAMING_LISTS,
         "--etcd-servers=http://127.0.0.1:2379",
         f"--secure-port={PORT}",
         f"--advertise-address={NODE}",

@@ -20,7 +20,7 @@ from tests.cluster.cluster import PORT, Cluster
 from tests.controller.observability.test_http_server import controller, release
 from tests.support.waiting import until
 
-pytestmark = pytest.mark.cluster
+pytestmark = [pytest.mark.real, pytest.mark.cluster]
 PAUSED = RolloutEvent("RolloutPaused", "Rollout is paused")
 FAILED = RolloutEvent("ReconciliationError", "it does not work", warning=True, about="point")
 

@@ -137,6 +137,7 @@ async def told_of(asking: ClientSession) -> set[str]:
         return set(re.findall(r'\nrollout_info{.*?name="(.*?)"', await reply.text()))
 
 
+@pytest.mark.real
 @pytest.mark.cluster
 @pytest.mark.xdist_group("argo")
 async def test_of_two_controllers_the_one_that_leads_tells_of_rollouts(
