@@ -36,7 +36,7 @@ def processes_of(folder: str) -> list[str]:
 
 
 @pytest.mark.real
-@pytest.mark.search
+@pytest.mark.nightly
 def test_a_good_build_fails_no_request_and_a_bad_one_is_rolled_back(tmp_path: Path) -> None:
     chart = tmp_path / "build" / "demo.svg"
     done = subprocess.run([*DEMO, chart], check=False, cwd=ROOT, capture_output=True, text=True, timeout=170)

@@ -229,7 +229,7 @@ async def test_a_step_runs_once_under_its_key_whoever_asks(folder: Path, tmp_pat
     assert times_run(file) == 2, "another key is another step"
 
 
-@pytest.mark.search
+@pytest.mark.nightly
 async def test_many_programs_of_many_processes_begin_once_each(folder: Path, tmp_path: Path) -> None:
     """Twenty keys, each asked for by four processes at once."""
     script = (

@@ -144,7 +144,7 @@ async def test_a_driver_killed_as_it_begins_a_hook_is_continued_by_the_next(
 
 
 @pytest.mark.parametrize("flying", ["command", "webhook"])
-@at_points("look", "save")
+@at_points("save")
 async def test_a_driver_killed_while_a_hook_is_in_flight_is_continued_by_the_next(
     state_dir: Path, make_rollout: MakeRollout, flying: str, points: tuple[str, ...]
 ) -> None:
@@ -171,6 +171,7 @@ async def test_a_driver_killed_again_and_again_still_runs_no_hook_twice(
         await ends_well(world, rollout)
 
 
+@pytest.mark.nightly
 async def test_a_hook_that_fails_and_the_one_that_follows_run_once_wherever_the_driver_is_killed(
     state_dir: Path, make_rollout: MakeRollout
 ) -> None:

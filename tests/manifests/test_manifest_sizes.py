@@ -1,5 +1,6 @@
 """Large real manifests load in linear time, and small manifests that expand to huge ones are rejected."""
 
+import gc
 import json
 import re
 import sys
@@ -60,11 +61,13 @@ def lines_run(work: Callable[[], object]) -> int:
         return trace
 
     before = sys.gettrace()
+    gc.disable()  # a collection would run the finalizers of other tests' garbage
     sys.settrace(trace)
     try:
         work()
     finally:
         sys.settrace(before)
+        gc.enable()
     return count
 
 

@@ -368,6 +368,18 @@ BOUNDS = {
 }
 
 
+@pytest.mark.sampled(
+    "control characters",
+    "surrogates",
+    "aliases nested",
+    "merges of merges",
+    "a condition without end",
+    "a long line of secrets",
+    "patterns that take long",
+    "brackets",
+    "very many hooks",
+    "templates that name each other",
+)
 @pytest.mark.search
 @pytest.mark.parametrize("kind", HOSTILE)
 def test_a_hostile_text_is_refused_soon_and_briefly(kind: str) -> None:

@@ -51,6 +51,7 @@ def check(seed):
         assert bits == _bits(judge(metric, Outcome(Key("new", 0, "post"), EPOCH, EPOCH, row))), (condition, row)
 
 
+@pytest.mark.nightly
 @pytest.mark.parametrize("seeds", [range(15), pytest.param(range(15, 200), marks=pytest.mark.search)])
 def test_cached_verdicts_are_those_of_judge_for_random_conditions(seeds):
     for seed in seeds:

@@ -102,6 +102,7 @@ def test_a_cache_that_says_so_does_no_harm() -> None:
     assert found.violation is None, found.violation.script()
 
 
+@pytest.mark.nightly
 def test_drafts_from_a_followed_cache_do_no_harm_in_any_interleaving() -> None:
     found = explored(ONE_LAYER, drafts=True, **RETRIED)
     assert found.violation is None, found.violation.script()

@@ -60,7 +60,7 @@ def test_a_rollout_without_metrics_is_rejected():
         outcome_rates(shop(), GOOD)
 
 
-@pytest.mark.search
+@pytest.mark.nightly
 def test_fewer_than_2_percent_of_good_builds_are_rolled_back_only_with_the_right_threshold():
     tail = sum(math.comb(60, errors) * 0.01**errors * 0.99 ** (60 - errors) for errors in range(3, 61))
     exact = 1 - (1 - tail) ** 30 - 30 * tail * (1 - tail) ** 29

@@ -255,6 +255,7 @@ def test_a_report_is_read_as_it_was_written(article: Report) -> None:
     )
 
 
+@pytest.mark.nightly
 def test_the_same_is_answered_by_two_processes_as_by_one(reports: Reports) -> None:
     rollout = rollout_of("no-way-back")
     alone = reports("no-way-back", "capacity=50")
