@@ -38,7 +38,22 @@ def etcd(cluster: Cluster) -> Command:
 
 
 def api_server(cluster: Cluster) -> Command:
-    """The API server, with real permissions, and a log of who has asked for what."""
+    """The API server of simulated pods, with a log of who has asked for what."""
+    folder = cluster.folder
+    return [
+        *basic_api_server(cluster),
+        "--bind-address=127.0.0.1",
+        f"--cert-dir={cluster.certificate.parent}",
+        "--disable-admission-plugins=ServiceAccount",
+        "--enable-admission-plugins=OwnerReferencesPermissionEnforcement",  # as OpenShift has it
+        f"--audit-policy-file={folder}/audit.yaml",
+        f"--audit-log-path={folder}/audit.log",
+        "--audit-log-maxsize=100000",  # in MB: after 100 it would begin another file, and calls would not be counted
+    ]
+
+
+def basic_api_server(cluster: Cluster) -> Command:
+    """What the API servers of simulated and of real pods have in common: real permissions and account tokens."""
     folder = cluster.folder
     gates = [] if os.environ.get("KUBEBUILDER_ASSETS") else [NO_STREAMING_LISTS]
     return [
@@ -46,20 +61,13 @@ def api_server(cluster: Cluster) -> Command:
         *gates,
         "--etcd-servers=http://127.0.0.1:2379",
         f"--secure-port={PORT}",
-        "--bind-address=127.0.0.1",
         f"--advertise-address={NODE}",
-        f"--cert-dir={cluster.certificate.parent}",
         f"--service-cluster-ip-range={SERVICES}",
         "--service-account-issuer=https://kubernetes.default.svc",
         f"--service-account-key-file={folder}/accounts.key",
         f"--service-account-signing-key-file={folder}/accounts.key",
-        "--disable-admission-plugins=ServiceAccount",
-        "--enable-admission-plugins=OwnerReferencesPermissionEnforcement",  # as OpenShift has it
         "--authorization-mode=RBAC",
         f"--token-auth-file={folder}/tokens.csv",
-        f"--audit-policy-file={folder}/audit.yaml",
-        f"--audit-log-path={folder}/audit.log",
-        "--audit-log-maxsize=100000",  # in MB: after 100 it would begin another file, and calls would not be counted
     ]
 
 

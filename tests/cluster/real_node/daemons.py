@@ -11,7 +11,7 @@ from string import Template
 from typing import Final
 
 from tests.cluster import commands, conda
-from tests.cluster.cluster import PORT, USERS, token
+from tests.cluster.cluster import USERS, token
 from tests.cluster.control_plane import KUBECONFIG
 from tests.cluster.network import NODE, SERVICES, Network
 from tests.cluster.process import Processes, answers
@@ -91,21 +91,10 @@ def write_files(node: RealNode) -> None:
 
 def _api_server(node: RealNode) -> commands.Command:
     """Return the command of an API server that pods can reach, and that gives them their ServiceAccount's token."""
-    folder = node.folder
     return [
-        conda.find("kube-apiserver"),
-        commands.NO_STREAMING_LISTS,
-        "--etcd-servers=http://127.0.0.1:2379",
-        f"--secure-port={PORT}",
-        f"--advertise-address={NODE}",
+        *commands.basic_api_server(node),
         f"--tls-cert-file={node.certificate}",
-        f"--tls-private-key-file={folder}/tls.key",
-        f"--service-cluster-ip-range={SERVICES}",
-        "--service-account-issuer=https://kubernetes.default.svc",
-        f"--service-account-key-file={folder}/accounts.key",
-        f"--service-account-signing-key-file={folder}/accounts.key",
-        "--authorization-mode=RBAC",
-        f"--token-auth-file={folder}/tokens.csv",
+        f"--tls-private-key-file={node.folder}/tls.key",
         "--kubelet-preferred-address-types=InternalIP",
     ]
 
