@@ -104,7 +104,8 @@ def test_what_was_refused_in_time_is_refused_and_not_late(machine: Machine) -> N
         bad = machine.write(image="shop:v2", spec={"progressDeadlineSeconds": 20, "progressDeadlineAbort": True})
         late = await machine("run", "-f", bad, "--timeout", "10")
         assert (late.code, "Timed out" in late.text) == (Exit.TIMED_OUT, True)
-        refused = await machine("run", "-f", bad, "--timeout", "45")
+        # The deadline passes 10 s into this run, and the aborted revision is kept for 30 s more.
+        refused = await machine("run", "-f", bad, "--until", "retired", "--timeout", "25")
         assert (refused.code, "Degraded (Aborted)" in refused.text) == (Exit.DEGRADED, True)
 
     play(main(), machine)
