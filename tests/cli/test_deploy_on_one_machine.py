@@ -75,7 +75,7 @@ def test_a_check_tests_the_real_preview_and_an_overtaken_job_hands_over(cli, man
     assert [revision.id for revision in second.status.revisions if revision.replicas] == [second.live]
 
 
-@pytest.mark.search
+@pytest.mark.nightly
 def test_serve_honours_the_hold_and_ctrl_c_ends_a_job_whose_check_hangs(cli, manifest):
     path = manifest.write()
     cli("run", "-f", path)
@@ -106,7 +106,7 @@ def test_sigterm_rolls_back_a_build_that_is_live_but_not_verified(cli, manifest,
     assert JUnitXml.fromfile(str(xml)).failures >= 1
 
 
-@pytest.mark.search
+@pytest.mark.nightly
 def test_a_check_may_terminate_its_child_and_a_deleted_rollout_is_not_ok(cli, manifest):
     path = manifest.write(strategy={"scaleDownDelaySeconds": 600})
     cli("run", "-f", path)

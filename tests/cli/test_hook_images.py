@@ -25,7 +25,7 @@ def policy(*command: str) -> dict[str, object]:
     return {"hooks": {**hooks, "onAbort": [{"name": "report", "command": report}]}}
 
 
-@pytest.mark.search
+@pytest.mark.nightly
 def test_set_image_runs_the_migration_of_the_new_image(cli: Cli, manifest: Manifest, tmp_path: Path) -> None:
     for version, exit_code in (("v1", 0), ("v2", 1), ("v3", 0)):
         write_migration(tmp_path, version, exit_code)

@@ -75,7 +75,7 @@ def test_a_hook_runs_with_its_secret_which_is_written_only_to_its_copy(
     assert SECRET.encode() not in everything_below(cli.state_dir)
 
 
-@pytest.mark.search
+@pytest.mark.nightly
 def test_a_driver_without_the_secret_says_so_and_minds_what_runs(cli: Cli, manifest: Manifest, secrets: Path) -> None:
     file = manifest.write(policy={"hooks": {"beforePreview": [hook("true", secret=True)]}})
     cli("run", "-f", file, "--secrets", str(secrets))
@@ -129,7 +129,7 @@ def test_an_analysis_is_shown_as_it_measures_and_a_person_says_what_follows(cli:
     assert "analysis inconclusive" in cli("history").stdout or "page" in cli("history").stdout
 
 
-@pytest.mark.search
+@pytest.mark.nightly
 def test_after_the_promotion_it_ends_where_only_a_person_can_go_on(cli: Cli, manifest: Manifest) -> None:
     cli("run", "-f", manifest.write())
     strategy = {**PATIENT, "postPromotionAnalysis": {"templates": [{"templateName": "page"}]}}
@@ -173,6 +173,7 @@ def test_a_hook_in_flight_is_taken_up_by_the_next_driver(cli: Cli, manifest: Man
     assert manifest.live() == "shop:v1"
 
 
+@pytest.mark.nightly
 def test_a_hook_after_retirement_outlives_its_supervisor_and_is_not_repeated(
     cli: Cli, manifest: Manifest, tmp_path: Path
 ) -> None:

@@ -14,6 +14,7 @@ from tests.support.waiting import until_blocking
 pytestmark = [pytest.mark.real, pytest.mark.search, pytest.mark.timeout(180)]
 
 
+@pytest.mark.nightly
 def test_each_event_is_sent_once_whichever_process_runs_the_release(
     cli: Cli, manifest: Manifest, tmp_path: Path
 ) -> None:

@@ -78,6 +78,7 @@ async def own_world(own_cluster: Cluster, tmp_path: Path) -> AsyncIterator[World
             yield World(api, "default", "test")
 
 
+@pytest.mark.nightly
 async def test_the_controller_follows_freezes_and_namespace_labels(own_cluster: Cluster, own_world: World) -> None:
     admin = own_cluster.kubeconfig
     api = own_world.api

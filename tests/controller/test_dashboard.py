@@ -126,6 +126,7 @@ async def check_permissions(kubectl: Kubectl) -> None:
                 assert text in refusal if text else not refusal, (user, button.gate, refusal)
 
 
+@pytest.mark.nightly
 async def test_it_follows_the_cluster_and_acts_with_the_permissions_of_its_user(
     cli: Cli, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -61,6 +61,7 @@ async def replaced(old: Program, new: Program) -> None:
     await asyncio.to_thread(old.stop)
 
 
+@pytest.mark.nightly
 async def test_a_shop_moves_to_ours_and_back_and_to_a_deployment(
     cluster: Cluster, api: Api, namespace: str, access: Path, tmp_path: Path
 ) -> None:

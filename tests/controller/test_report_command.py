@@ -16,7 +16,13 @@ from tests.controller.measured import is_over, run_when
 from tests.controller.meter import meter
 from tests.controller.world import World
 
-pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(300), pytest.mark.usefixtures("access")]
+pytestmark = [
+    pytest.mark.real,
+    pytest.mark.cluster,
+    pytest.mark.timeout(300),
+    pytest.mark.usefixtures("access"),
+    pytest.mark.nightly,
+]
 
 
 async def test_the_report_has_the_measurements_and_the_threshold_of_the_template(

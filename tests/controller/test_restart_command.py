@@ -19,7 +19,7 @@ from tests.cli.support import BLUEGREEN, ROOT, Manifest
 from tests.cluster.cluster import Cluster
 from tests.controller.reconcilers.rollout.test_pod_restarts import minded, spec_of, status, uids
 
-pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(240)]
+pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(240), pytest.mark.nightly]
 
 
 @pytest.fixture

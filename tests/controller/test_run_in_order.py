@@ -68,6 +68,7 @@ async def test_the_command_releases_in_order(cluster: Cluster, api: Api, namespa
     assert "a controller runs the release" not in output
 
 
+@pytest.mark.nightly
 async def test_the_controller_releases_in_order(cluster: Cluster, api: Api, namespace: str, tmp_path: Path) -> None:
     cluster.define(bluegreen_crds())
     for document in write(tmp_path, "1"):

@@ -185,6 +185,7 @@ COMMANDS = (
 ODD = ("", "\udcff", "\x1b[2J", "-1", "nan", "\u0663", "9" * 5000, "x" * 300, "shop:\udcff", "shop=shop:\udcff")
 
 
+@pytest.mark.nightly
 @pytest.mark.parametrize("words", COMMANDS, ids=" ".join)
 def test_no_value_of_an_option_is_a_fault_of_the_program(home: Path, words: list[str]) -> None:
     for value in ODD:

@@ -59,6 +59,7 @@ BOMBS = {
 }
 
 
+@pytest.mark.nightly
 @pytest.mark.parametrize("bomb", BOMBS)
 def test_a_text_that_means_harm_is_refused_in_bounded_time_and_memory(bomb: str) -> None:
     with bounded():

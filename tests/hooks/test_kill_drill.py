@@ -160,6 +160,7 @@ async def test_a_driver_killed_while_a_hook_is_in_flight_is_continued_by_the_nex
     assert seen.failed == []
 
 
+@pytest.mark.nightly
 async def test_a_driver_killed_again_and_again_still_runs_no_hook_twice(
     state_dir: Path, make_rollout: MakeRollout
 ) -> None:

@@ -84,7 +84,7 @@ def test_simulated_users_approve_each_gate() -> None:
     assert sorted(entry.gate for entry in record.approvals) == [*["approver/business"] * 2, "approver/security"]
 
 
-@pytest.mark.search
+@pytest.mark.nightly
 def test_verify_finds_no_fault_and_knows_that_approvals_are_not_skipped() -> None:
     report = verify(load_path(SHOP))
     text = " ".join(answer.says for answer in report.answers)

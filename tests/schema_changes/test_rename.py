@@ -72,6 +72,7 @@ def shop(manifest: Manifest, tmp_path: Path) -> Iterator[Shop]:
         yield Shop(manifest, server, tmp_path)
 
 
+@pytest.mark.nightly
 def test_a_column_is_renamed_in_three_releases_with_rollbacks_and_no_request_fails(shop: Shop, cli: Cli) -> None:
     cli("run", "-f", shop.declare("v0"))
     with load_on(shop.manifest.port) as load:

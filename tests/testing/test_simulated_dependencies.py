@@ -72,7 +72,7 @@ def test_a_trace_script_can_set_the_fields() -> None:
     assert with_fields(DEFAULT, fields_text(rollout)) == rollout
 
 
-@pytest.mark.search
+@pytest.mark.nightly
 def test_verify_says_what_it_assumes_and_that_the_hook_ends_undo() -> None:
     report = verify(WEB)
     text = str(report.answers)

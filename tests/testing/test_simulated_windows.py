@@ -55,7 +55,7 @@ def test_verify_does_not_say_never_when_its_search_runs_out(monkeypatch: pytest.
     assert "stays closed at least until Sun 2030-12-01 00:10 UTC" in repr(answer)
 
 
-@pytest.mark.search
+@pytest.mark.nightly
 def test_a_closed_window_causes_no_finding_but_its_own() -> None:
     without = {answer.fault for answer in verify(rollout_with()).answers}
     closed = {answer.fault for answer in verify(rollout_with(Window(WindowKind.DENY))).answers}

@@ -101,6 +101,7 @@ def test_a_release_waits_for_a_person_and_goes_on_when_they_say_so(
     assert "No rollouts in" in run("list")
 
 
+@pytest.mark.nightly
 def test_it_needs_no_more_rights_than_it_prints(
     cluster: Cluster, namespace: str, shop: Callable[..., str], tmp_path: Path
 ) -> None:
@@ -120,6 +121,7 @@ def test_it_needs_no_more_rights_than_it_prints(
     bluegreen(tmp_path / "kubeconfig", "default", "list", code=6)
 
 
+@pytest.mark.nightly
 def test_serve_supervises_a_rollout_that_is_declared_later(
     cluster: Cluster, namespace: str, shop: Callable[..., str]
 ) -> None:

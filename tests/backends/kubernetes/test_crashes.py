@@ -97,6 +97,7 @@ async def test_engines_killed_at_every_point_of_a_promotion_and_of_its_rollback_
     assert seen.led == [old, new, old]
 
 
+@pytest.mark.nightly
 async def test_an_api_server_that_is_killed_in_mid_promotion_only_delays_it(own_cluster: ControlPlane) -> None:
     first, second = (version("default", number) for number in (1, 2))
     killed = asyncio.Event()

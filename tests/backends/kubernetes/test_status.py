@@ -11,7 +11,7 @@ from bluegreen.backends import kubernetes
 from tests.backends.kubernetes.test_cli import bluegreen, shop  # noqa: F401 (a fixture)
 from tests.cluster.cluster import Cluster
 
-pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(400)]
+pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(400), pytest.mark.nightly]
 
 
 async def test_status_and_watch_have_the_data_of_get(cluster: Cluster, namespace: str, request) -> None:

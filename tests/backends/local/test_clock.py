@@ -109,7 +109,7 @@ async def test_what_is_available_stays_so_when_the_clock_is_set_back(
 
 
 @pytest.mark.sampled("-3600.0")
-@pytest.mark.search
+@pytest.mark.nightly
 @pytest.mark.parametrize("jump", [-HOUR, HOUR])
 async def test_back_offs_and_deadlines_keep_their_length_when_the_clock_jumps(
     state_dir: Path, make_rollout: MakeRollout, clock: MachineClock, jump: float

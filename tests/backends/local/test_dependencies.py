@@ -37,7 +37,7 @@ async def test_a_missing_or_damaged_dependency_is_reported_and_left_as_it_is(tmp
 
 
 @pytest.mark.real
-@pytest.mark.search
+@pytest.mark.nightly
 async def test_a_replica_in_its_pre_stop_hook_holds_the_gate(
     state_dir: Path, tmp_path: Path, make_rollout: MakeRollout
 ) -> None:

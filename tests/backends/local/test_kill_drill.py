@@ -96,6 +96,7 @@ async def test_a_driver_killed_in_a_rollback_is_continued_by_the_next(
     assert seen.failed == []
 
 
+@pytest.mark.nightly
 @at_points("decide")
 async def test_a_driver_killed_while_the_old_revision_goes_is_continued_by_the_next(
     state_dir: Path, make_rollout: MakeRollout, points: tuple[str, ...]

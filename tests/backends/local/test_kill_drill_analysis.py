@@ -76,6 +76,7 @@ def runs_of(record: Record) -> list[AnalysisRun]:
     return [memory.run for memory in record.gates if memory.run]
 
 
+@pytest.mark.nightly
 @at_points("acted")
 async def test_a_driver_killed_while_it_measures_is_continued_and_counts_nothing_twice(
     state_dir: Path, make_rollout: MakeRollout, points: tuple[str, ...]

@@ -65,6 +65,7 @@ def answers(where: local.Place, port: int) -> tuple[int, set[str]]:
     return len(route.addresses), {ask(port) for _ in range(20)}
 
 
+@pytest.mark.nightly
 def test_after_a_reboot_run_ends_well_only_if_the_live_service_answers(
     cli: Cli, manifest: Manifest, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

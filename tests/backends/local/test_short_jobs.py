@@ -15,7 +15,7 @@ from tests.support.waiting import until
 pytestmark = pytest.mark.real
 
 
-@pytest.mark.search
+@pytest.mark.nightly
 async def test_the_machine_clock_lets_an_engine_without_uptime_scale_down(
     state_dir: Path, make_rollout: MakeRollout
 ) -> None:

@@ -44,6 +44,7 @@ def assert_down(cli: Cli, cause: str) -> None:
     assert status.startswith(f"shop: Down: {cause}; no supervisor is running\n")
 
 
+@pytest.mark.nightly
 def test_a_dead_proxy_and_dead_replicas_are_shown_as_down_with_the_live_image(cli: Cli, manifest: Manifest) -> None:
     place = local.place(cli.state_dir, "shop")
     cli("run", "-f", manifest.write())
@@ -65,6 +66,7 @@ def test_a_dead_proxy_and_dead_replicas_are_shown_as_down_with_the_live_image(cl
     assert listed(cli, "phase", "image") == ["Degraded", "shop:v2"], "these fields describe the latest release"
 
 
+@pytest.mark.nightly
 def test_a_rollout_is_scaled_to_zero_and_up_again(cli: Cli, manifest: Manifest) -> None:
     def run(image: str, replicas: int) -> None:
         cli("run", "-f", manifest.write(image, replicas=replicas), "--timeout", "50")

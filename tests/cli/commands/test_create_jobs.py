@@ -91,6 +91,7 @@ def test_secrets_are_read_from_the_cluster_and_never_printed(start, cluster, nam
     assert len(jobs_in(cluster, namespace)) == 1
 
 
+@pytest.mark.nightly
 @pytest.mark.real
 @pytest.mark.cluster
 def test_a_blocked_job_is_reported_and_ctrl_c_deletes_it(start, cluster, namespace, tmp_path) -> None:
@@ -103,6 +104,7 @@ def test_a_blocked_job_is_reported_and_ctrl_c_deletes_it(start, cluster, namespa
     assert jobs_in(cluster, namespace) == []
 
 
+@pytest.mark.nightly
 @pytest.mark.real
 @pytest.mark.cluster
 def test_a_job_runs_in_the_namespace_of_its_template(start, cluster, namespace, tmp_path) -> None:

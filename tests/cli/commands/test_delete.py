@@ -20,7 +20,7 @@ def names(cli: Cli) -> list[str]:
     return [one["name"] for one in json.loads(cli("list", "-o", "json").stdout)]
 
 
-@pytest.mark.search
+@pytest.mark.nightly
 def test_a_rollout_is_deleted_while_somebody_drives_it_and_others(cli: Cli, manifest: Manifest) -> None:
     cli("run", "-f", manifest.write())
     text = manifest.path.read_text()

@@ -28,7 +28,7 @@ spec: {windows: [{kind: deny, to: 2090-01-01, description: year end}]}
 
 
 @pytest.mark.real
-@pytest.mark.search
+@pytest.mark.nightly
 def test_a_freeze_holds_releases_but_not_an_abort_or_an_undo(cli: Cli, manifest: Manifest) -> None:
     def message() -> str:
         return str(json.loads(cli("get", "-o", "json").stdout)["message"])

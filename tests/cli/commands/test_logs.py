@@ -41,6 +41,7 @@ def files_in(folder: Path) -> dict[str, tuple[int, int]]:
     return {file.name: (file.stat().st_size, file.stat().st_mtime_ns) for file in folder.iterdir()}
 
 
+@pytest.mark.nightly
 def test_a_log_that_grew_without_a_supervisor_is_read_in_little_memory_and_cut_by_the_next(
     cli: Cli, manifest: Manifest, tmp_path: Path
 ) -> None:

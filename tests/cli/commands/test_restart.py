@@ -59,6 +59,7 @@ def test_the_old_replica_keeps_serving_if_the_new_one_crashes(cli: Cli, manifest
     assert (pids(cli), manifest.live()) == (before, "shop:v1")
 
 
+@pytest.mark.nightly
 def test_a_restart_continues_after_a_timeout_and_after_its_supervisor_is_killed(
     cli: Cli, manifest: Manifest, tmp_path: Path
 ) -> None:
@@ -78,6 +79,7 @@ def test_a_restart_continues_after_a_timeout_and_after_its_supervisor_is_killed(
     assert (old.runs, manifest.live()) == (False, "shop:v1")
 
 
+@pytest.mark.nightly
 def test_restart_at_replaces_only_older_replicas_and_can_be_removed(cli: Cli, manifest: Manifest) -> None:
     cli("run", "-f", manifest.write(command=COMMAND))
     first = pids(cli)

@@ -57,7 +57,7 @@ def test_a_release_that_waits_for_a_person_prints_the_very_command_that_goes_on(
     assert [one["reasons"] for one in view["revisions"]] == [[], []], "its replicas are gone"
 
 
-@pytest.mark.search
+@pytest.mark.nightly
 def test_until_ends_a_run_early_and_says_what_is_left(cli: Cli, manifest: Manifest) -> None:
     slow = {**MANUAL, "scaleDownDelaySeconds": 600}
     cli("run", "-f", manifest.write(strategy=slow))
@@ -101,7 +101,7 @@ def test_undo_set_image_pause_and_resume_change_the_declaration(cli: Cli, manife
     assert "no such revision" in cli("undo", "--to-revision", "9", code=Exit.BAD_INPUT).stderr
 
 
-@pytest.mark.search
+@pytest.mark.nightly
 def test_a_build_that_never_gets_ready_is_degraded_or_out_of_time(cli: Cli, manifest: Manifest) -> None:
     cli("run", "-f", manifest.write())
     deaf = ["sh", "-c", "exec sleep 1000"]

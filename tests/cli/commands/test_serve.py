@@ -72,6 +72,7 @@ def proxy_pid(place: local.Place) -> int:
     return pid
 
 
+@pytest.mark.nightly
 def test_an_idle_serve_never_wakes_up_but_reacts_to_every_event(cli: Cli, manifest: Manifest) -> None:
     place = local.place(cli.state_dir, "shop")
     cli.state_dir.mkdir(mode=0o700)

@@ -39,6 +39,7 @@ async def press(page: str, button: str, *texts: str) -> str:
     return text
 
 
+@pytest.mark.nightly
 async def test_each_button_takes_effect_without_a_supervisor(cli: Cli, manifest: Manifest, tmp_path: Path) -> None:
     url = start_dashboard(cli)
     page = f"{url}rollouts/default/shop"

@@ -109,6 +109,7 @@ def test_a_changed_secret_is_a_new_release_and_each_revision_keeps_its_own_value
     assert files_with(cli, PASSWORD) == [f"secrets/{first}.json"]
 
 
+@pytest.mark.nightly
 def test_a_restart_and_a_new_image_need_neither_the_option_nor_the_original_files(cli, manifest, tmp_path):
     container = {"envFrom": [{"secretRef": {"name": "shop"}}, {"configMapRef": {"name": "shop"}}]}
     more = [kubernetes_object("ConfigMap", "shop", data={"COLOR": "green"})]
@@ -125,6 +126,7 @@ def test_a_restart_and_a_new_image_need_neither_the_option_nor_the_original_file
     assert len(files_with(cli, PASSWORD)) < 3, "the copy of a deleted revision remains"
 
 
+@pytest.mark.nightly
 def test_the_printed_promote_command_works_when_a_hook_needs_a_secret(cli, manifest, tmp_path):
     command = ["sh", "-c", f'printf %s "$PASSWORD" > {tmp_path}/seen']
     policy = {"hooks": {"beforePromotion": [{"name": "notify", "command": command, **FROM_SECRET}]}}
@@ -139,6 +141,7 @@ def test_the_printed_promote_command_works_when_a_hook_needs_a_secret(cli, manif
     assert (tmp_path / "seen").read_text() == PASSWORD
 
 
+@pytest.mark.nightly
 def test_a_supervisor_with_its_own_secrets_needs_no_copy(cli, manifest, tmp_path):
     cli("run", "-f", manifest.write(command=COMMAND))
     serve(cli, "--secrets", save(tmp_path / "credentials"))
@@ -148,6 +151,7 @@ def test_a_supervisor_with_its_own_secrets_needs_no_copy(cli, manifest, tmp_path
     assert files_with(cli, PASSWORD) == []
 
 
+@pytest.mark.nightly
 def test_a_release_does_not_depend_on_the_secrets_of_another_run_that_is_about_to_exit(cli, manifest, tmp_path):
     file = manifest.write(command=COMMAND, container=FROM_SECRET, strategy={"scaleDownDelaySeconds": 600})
     secrets = save(tmp_path / "vault")
@@ -209,6 +213,7 @@ def test_a_hook_gets_the_containers_variables_only_if_it_asks_for_them(cli, mani
     assert {name.partition("/")[0] for name in files_with(cli, CHANGED)} == {"hooks", "secrets"}
 
 
+@pytest.mark.nightly
 def test_a_damaged_copy_is_repaired_and_a_backup_is_left_unchanged(cli, manifest, tmp_path):
     save(tmp_path / "secrets")
     cli("run", "-f", manifest.write(command=COMMAND, container=FROM_SECRET))

@@ -58,6 +58,7 @@ def link(path, target):
     path.symlink_to(target)
 
 
+@pytest.mark.nightly
 @drill
 @pytest.mark.parametrize("linked", ["manifest", "workingDir", "image"])
 def test_a_replica_restarts_in_its_own_release_after_a_link_has_moved(cli, manifest, tmp_path, linked):
@@ -129,6 +130,7 @@ def test_replicas_and_hooks_get_the_environment_of_the_shell_that_released_them(
     assert [Path(line).parent.name for line in (tmp_path / "found").read_text().split()] == ["venv-1", *["venv-2"] * 2]
 
 
+@pytest.mark.nightly
 @drill
 def test_a_release_from_a_shell_with_only_system_directories_gets_the_supervisors_path(
     cli, manifest, tmp_path, monkeypatch
@@ -141,6 +143,7 @@ def test_a_release_from_a_shell_with_only_system_directories_gets_the_supervisor
     assert get(manifest, "/env")["PATH"] == path
 
 
+@pytest.mark.nightly
 @drill
 def test_a_revision_that_was_never_ready_is_retried_with_a_corrected_path(cli, manifest, tmp_path, monkeypatch):
     cli("run", "-f", manifest.write(command=COMMAND))

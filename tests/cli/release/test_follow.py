@@ -114,6 +114,7 @@ def test_logs_are_those_of_the_current_revisions_by_time(cli: Cli, manifest: Man
     assert "is not a duration" in cli("logs", "--since", "10", code=Exit.BAD_INPUT).stderr
 
 
+@pytest.mark.nightly
 def test_logs_are_followed_until_somebody_stops_it(cli: Cli, manifest: Manifest) -> None:
     cli("run", "-f", manifest.write())
     logs = cli.start("logs", "-f")

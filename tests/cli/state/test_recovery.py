@@ -70,6 +70,7 @@ def test_an_unknown_replica_keeps_its_traffic_until_another_revision_is_ready(sh
         assert shop.manifest.live() == "shop:v1"
 
 
+@pytest.mark.nightly
 def test_a_release_pauses_beside_unknown_replicas_and_reports_an_outage_only_once_they_exit(shop: Shop) -> None:
     shop.release()
     (unknown,) = shop.replicas()
@@ -129,6 +130,7 @@ def test_a_copy_never_controls_the_processes_and_a_moved_directory_does(shop: Sh
     assert shop.processes() == set()
 
 
+@pytest.mark.nightly
 def test_serve_supervises_a_rollout_beside_damaged_ones_and_takes_a_replaced_lock_again(shop: Shop) -> None:
     shop.release()
     for name, content in (("default.bank", b""), ("default.till", b"garbage" * 1000)):
@@ -157,6 +159,7 @@ def back_up_as_the_manual_says(shop: Shop) -> subprocess.CompletedProcess[str]:
     return subprocess.run(command, cwd=shop.root, env=environment(), capture_output=True, text=True, check=False)
 
 
+@pytest.mark.nightly
 def test_a_backup_at_another_path_takes_over_the_proxy_once_the_original_is_gone(shop: Shop) -> None:
     shop.release()
     processes = shop.processes()
@@ -192,6 +195,7 @@ async def test_delete_stops_a_command_hook_whose_folder_was_removed(shop: Shop) 
     assert shop.replicas() == set()
 
 
+@pytest.mark.nightly
 def test_serve_reaps_the_processes_that_delete_stopped(shop: Shop) -> None:
     shop.release()
     killed = shop.processes()

@@ -120,6 +120,7 @@ async def team(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator
                 yield Team(kubectl, shop)
 
 
+@pytest.mark.nightly
 async def test_traffic_moves_only_after_verified_approvals(team: Team, monkeypatch: pytest.MonkeyPatch) -> None:
     """The steps share one test, because each needs a cluster of its own and the state that the previous one left."""
     monkeypatch.setenv("KUBECONFIG", str(team.kubectl.cluster.kubeconfig))

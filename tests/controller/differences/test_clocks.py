@@ -9,7 +9,7 @@ from bluegreen.backends.kubernetes.client.kinds import ANALYSIS_TEMPLATE
 from tests.controller.meter import meter
 from tests.controller.world import World
 
-pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(300), pytest.mark.nightly]
 BY_HAND = {"autoPromotionEnabled": False}
 A_DAY_S = 86_400
 

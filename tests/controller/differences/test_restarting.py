@@ -11,7 +11,7 @@ from bluegreen.controller.install.rbac import OWN_NAMESPACE
 from bluegreen.controller.manager import ManagerOptions, run_manager
 from tests.controller.world import RBAC, World, beside
 
-pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(300), pytest.mark.nightly]
 
 
 async def test_the_controller_restarts(world: World, access: Path, tmp_path: Path) -> None:

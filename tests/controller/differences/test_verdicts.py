@@ -12,7 +12,7 @@ from tests.controller.meter import meter
 from tests.controller.shop import template
 from tests.controller.world import World
 
-pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(300), pytest.mark.nightly]
 MEASURED: dict[str, Any] = {"prePromotionAnalysis": {"templates": [{"templateName": "measured"}]}}
 NAN = {"status": "success", "data": {"resultType": "vector", "result": [{"metric": {}, "value": [0, "NaN"]}]}}
 

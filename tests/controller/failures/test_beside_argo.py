@@ -27,7 +27,13 @@ from tests.controller.test_move_and_back import becomes, release
 from tests.controller.world import World, beside
 from tests.support.waiting import until
 
-pytestmark = [pytest.mark.xdist_group("argo"), pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(400)]
+pytestmark = [
+    pytest.mark.xdist_group("argo"),
+    pytest.mark.real,
+    pytest.mark.cluster,
+    pytest.mark.timeout(400),
+    pytest.mark.nightly,
+]
 
 
 async def declare(world: World, name: str, pods: dict[str, Any], **strategy: Any) -> None:

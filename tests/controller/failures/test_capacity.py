@@ -58,6 +58,7 @@ async def test_under_a_quota_the_previous_revision_frees_only_the_rejected_pods(
     await shop.runs(v2=5)
 
 
+@pytest.mark.nightly
 async def test_on_full_nodes_the_previous_revision_frees_only_the_unschedulable_pods(world: World) -> None:
     shop = await promoted(world, 4, "unschedulable")
     await shop.scale(6)
@@ -108,6 +109,7 @@ async def test_the_revision_limit_keeps_the_rollback_target(world: World) -> Non
     await shop.shows("v1")
 
 
+@pytest.mark.nightly
 async def test_scaling_down_is_followed_during_post_promotion_analysis(world: World) -> None:
     async with meter(1) as service:
         await world.make(ANALYSIS_TEMPLATE, "long", spec={"metrics": [service.metric(interval="1h", count=2)]})

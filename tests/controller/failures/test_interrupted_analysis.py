@@ -13,7 +13,7 @@ from tests.controller.shop import Shop
 from tests.controller.world import World, beside
 from tests.support.waiting import until
 
-pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(300), pytest.mark.nightly]
 
 MEASURED = {"templates": [{"templateName": "measured"}]}
 UNDECIDED = 2

@@ -13,7 +13,7 @@ from tests.controller.world import World
 from tests.metrics.servers.running import free_port
 from tests.support.waiting import until
 
-pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(300), pytest.mark.nightly]
 
 WEBHOOKS = Kind("admissionregistration.k8s.io/v1", "ValidatingWebhookConfiguration", "validatingwebhookconfigurations")
 ACCOUNT = Kind("v1", "ServiceAccount", "serviceaccounts")
@@ -75,7 +75,6 @@ async def test_pods_that_do_not_start_are_explained_before_the_deadline(world: W
     await shop.becomes("Progressing", "pods are refused: exceeded quota: none")
 
 
-@pytest.mark.sampled("services-UPDATE")
 @pytest.mark.parametrize(
     ("resource", "operation"), [("pods", "CREATE"), ("replicasets", "CREATE"), ("services", "UPDATE")]
 )

@@ -13,7 +13,7 @@ from bluegreen.controller.status.record_condition import record_in
 from tests.controller.shop import template
 from tests.controller.world import World
 
-pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(300), pytest.mark.nightly]
 
 
 async def test_a_draining_revision_outside_the_rollback_window_has_to_pass_its_gates(world: World) -> None:

@@ -26,7 +26,7 @@ from tests.controller.shop import ACTIVE, Shop, template
 from tests.controller.watching import There
 from tests.controller.world import World
 
-pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(300), pytest.mark.nightly]
 ANALYSED: dict[str, Any] = {"prePromotionAnalysis": {"templates": [{"templateName": "smoke"}]}}
 
 
@@ -50,7 +50,6 @@ async def back_up_and_delete(world: World, shop: Shop) -> dict[Kind, list[Object
     return backup
 
 
-@pytest.mark.sampled("as Velero does")
 @pytest.mark.parametrize(
     ("order", "marks", "pinned"),
     [

@@ -36,7 +36,7 @@ from tests.controller.shop import ACTIVE, Shop, template
 from tests.controller.world import World, beside
 from tests.support.waiting import until
 
-pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(600), pytest.mark.nightly]
 WEBHOOKS = Kind("admissionregistration.k8s.io/v1", "ValidatingWebhookConfiguration", "validatingwebhookconfigurations")
 WRITTEN = ("rollouts", "rollouts/status", "replicasets", "services", "configmaps", "leases", "events")
 LEADER = "bluegreen-controller"
@@ -168,7 +168,6 @@ async def cli_rolls_back(api: Api, namespace: str, kubeconfig: str) -> None:
     assert (await process.wait(), await shop.live()) == (0, "v1")
 
 
-@pytest.mark.nightly
 async def test_releases_and_rollbacks_succeed_behind_a_dead_admission_webhook(
     cluster: Cluster,
     api: Api,

@@ -29,7 +29,7 @@ from tests.cluster.cluster import Cluster
 from tests.controller.shop import ACTIVE, PREVIEW, Shop, template
 from tests.controller.world import World, beside
 
-pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(300), pytest.mark.nightly]
 SELECTOR = {"matchLabels": {"app": "shop"}}
 MANUAL = {"autoPromotionEnabled": False, "scaleDownDelaySeconds": 0}
 

@@ -67,6 +67,7 @@ def test_two_pods_run_where_only_harmless_ones_may(kubectl: Kubectl) -> None:
     assert [one["spec"]["serviceAccountName"] for one in pods] == [CONTROLLER] * 2
 
 
+@pytest.mark.nightly
 def test_what_argo_has_defined_is_left_alone(kubectl: Kubectl) -> None:
     kubectl("annotate", "crd", ROLLOUT, "made-by=argo")
     assert "(AlreadyExists)" in kubectl.tried("create", "-f-", given=printed("--argo-kinds")).stderr

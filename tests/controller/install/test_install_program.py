@@ -100,6 +100,7 @@ def order(kubectl: Kubectl, **status: bool) -> None:
         kubectl("patch", name, "--subresource=status", "--type=merge", "-p", json.dumps({"status": status}))
 
 
+@pytest.mark.nightly
 def test_releases_take_every_right_and_no_other(kubectl: Kubectl, tmp_path: Path) -> None:
     run(kubectl, sys.executable, "-m", "bluegreen", "controller", f"--kubeconfig={kubectl.login(tmp_path)}")
     kubectl("create", "deployment", "desk", "--image=app:v0")

@@ -114,6 +114,7 @@ async def test_who_still_uses_the_service_that_a_rollout_had_is_answered_after_t
     assert traffic.failed == []
 
 
+@pytest.mark.nightly
 async def test_a_rollout_under_another_name_takes_over_the_service_and_the_traffic(world: World) -> None:
     url = await shop.expose(world.api, world.namespace, "shop")
     before = await declared(world)
@@ -125,6 +126,7 @@ async def test_a_rollout_under_another_name_takes_over_the_service_and_the_traff
     assert traffic.failed == []
 
 
+@pytest.mark.nightly
 async def test_a_controller_that_was_not_there_releases_the_service_when_it_is(
     api: Api, namespace: str, access: Path
 ) -> None:

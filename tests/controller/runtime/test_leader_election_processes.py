@@ -169,6 +169,7 @@ async def argo(api: Api, namespace: str) -> AsyncGenerator[asyncio.Task[None]]:
         await api.delete(LEASE, namespace, ARGO)
 
 
+@pytest.mark.nightly
 @pytest.mark.parametrize("everywhere", [True, False])
 async def test_argos_controller_is_seen_wherever_the_account_may_look(
     cluster: Cluster, api: Api, namespace: str, tmp_path: Path, everywhere: bool

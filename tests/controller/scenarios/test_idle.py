@@ -8,7 +8,7 @@ import pytest
 from tests.controller.shop import ACTIVE, Shop
 from tests.controller.world import World
 
-pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(300), pytest.mark.nightly]
 
 
 async def paused(shop: Shop) -> None:
@@ -45,7 +45,6 @@ async def come_to_rest(shop: Shop) -> None:
             await shop.stays(7)
 
 
-@pytest.mark.sampled("paused")
 @pytest.mark.parametrize("how", [paused, aborted, unusable, asleep])
 async def test_a_rollout_at_rest_is_not_written(world: World, how: Callable[[Shop], Awaitable[None]]) -> None:
     shop = await world.deploy(strategy={"autoPromotionEnabled": False})

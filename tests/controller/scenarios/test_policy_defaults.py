@@ -16,7 +16,7 @@ from tests.controller.meter import meter
 from tests.controller.shop import Shop
 from tests.controller.world import World
 
-pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(300), pytest.mark.nightly]
 BY_HAND = {"autoPromotionEnabled": False}
 MEASURED = {"templates": [{"templateName": "measured"}]}
 EXAMPLE = yaml.safe_load((Path(__file__).parents[3] / "examples" / "defaults.yaml").read_text())["spec"]

@@ -85,6 +85,7 @@ def rollbacks(metric, row):
     return taken
 
 
+@pytest.mark.sampled("1% of 60-threshold", "5% of 60-sequential")
 @pytest.mark.sampled("1% of 60-threshold", "1% of 20-sequential", "5% of 60-sequential")
 @pytest.mark.search
 @pytest.mark.parametrize("column", [0, 1], ids=["threshold", "sequential"])

@@ -82,6 +82,7 @@ def test_without_the_rule_harm_is_found(name: str) -> None:
     assert harm in found.violation.harm, found.violation.script()
 
 
+@pytest.mark.nightly
 @pytest.mark.timeout(150)
 def test_with_all_rules_there_is_no_harm_in_any_interleaving() -> None:
     """What harms within these bounds without a rule does not with it: nothing is left out here."""

@@ -19,7 +19,7 @@ def test_a_cache_may_lack_what_its_own_engine_has_written() -> None:
     assert space.engines.values[ensured.engine].cache[WORKLOADS].value == ((1, 1), None)
 
 
-@pytest.mark.search
+@pytest.mark.nightly
 @pytest.mark.parametrize("flags", [[], ["--drafts"]])
 def test_the_command_line_searches_drafts_when_it_is_told(flags: list[str], capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["--states", "10000", "--engines", "1", "--begins", "promoting", *flags]) == 0

@@ -32,6 +32,7 @@ def article(reports: Reports) -> Report:
     return reports(AS_WRITTEN, ahead=ALL)
 
 
+@pytest.mark.nightly
 def test_the_article_has_no_fault_and_four_things_to_know(article: Report) -> None:
     assert article.of(Verdict.FAULT) == []
     assert {one.fault for one in article.of(Verdict.WARNING)} == {

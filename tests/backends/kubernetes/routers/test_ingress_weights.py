@@ -95,6 +95,7 @@ async def a_case(front: RoutedShop, caches: Informers) -> AsyncGenerator[router.
         yield router.RouterCase(make, targets, shop.WITHIN_S, unknown_version="1")
 
 
+@pytest.mark.nightly
 @pytest.mark.real
 @pytest.mark.cluster
 @pytest.mark.parametrize("rule", cases(OTHER_RULES))

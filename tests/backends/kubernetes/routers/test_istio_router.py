@@ -76,6 +76,7 @@ async def test_subsets_keep_the_rule(rule: str, front: Shop, caches: Informers) 
         await router.check(rule, case)
 
 
+@pytest.mark.nightly
 @pytest.mark.parametrize("rule", [one for one in OTHER_RULES if "addressable" in one or "traffic" in one])
 async def test_a_service_for_each_revision_keeps_the_rules_about_reaching_it(
     rule: str, front: Shop, caches: Informers

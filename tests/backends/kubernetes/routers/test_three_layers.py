@@ -109,6 +109,7 @@ async def everywhere(place: Front, traffic: Mapping[str, Traffic], revision: Rev
     assert answered == {name: {revision} for name in place.urls}
 
 
+@pytest.mark.nightly
 @pytest.mark.timeout(400)
 async def test_three_layers_are_promoted_aborted_and_rolled_back_as_one_and_no_request_is_lost(
     cluster: Cluster, api: Api, caches: Informers, namespace: str, mesh: Mesh, tmp_path: Path

@@ -139,6 +139,7 @@ async def test_the_only_pod_stays_until_another_is_there(cluster: Cluster, api: 
         assert min(counts) == 1
 
 
+@pytest.mark.nightly
 async def test_a_budget_that_is_against_it_is_waited_for(cluster: Cluster, api: Api, namespace: str) -> None:
     async with minded(cluster, api, namespace, spec_of("v1", 2)):
         revision = (await status(api, namespace))["stableRS"]
@@ -154,6 +155,7 @@ async def test_a_budget_that_is_against_it_is_waited_for(cluster: Cluster, api: 
         assert not before & await uids(api, namespace, revision)
 
 
+@pytest.mark.nightly
 @pytest.mark.sampled("with its own size")
 @pytest.mark.parametrize(
     ("replicas", "strategy", "least"),
