@@ -145,6 +145,7 @@ async def test_a_crashing_pod_is_ready_between_crashes(seen: Seen, annotations: 
 def test_the_back_off_has_the_delays_of_a_kubelet() -> None:
     back_off = BackOff(Pod(None, pod(), "node", "host"))
     assert [back_off.next_s(ran_s=12) for _ in range(8)] == [0, 10, 20, 40, 80, 160, 300, 300]
+    assert [back_off.next_s(ran_s) for ran_s in (400, 12, 12)] == [200, 10, 20]
     assert [back_off.next_s(ran_s) for ran_s in (601, 12)] == [0, 10]
 
 

@@ -1,4 +1,7 @@
-"""The kubelet's delay before it restarts a container. It has no jitter, so pods that crash together return together."""
+"""The kubelet's delay before it restarts a container.
+
+A kubelet restarts it at the pod's next sync, up to 15 s after the delay. Here the delay is exact, so that tests repeat.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +15,7 @@ from tests.cluster.node.status import waiting
 
 MAX_S: Final = 300.0
 RESET_S: Final = 600.0
-"""A container that has run for longer than this is restarted at once again."""
+"""The kubelet forgets the delay this long after the container's last start, even while the container waits."""
 
 
 @define
@@ -20,19 +23,24 @@ class BackOff:
     """The delays of one pod: 0, 10, 20, 40 s and so on."""
 
     pod: Pod
-    _delay_s: float | None = None
+    _delay_s: float = 0
+    _next_delay_s: float = 0
 
     def next_s(self, ran_s: float) -> float:
         """Count the exit of a container that ran for `ran_s` seconds, and return the seconds until its restart."""
-        if self._delay_s is None or ran_s > RESET_S:
-            self._delay_s = 0.0
-        else:
-            self._delay_s = min(2 * self._delay_s or duration_s(self.pod.script.get("back-off", "10s")), MAX_S)
+        self._delay_s = self._next_delay_s
+        self._next_delay_s = min(2 * self._delay_s or self._first_s(), MAX_S)
+        if ran_s + self._delay_s > RESET_S:
+            self._next_delay_s = self._first_s()
+            return max(RESET_S - ran_s, 0)
         return self._delay_s
+
+    def _first_s(self) -> float:
+        return duration_s(self.pod.script.get("back-off", "10s"))
 
     def state(self) -> Mapping[str, Any]:
         """Return the container's state during the current delay."""
-        minutes, seconds = divmod(self._delay_s or 0, 60)
+        minutes, seconds = divmod(self._delay_s, 60)
         delay = f"{minutes:g}m{seconds:g}s".removeprefix("0m")
         container = self.pod.seen["spec"]["containers"][0]["name"]
         pod = "{name}_{namespace}({uid})".format(**self.pod.seen["metadata"])

@@ -31,7 +31,7 @@ class Process:
 
     target: Target
     process: asyncio.subprocess.Process
-    """`unshare`, which is the parent of the command and exits with its code."""
+    """`unshare`, which is the parent of the command and exits with its code, or with 1 if something else killed it."""
 
     @staticmethod
     async def start(target: Target, log: Path) -> Process:
@@ -92,7 +92,8 @@ class Program:
                 await self._process.stop(self.pod.grace_s)
             else:
                 life.cancel()
-        await self._tell(state=terminated(137, now(), now()), over=True)  # if it never ran
+        never_ran = terminated(137, now(), now())
+        await self._tell(state=self._told.last or never_ran, over=True)  # if it was waiting to start
         await self.pod.remove()
 
     async def _live(self) -> None:

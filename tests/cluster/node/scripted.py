@@ -102,5 +102,6 @@ async def play(pod: Pod) -> None:
         await (pod.deleted.wait() if pod.over else pod.changed(due - clock() if due < math.inf else None))
         at = min(clock(), due)  # a node that has fallen behind still reports every state
     if pod.seen["metadata"].get("finalizers"):  # somebody, such as the Job controller, waits to hear how it ended
-        await pod.report(Container(terminated(143, began, now())), over=True)
+        is_backing_off = course.restart_at is not None
+        await pod.report(Container(course.last if is_backing_off else terminated(143, began, now())), over=True)
     await pod.remove()

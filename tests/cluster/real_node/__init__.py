@@ -8,7 +8,8 @@ The node must stay contained:
 
 - It uses only daemons that it starts itself, with their own sockets and folders.
 - It changes no kernel setting of the machine.
-- All its cgroups are under one parent below the caller's own, and are removed afterwards.
+- All its cgroups are under one parent below the caller's own, and are removed afterwards. After a SIGKILL, the
+  empty cgroups and a temporary folder stay, all named `bluegreen-node-*`.
 - Its network has no default route. Load runs inside that network, for a limited time.
 
 There is no second node, cluster DNS, NetworkPolicy, metrics server or ingress controller. Pods find a Service through

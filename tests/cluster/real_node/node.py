@@ -29,7 +29,7 @@ from tests.support.waiting import until_blocking
 
 VARIABLE: Final = "BLUEGREEN_REAL_NODE"
 """The environment variable that names the folder of a running node."""
-STOP_SIGNALS: Final = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
+STOP_SIGNALS: Final = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP, signal.SIGQUIT)
 START_S: Final = 600.0
 """The time limit for the whole start. Each daemon has a shorter one, which gives a better error."""
 
