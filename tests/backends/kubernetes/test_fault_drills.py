@@ -55,6 +55,7 @@ async def disturbed(faults: Faults, rollout: Rollout) -> AsyncGenerator[Engine]:
         yield engine
 
 
+@pytest.mark.nightly
 async def test_a_release_gets_through_every_trouble_with_the_server(
     cluster: Cluster, api: Api, namespace: str, tmp_path: Path
 ) -> None:

@@ -96,6 +96,7 @@ async def test_a_job_that_measures_belongs_to_its_run_as_with_argos_controller(w
     assert re.search(rf"{name} +Job +✔ Successful", shown), shown
 
 
+@pytest.mark.nightly
 async def test_whoever_terminates_a_run_has_to_look_and_may_measure_again(world: World) -> None:
     async with meter(1) as service:
         shop = await released(world, service.metric(count=3, interval="2s"))
@@ -111,6 +112,7 @@ async def test_whoever_terminates_a_run_has_to_look_and_may_measure_again(world:
     assert (second["status"]["phase"], measured(second)) == ("Successful", 3)
 
 
+@pytest.mark.nightly
 async def test_a_release_goes_on_where_no_run_may_be_written_and_the_run_is_written_later(
     apart: World, cluster: Cluster
 ) -> None:

@@ -16,7 +16,7 @@ from tests.controller.watching import There
 from tests.controller.world import World
 from tests.support.waiting import until
 
-pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(300), pytest.mark.nightly]
 MANUAL = {"autoPromotionEnabled": False}
 GATE = "target-health.elbv2.k8s.aws/shop"
 WEBHOOKS = Kind("admissionregistration.k8s.io/v1", "ValidatingWebhookConfiguration", "validatingwebhookconfigurations")

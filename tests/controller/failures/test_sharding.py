@@ -29,6 +29,8 @@ from tests.controller.program import bluegreen
 from tests.controller.shop import ACTIVE
 from tests.controller.world import World
 
+pytestmark = pytest.mark.nightly
+
 real_cluster = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(300)]
 
 

@@ -69,6 +69,7 @@ def test_helm_installs_beside_argos_kinds_and_leaves_them_alone(kubectl: Kubectl
     assert kubectl.json(*argos)["items"] == before
 
 
+@pytest.mark.sampled("09603f7")
 @pytest.mark.real
 @pytest.mark.cluster
 @pytest.mark.timeout(240)

@@ -10,7 +10,7 @@ from tests.backends.kubernetes.jobs.support import RUNS
 from tests.controller.shop import template
 from tests.controller.world import World
 
-pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(300), pytest.mark.nightly]
 
 
 def job_without_image(*command: str) -> dict[str, Any]:

@@ -31,6 +31,7 @@ WRONG = {  # the policy: the fault's name, words of its sentence, the scenario t
 ALL = tuple((name, CAPACITY) for name in (*WRONG, "sound", "sound-with-load-and-hook"))
 
 
+@pytest.mark.nightly
 @pytest.mark.parametrize("name", WRONG)
 def test_a_policy_that_is_wrong_in_one_way_has_that_fault_and_no_other(name: str, reports: Reports) -> None:
     fault, words, shown, _ = WRONG[name]
@@ -43,6 +44,7 @@ def test_a_policy_that_is_wrong_in_one_way_has_that_fault_and_no_other(name: str
     assert found.remedy
 
 
+@pytest.mark.nightly
 @pytest.mark.parametrize("name", ["sound", "sound-with-load-and-hook"])
 def test_a_policy_that_is_right_has_no_fault(name: str, reports: Reports) -> None:
     report = reports(name, CAPACITY, ahead=ALL)

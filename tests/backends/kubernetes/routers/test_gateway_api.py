@@ -62,6 +62,7 @@ async def a_case(front: RoutedShop, caches: Informers) -> AsyncGenerator[router.
         yield router.RouterCase(make, targets, shop.WITHIN_S, unknown_version="none.1")
 
 
+@pytest.mark.nightly
 @pytest.mark.parametrize("rule", cases(OTHER_RULES))
 async def test_it_keeps_the_rule(rule: str, front: RoutedShop, caches: Informers) -> None:
     async with a_case(front, caches) as case:
