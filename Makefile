@@ -15,17 +15,21 @@ PROCESSES := $(shell expr 1 + $$(getconf _NPROCESSORS_ONLN))
 PYTEST = $(BIN)/pytest --dist loadgroup --no-loadscope-reorder -o cache_dir=.pytest_cache/$@
 ON_NEWEST := newest=$$($(BIN)/python -m tests.cluster newest) && KUBEBUILDER_ASSETS=$$newest
 CLUSTER = $(if $(BLUEGREEN_NIGHTLY),$(ON_NEWEST)) $(BIN)/python -m tests.cluster lend
+PROGRAMS := .ci/debian && $(BIN)/python -m tests.cluster build
+SERVERS := .ci/debian && $(BIN)/python -m tests.cluster.conda actionlint caddy kubectl nginx traefik
 NODE := $(BIN)/python -m tests.cluster.real_node lend
 # Six workers and a cluster share the processors, so the longest tests come close to the usual timeout.
 ON_CLUSTER := --timeout 400
 
 # $(call stage,NAME,OPTIONS,WRAPPER) runs a stage of tests/stages.py, if it has tests in the folders that AREA names.
+# WRAPPER may begin with what installs its programs, so that an area without such tests installs nothing.
 # Under make nightly it runs the nightly stage of that name instead.
 AREAS := $(or $(addprefix tests/,$(AREA:tests/%=%)),tests)
 name = $(if $(BLUEGREEN_NIGHTLY),nightly-)$(1)
 stage = files=$$(cat build/stages/$(name)) && if grep -qE $(foreach area,$(AREAS:/=),-e '^$(area)(/|$$)') <<<"$$files"; then \
-  echo "== tests: $(name)"; $(3) $(PYTEST) -p tests.stages --stage $(name) $(2) $(AREAS); fi
-$(foreach area,$(AREAS),$(if $(wildcard $(area)),,$(error AREA must name folders of tests/, and there is no $(area))))
+  echo "== tests: $(name)"; $(3) $(PYTEST) -p tests.stages --stage $(name) $(2) $(AREAS); \
+  else echo "== tests: $(name) has none in $(AREAS)"; fi
+$(foreach area,$(AREAS),$(if $(wildcard $(area)),,$(error AREA must name folders or files of tests/, and there is no $(area))))
 
 # The demo needs little of what the tests do: until everything is installed, only that is.
 DEMO := examples/demo/requirements.lock
@@ -54,17 +58,14 @@ searches: stages ## property tests at full size, the safety model, crash drills 
 	@$(call stage,searches,-n 4)
 
 servers: stages ## the tests with metric servers, databases, proxies and a browser, from Debian and conda-forge
-	@.ci/debian
-	@$(BIN)/python -m tests.cluster.conda actionlint caddy kubectl nginx traefik
-	@$(call stage,servers,-n 4)
+	@$(call stage,servers,-n 4,$(SERVERS) &&)
 
 programs: $(READY) ## install the test cluster's programs, and build Istio and Argo Rollouts with Go: several minutes, once
-	@.ci/debian
-	@$(BIN)/python -m tests.cluster build
+	@$(PROGRAMS)
 
-cluster: programs stages ## the tests on a real Kubernetes control plane and Istio, as root
-	@$(call stage,cluster,-n 6 $(ON_CLUSTER),$(CLUSTER))
-	@$(call stage,alone,-n 0 $(ON_CLUSTER),$(CLUSTER))
+cluster: stages ## the tests on a real Kubernetes control plane and Istio, as root
+	@$(call stage,cluster,-n 6 $(ON_CLUSTER),$(PROGRAMS) && $(CLUSTER))
+	@$(call stage,alone,-n 0 $(ON_CLUSTER),$(PROGRAMS) && $(CLUSTER))
 
 pods: stages ## releases on real pods, with a kubelet and containerd, as root with cgroup v1
 	@$(call stage,pods,-n 4 --dist load,$(NODE))
@@ -76,8 +77,8 @@ docs: $(DOCS_READY) ## build the manual as a site in build/site; any warning or 
 	@echo "== manual" && PATH=$(CURDIR)/$(BIN):$$PATH NO_MKDOCS_2_WARNING=1 mkdocs build
 	@echo "To read it with search: python3 -m http.server --bind 127.0.0.1 --directory build/site"
 
-manual: programs stages ## run the commands and programs of the README and the tutorials, from a wheel, as root
-	@$(call stage,manual,-n 4,$(BIN)/python -m tests.manual.wheel &&)
+manual: stages ## run the commands and programs of the README and the tutorials, from a wheel, as root
+	@$(call stage,manual,-n 4,$(PROGRAMS) && $(BIN)/python -m tests.manual.wheel &&)
 
 oldest: programs ## the same on Kubernetes 1.22, as root: its programs come from conda-forge, by micromamba
 	@[ -d .venv/oldest ] || micromamba create --yes --quiet --prefix $(CURDIR)/.venv/oldest --channel conda-forge kubernetes-server=1.22
@@ -124,7 +125,8 @@ LOCK := $(BIN)/uv pip compile pyproject.toml --quiet --universal --python-versio
 
 # Lists the files of each stage. .ci/run and make nightly do that once, and then pass --old-file stages.
 stages: $(READY)
-	@said=$$($(BIN)/pytest -p tests.stages -p no:cacheprovider --collect-only --write-stages -qq) || { echo "$$said"; exit 1; }
+	@said=$$($(BIN)/pytest -p tests.stages -p no:cacheprovider --collect-only --write-stages -qq) || \
+	  { grep -vE '^tests/.*: [0-9]+$$' <<<"$$said"; exit 1; }
 
 # Made again when the lock or the project's metadata changes; pip leaves alone what is already right.
 $(READY): requirements.lock pyproject.toml
