@@ -5,6 +5,7 @@ from __future__ import annotations
 from attrs import evolve
 
 from bluegreen.core import commands
+from bluegreen.core.actions import Ensure, Retire
 from bluegreen.core.record import Write
 from bluegreen.core.snapshot import Observed
 from tests.support.worlds import V1, V2, healthy
@@ -22,3 +23,16 @@ def test_a_scale_down_of_what_is_kept_after_all_is_called_off() -> None:
     play.record = evolve(play.memory, outstanding=(Write(f"revision:{V2}", version),))
     play.go(60)
     assert (play.memory.outstanding, play.wanted()) == ((), {V1: 2, V2: 2})
+
+
+def test_a_pending_scale_down_of_surplus_replicas_does_not_hold_the_promotion() -> None:
+    play = healthy(auto_promotion_enabled=False)
+    play.apply("v2")
+    play.go(5)
+    play.perform(Ensure(V2, 3))
+    play.stall(Retire)
+    play.command(commands.promote)
+    play.step(act=False)
+    play.go(5)
+    assert play.live() == {"edge": V2}
+    assert play.wanted() == {V1: 2, V2: 2}

@@ -166,6 +166,18 @@ def test_a_layer_without_a_probe_is_given_time_to_settle() -> None:
     play.phase(Healthy)  # nothing else comes after the last layer
 
 
+def test_the_settle_time_starts_when_the_layer_has_converged() -> None:
+    play = Play(layers=("outer", "inner"), settle_seconds=7)
+    play.alter = unprobed
+    play.go(30)
+    play.world.layers["outer"].converge_after_s = 20
+    play.apply("v2")
+    play.go(26)
+    assert moved(play) == ["outer"]
+    play.go(1)
+    assert moved(play) == ["outer", "inner"]
+
+
 def test_gates_after_the_promotion_wait_until_the_last_layer_has_settled() -> None:
     """They would judge the revision before; a probe shows at once that it is gone."""
     asked: list[float] = []
