@@ -82,7 +82,8 @@ def expand_all(texts: Sequence[str], env: Mapping[str, str]) -> tuple[str, ...]:
 async def exited(process: Process) -> None:
     """Wait until the process has exited. It need not be a child of this process."""
     loop = asyncio.get_running_loop()
-    with suppress(OSError), ExitStack() as cleanup:  # the process is gone, or the kernel has no pidfd (before 5.3)
+    # The process may be gone. Linux before 5.3 has no pidfd, and neither do some builds of Python, such as conda's.
+    with suppress(OSError, AttributeError), ExitStack() as cleanup:
         descriptor = os.pidfd_open(process.pid)
         cleanup.callback(os.close, descriptor)
         if alive(process):  # otherwise the pid may belong to another process

@@ -1,5 +1,6 @@
 """Processes in sessions of their own: started, known again, stopped whole."""
 
+import asyncio
 import ctypes
 import errno
 import json
@@ -217,3 +218,14 @@ def test_a_running_process_is_not_taken_for_exited_when_no_descriptor_is_free(mo
         patch.setattr(Path, "read_bytes", exhausted)
         found = [process.alive(one) for one in (running, *others)]
     assert found == [True, False, False]
+
+
+async def test_an_exit_is_noticed_by_a_python_without_pidfd(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.delattr(os, "pidfd_open", raising=False)
+    child = await asyncio.create_subprocess_exec("sleep", "60")
+    waiting = asyncio.create_task(process.exited(processes.just_started(child.pid)))
+    await asyncio.sleep(0)
+    was_done = waiting.done()
+    child.kill()
+    await asyncio.gather(waiting, child.wait())
+    assert not was_done
