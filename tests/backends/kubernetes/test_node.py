@@ -142,6 +142,18 @@ async def test_a_crashing_pod_is_ready_between_crashes(seen: Seen, annotations: 
     assert time.monotonic() - start_s >= 3 * 1 + 0.5 + 1
 
 
+@pytest.mark.parametrize("annotations", [{"fate": "crash-loop"}, {"run": "true"}], ids=["status only", "real"])
+async def test_a_pod_deleted_in_back_off_keeps_its_last_exit_code(seen: Seen, annotations: dict[str, str]) -> None:
+    body = pod(APP | {"command": ["false"]}, back_off="1h", **annotations)
+    body["metadata"]["finalizers"] = ["test.bluegreen.dev/keep"]
+    await create(seen, "shop", body)
+    await until(lambda: seen.pod("shop"), holds=lambda found: why(found) == "CrashLoopBackOff")
+    await seen.api.delete(POD, seen.namespace, "shop")
+    ended = await until(lambda: seen.pod("shop"), holds=lambda found: found["status"]["phase"] == "Failed")
+    await seen.api.patch(POD, seen.namespace, "shop", {"metadata": {"finalizers": None}})
+    assert ended["status"]["containerStatuses"][0]["state"]["terminated"]["exitCode"] == 1
+
+
 def test_the_back_off_has_the_delays_of_a_kubelet() -> None:
     back_off = BackOff(Pod(None, pod(), "node", "host"))
     assert [back_off.next_s(ran_s=12) for _ in range(8)] == [0, 10, 20, 40, 80, 160, 300, 300]

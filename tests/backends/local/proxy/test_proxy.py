@@ -2,6 +2,7 @@
 
 import asyncio
 import socket
+from contextlib import closing, suppress
 from pathlib import Path
 
 import pytest
@@ -246,9 +247,9 @@ async def test_a_folder_with_a_very_long_name_is_no_obstacle(tmp_path: Path, mak
 @pytest.mark.parametrize("answer", ["Content-Length: 9\r\n\r\n[]", '\r\n\r\n[{"address": "127.0.', ""])
 async def test_an_answer_that_breaks_off_is_an_error_in_words(tmp_path: Path, answer: str) -> None:
     async def break_off(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        await reader.readuntil(b"\r\n\r\n")
-        writer.write(f"HTTP/1.0 200 OK\r\n{answer}".encode() if answer else b"")
-        writer.close()
+        with closing(writer), suppress(asyncio.IncompleteReadError):  # some connections send no request
+            await reader.readuntil(b"\r\n\r\n")
+            writer.write(f"HTTP/1.0 200 OK\r\n{answer}".encode() if answer else b"")
 
     caddy = Caddy(tmp_path)
     async with await asyncio.start_unix_server(break_off, tmp_path / "admin.sock"):
