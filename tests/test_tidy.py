@@ -138,6 +138,16 @@ def colours_as_roles(source: str) -> Iterator[str]:
                 yield f"{getattr(node, 'lineno', 1)}: {name}: say active, preview or stable"
 
 
+def possessive_groups(source: str) -> Iterator[str]:
+    """Debian 12's Python 3.11.2 keeps the part of a repetition that failed, unless the group is atomic."""
+    for repeat in re.finditer(r"\)[*+?]\+", source):
+        start = repeat.start()
+        while source.count("(", start, repeat.end()) < source.count(")", start, repeat.end()):
+            start = source.rindex("(", 0, start)
+        if source.startswith("(?:", start):
+            yield f"{source[start : repeat.end()]} must begin with (?>"
+
+
 def forbidden_words(text: str) -> Iterator[str]:
     """Complain of each line that speaks of something other than the project, or leaves work unfinished."""
     for number, line in enumerate(text.splitlines(), start=1):
@@ -210,6 +220,11 @@ def test_everything_public_makes_a_promise() -> None:
 def test_a_class_name_exists_once() -> None:
     assert list(repeated_classes({str(path.relative_to(ROOT)): path.read_text() for path in package_files()})) == []
     assert list(repeated_classes({"a": "class X: ...", "b": "class X: ..."})) == ["X: a:1, b:1"]
+
+
+def test_a_possessive_repeat_has_an_atomic_group() -> None:
+    assert complaints(package_files(), possessive_groups) == []
+    assert len(list(possessive_groups("(?:a(?>b)*+c)++ (?:d)*"))) == 1
 
 
 def test_no_colour_is_a_role() -> None:

@@ -24,7 +24,7 @@ Syntax: TypeAlias = Callable[[str], Iterator[tuple[int, int, Escape]]]
 """Scans a query for places that need escaping, such as quoted strings. Yields `(start, end, escape)` in order."""
 
 _ESCAPE_SEQUENCE: Final = re.compile(r"\\(.)", re.DOTALL)
-_PERCENT_ENCODED: Final = re.compile(r"(?:[^%&#\s]|%(?!3[0-9]|[46][1-9A-F]|[57][0-9A])[0-9A-F]{2})*+", re.IGNORECASE)
+_PERCENT_ENCODED: Final = re.compile(r"(?>[^%&#\s]|%(?!3[0-9]|[46][1-9A-F]|[57][0-9A])[0-9A-F]{2})*+", re.IGNORECASE)
 """Matches what a URL encoder writes. No encoder escapes a letter or a digit."""
 _IN_QUERY: Final = re.compile(r"[%&+#;\x00-\x1f]| \Z")
 _IN_FORM: Final = re.compile(r"[%&+]")
@@ -108,7 +108,7 @@ class _Strings:
     other: str = "(?!)"
 
     def __call__(self, text: str) -> Iterator[tuple[int, int, Escape]]:
-        strings = (rf"{mark}(?:[^{mark}\\]|\\.)*+({mark})?" for mark in "\"'" if mark in self.escapes)
+        strings = (rf"{mark}(?>[^{mark}\\]|\\.)*+({mark})?" for mark in "\"'" if mark in self.escapes)
         for match in re.finditer("|".join((self.other, *strings)), text, re.DOTALL):
             if match.lastindex:
                 yield match.start(), match.end(), self.escapes[match[match.lastindex]]
@@ -119,7 +119,7 @@ _PROMQL: Final = _Strings(
 )
 _INFLUXQL: Final = _Strings(
     {"/": partial(_delimiter_escaped, "/"), **{mark: _Quoting(mark, "n\"'") for mark in "\"'"}},
-    r"--[^\n]*|/\*.*?(?:\*/|\Z)|(?:[~,(]|\b(?i:FROM|SELECT|BY))\s*+/(?!\*)(?:[^/\\]|\\.)*+(/)?",
+    r"--[^\n]*|/\*.*?(?:\*/|\Z)|(?:[~,(]|\b(?i:FROM|SELECT|BY))\s*+/(?!\*)(?>[^/\\]|\\.)*+(/)?",
 )
 _JSON: Final = _Strings({'"': _Quoting('"', "bfnrtu/", controls=True)})
 _JSONPATH: Final = _Strings({mark: _Quoting(mark, "bfnrtu/.", controls=True) for mark in "\"'"})

@@ -15,7 +15,7 @@ from bluegreen.ports import NoData, Reading
 
 TIMEOUT_S: Final = 10.0
 """Default request timeout, in seconds. It is the same as Argo's."""
-_QUOTED: Final = re.compile(r"""('(?:[^'\\]|\\.)*+'?|"(?:[^"\\]|\\.)*+"?)""", re.DOTALL)
+_QUOTED: Final = re.compile(r"""('(?>[^'\\]|\\.)*+'?|"(?>[^"\\]|\\.)*+"?)""", re.DOTALL)
 _DURATION: Final = re.compile(r"['\"](?:[+-]?[0-9]+[A-Za-z]+)+['\"]")
 _FIXED_PARAMETERS: Final = {"format": "json", "noCache": "1"}
 """Parameters sent with every query. Without `noCache`, a caching Graphite would return stale values for a minute."""

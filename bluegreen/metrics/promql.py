@@ -6,7 +6,7 @@ import re
 from typing import Final
 
 _STRINGS: Final = re.compile(
-    r""""(?:\\.|[^"\\])*+(?:"|\\?\Z) | '(?:\\.|[^'\\])*+(?:'|\\?\Z) | `[^`]*(?:`|\Z) | \#[^\n]*""",
+    r""""(?>\\.|[^"\\])*+(?:"|\\?\Z) | '(?>\\.|[^'\\])*+(?:'|\\?\Z) | `[^`]*(?:`|\Z) | \#[^\n]*""",
     re.DOTALL | re.VERBOSE,
 )
 _SCALAR_CALL: Final = re.compile(r"(?:\bscalar|\{\{[^{}]*\}\})\s*(\()", re.IGNORECASE)

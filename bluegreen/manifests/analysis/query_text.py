@@ -6,9 +6,9 @@ import re
 from typing import Final
 
 STRING_OR_COMMENT: Final = re.compile(
-    r""""(?:\\.|[^"\\])*+"? | '(?:\\.|[^'\\])*+'? | `[^`]*+`? | \#[^\n]*+""", re.DOTALL | re.VERBOSE
+    r""""(?>\\.|[^"\\])*+"? | '(?>\\.|[^'\\])*+'? | `[^`]*+`? | \#[^\n]*+""", re.DOTALL | re.VERBOSE
 )
-_DURATION: Final = r"(?:[0-9]{1,9}(?:ms|[smhdwy]))++"
+_DURATION: Final = r"(?>[0-9]{1,9}(?:ms|[smhdwy]))++"
 _RANGE: Final = re.compile(rf"\[\s*+({_DURATION}|[0-9]{{1,9}})\s*+[:\]]")
 _RECORDED_RANGE: Final = re.compile(rf"[:_](?:i?rate|increase)_?({_DURATION})\b")
 """Matches the range in the name of a recording rule, such as `job:requests:increase5m`."""

@@ -16,11 +16,11 @@ from bluegreen.manifests.syntax.source import Mark
 
 SURROGATE: Final = re.compile("[\ud800-\udfff]")
 _START: Final = re.compile(r"[ \t\r\n]*+(?:---[ \t\r\n]++)?(?=[{\[])")
-_BETWEEN: Final = re.compile(r"(?:[ \t\r\n]|(?<=[\r\n])---(?![^ \t\r\n]))*+")
+_BETWEEN: Final = re.compile(r"(?>[ \t\r\n]|(?<=[\r\n])---(?![^ \t\r\n]))*+")
 """The text that may separate two JSON documents: whitespace, and YAML's `---` at the start of a line."""
-_STRING: Final = r'"(?:[^"\\]++|\\.)*+"'
+_STRING: Final = r'"(?>[^"\\]++|\\.)*+"'
 _TOKEN: Final = re.compile(rf"{_STRING}|[{{}}\[\]]|\r\n?|\n|-?\w[\w.+-]*")
-_CONSTANT: Final = re.compile(rf'(?:{_STRING}|[^"NI]++)*+')
+_CONSTANT: Final = re.compile(rf'(?>{_STRING}|[^"NI]++)*+')
 """Matches up to the first `NaN` or `Infinity` that is not in a string."""
 _BEFORE_UNPAIRED: Final = re.compile(rf"(?:[^\\]++|{PAIR.pattern}|\\(?!u[dD][89a-fA-F]).)*")
 _ERRORS: Final = (

@@ -38,13 +38,13 @@ CHAT_WEBHOOK = re.compile(
 """The URL of a chat service's incoming webhook. Its path is the credential."""
 # In the settings of a notification, the path and query of any URL may be the credential. The scheme may be missing.
 _URL_PATH = re.compile(
-    r"""(?x) (?: :/++ [^\s/?\#"']*+ | (?<![\w./:-]) [\w-]++ (?: [.:] [\w-]++ )++ ) [/?\#]
-        (?P<secret> (?: [^\s"',}\]]++ | [,}\]]++ (?! [\s"'] | $ ) )++ )"""
+    r"""(?x) (?: :/++ [^\s/?\#"']*+ | (?<![\w./:-]) [\w-]++ (?> [.:] [\w-]++ )++ ) [/?\#]
+        (?P<secret> (?> [^\s"',}\]]++ | [,}\]]++ (?! [\s"'] | $ ) )++ )"""
 )
 _NOTIFICATION_KEY = re.compile(r"""(?<![\w.-]) (?: notify | webhook | service\.[\w.-]++ ) ["']? \s*+ :""", re.VERBOSE)
 
 _SECRET_KIND = re.compile(r"""\b kind ["']? : \s*+ ["']? Secret ["']? \s*+ (?: [\#,}] | $ )""", re.VERBOSE)
-_AFTER_FIELD_NAME = re.compile(r"^\s*+(?:[\w.-]++:(?:\s++|$))?+(?P<secret>.*)")
+_AFTER_FIELD_NAME = re.compile(r"^\s*+(?>[\w.-]++:(?:\s++|$))?+(?P<secret>.*)")
 
 _IN_MESSAGES = (_FIELD, _URL_USER, _SLASH_IN_PASSWORD, CHAT_WEBHOOK)
 _IN_LINES = (*_IN_MESSAGES, _NO_SCHEME, _NO_COLON)

@@ -12,13 +12,13 @@ from bluegreen.core.conditions.functions import compile_pattern
 
 LENGTH_MAX: Final = 1000
 """Maximum length of a selector, in characters."""
-_SPACE: Final = r"(?:[ \t\r\n]|#[^\n]*+)*+"
-_STRING: Final = r""""(?:[^"\\\n]|\\.)*+"|'(?:[^'\\\n]|\\.)*+'|`[^`]*+`"""
+_SPACE: Final = r"(?>[ \t\r\n]|#[^\n]*+)*+"
+_STRING: Final = r""""(?>[^"\\\n]|\\.)*+"|'(?>[^'\\\n]|\\.)*+'|`[^`]*+`"""
 _MATCHER: Final = re.compile(
     rf"{_SPACE}([a-zA-Z_]\w*+){_SPACE}(=~|!~|!=|=){_SPACE}({_STRING}){_SPACE}(?:,|(?=\}}))", re.A
 )
 _SELECTOR: Final = re.compile(
-    rf"{_SPACE}(?P<name>[a-zA-Z_:][\w:]*+){_SPACE}(?:\{{(?P<matchers>(?:{_MATCHER.pattern})*+){_SPACE}\}}{_SPACE})?",
+    rf"{_SPACE}(?P<name>[a-zA-Z_:][\w:]*+){_SPACE}(?:\{{(?P<matchers>(?>{_MATCHER.pattern})*+){_SPACE}\}}{_SPACE})?",
     re.A,
 )
 _ESCAPE: Final = re.compile(rb"\\([0-3][0-7]{2}|x[0-9a-fA-F]{2}|u[0-9a-fA-F]{4}|U[0-9a-fA-F]{8}|.)")

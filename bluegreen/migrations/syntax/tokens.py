@@ -59,10 +59,10 @@ class SqlStatement:
 
 
 # All repetitions are possessive, so that no input makes a pattern backtrack.
-_PLAIN = r"'(?:[^']++|'')*+'"
-_ESCAPED = r"'(?:[^'\\]++|\\.|'')*+'"
-_DOUBLE = r'"(?:[^"]++|"")*+"'
-_BACKTICKS = r"`(?:[^`]++|``)*+`"
+_PLAIN = r"'(?>[^']++|'')*+'"
+_ESCAPED = r"'(?>[^'\\]++|\\.|'')*+'"
+_DOUBLE = r'"(?>[^"]++|"")*+"'
+_BACKTICKS = r"`(?>[^`]++|``)*+`"
 # ASCII letters, the underscore and everything beyond ASCII. A negated class compiles much faster than a large range.
 _LETTER = r"[^\x00-@\[-^`{-\x7f]"
 _LETTER_OR_DIGIT = r"[^\x00-/:-@\[-^`{-\x7f]"
@@ -70,14 +70,14 @@ _PLACEHOLDER = r"\$\{[\w.:-]{1,200}+\}"
 _OWN_PATTERNS: Final = {
     # PostgreSQL continues a string after a line break, and the continuation of E'...' has escapes too.
     Dialect.POSTGRES: rf"""(?P<comment>--[^\n]*+)|(?P<block>/\*)
-        |(?P<string>[eE]{_ESCAPED}(?:[ \t]*+(?:--[^\n]*+)?+\n(?:\s++|--[^\n]*+)*+{_ESCAPED})*+
+        |(?P<string>[eE]{_ESCAPED}(?>[ \t]*+(?>--[^\n]*+)?+\n(?>\s++|--[^\n]*+)*+{_ESCAPED})*+
             |(?:[uU]&|[bBxXnN])?{_PLAIN})
         |(?P<quoted>{_DOUBLE})|(?P<dollar>\$(?:{_LETTER}{_LETTER_OR_DIGIT}*+)?\$)|(?P<command>\\\\|\\[^\n\\]*+)
         |(?P<open>[(\[])|(?P<close>[)\]])|(?P<unclosed>[eE]?'|")""",
     # MySQL needs a space after `--`, but migration tools remove their own comments, such as `--changeset`.
     Dialect.MYSQL: rf"""(?P<comment>(?:\#|--(?=[\s>]|\Z|changeset|rollback)|^--)[^\n]*+)
         |(?P<executable>/\*M?!(?!999999)\d*+)|(?P<block>/\*)|(?P<resume>\*/(?!\*))|(?P<string>[bBxXnN]?{_ESCAPED})
-        |(?P<quoted>{_BACKTICKS}|"(?:[^"\\]++|\\.|"")*+")|(?P<open>\()|(?P<close>\))|(?P<unclosed>['"`])""",
+        |(?P<quoted>{_BACKTICKS}|"(?>[^"\\]++|\\.|"")*+")|(?P<open>\()|(?P<close>\))|(?P<unclosed>['"`])""",
     Dialect.SQLITE: rf"""(?P<comment>--[^\n]*+)|(?P<block>/\*)|(?P<string>[xX]?{_PLAIN})
         |(?P<quoted>{_DOUBLE}|{_BACKTICKS}|\[[^\]]*+\])|(?P<open>\()|(?P<close>\))|(?P<unclosed>['"`\[])""",
 }
@@ -100,12 +100,12 @@ def _pattern(dialect: Dialect, delimiter: str) -> re.Pattern[str]:
     """Compile the pattern of one token. `delimiter` is the pattern of a custom end of statement, or empty."""
     first = f"(?P<delimiter>{delimiter})|" if delimiter else ""
     guard = f"(?!{delimiter})" if delimiter else ""
-    word = rf"(?:{_PLACEHOLDER}|{_LETTER})(?:{guard}(?:{_PLACEHOLDER}|{_LETTER_OR_DIGIT}|\$))*+"
+    word = rf"(?:{_PLACEHOLDER}|{_LETTER})(?>{guard}(?:{_PLACEHOLDER}|{_LETTER_OR_DIGIT}|\$))*+"
     # A MySQL name may start with digits.
     digits = r"\d*+" if dialect is Dialect.MYSQL else ""
     return re.compile(
         rf"""[ \t\n\f\v]*+(?:{first}{_OWN_PATTERNS[dialect]}|(?P<word>{digits}{word})
-            |(?P<number>\d++(?:\.\d*+)?+(?:[eE][-+]?\d++)?+)|(?P<semicolon>;)|(?P<mark>::|.)|(?P<end>\Z))""",
+            |(?P<number>\d++(?>\.\d*+)?+(?>[eE][-+]?\d++)?+)|(?P<semicolon>;)|(?P<mark>::|.)|(?P<end>\Z))""",
         re.VERBOSE | re.DOTALL | re.MULTILINE,
     )
 

@@ -28,7 +28,7 @@ from bluegreen.testing.history.prometheus import HistoryUnavailable, read_promet
 from bluegreen.testing.history.series import MetricHistory
 
 ALL_REVISIONS: Final = "*"
-_MATCHER: Final = re.compile(r"""(!?)=~?(\s*)("(?:\\.|[^"\\])*+"|'(?:\\.|[^'\\])*+'|`[^`]*`)""")
+_MATCHER: Final = re.compile(r"""(!?)=~?(\s*)("(?>\\.|[^"\\])*+"|'(?>\\.|[^'\\])*+'|`[^`]*`)""")
 _QUERY_STEP_MIN: Final = 5 * SECOND
 """Queries are not evaluated more often than this merely to hit the exact time of each measurement."""
 _DEFAULT_INTERVAL: Final = 60 * SECOND

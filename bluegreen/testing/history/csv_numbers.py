@@ -16,7 +16,7 @@ _MISSING: Final = frozenset(
 _NOT_FINITE: Final = re.compile(r"([-+]?)(nan|inf|infinity|∞)(?: ?%| [a-zµμ/]+)?", re.IGNORECASE)
 _PLAIN: Final = re.compile(r"-?[0-9]{1,99}(\.[0-9]+)?")
 _NUMBER: Final = re.compile(
-    r"(?P<sign>[-+\u2212]?)(?P<digits>[.,]?[0-9]++(?:[.,'\u2019\s][0-9]++)*+)(?P<exponent>[eE][-+]?[0-9]{1,3})?"
+    r"(?P<sign>[-+\u2212]?)(?P<digits>[.,]?[0-9]++(?>[.,'\u2019\s][0-9]++)*+)(?P<exponent>[eE][-+]?[0-9]{1,3})?"
     r"\s?(?P<unit>[%a-zA-Zµμ][a-zA-Z/ ]{0,15})?"
 )
 _WITH_MARK: Final = {

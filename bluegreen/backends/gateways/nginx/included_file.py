@@ -19,7 +19,7 @@ from bluegreen.backends.gateways.common.file_routes import (
 from bluegreen.core.snapshot import Slot
 
 _TOKEN: Final = re.compile(
-    r"""\#[^\n]*|[;{}]|"(?:\\.|[^"\\])*+"|'(?:\\.|[^'\\])*+'|(?:\\.|\$\{\w*\}|[^\s;{}\\])++""", re.DOTALL
+    r"""\#[^\n]*|[;{}]|"(?>\\.|[^"\\])*+"|'(?>\\.|[^'\\])*+'|(?>\\.|\$\{\w*\}|[^\s;{}\\])++""", re.DOTALL
 )
 _NO_SERVER: Final = ("server", "127.0.0.1:1", "down")
 """nginx rejects an upstream without servers, so an empty one gets this server."""
