@@ -19,7 +19,9 @@ from bluegreen.core.snapshot import Key, Outcome
 from bluegreen.core.spec import RevisionId
 
 SCHEMA: Final = 1
+"""The version of the stored format of a record."""
 HISTORY_LIMIT: Final = 20
+"""The number of newest history entries that a record always keeps in full."""
 
 
 class Reason(StrEnum):

@@ -15,21 +15,6 @@ from bluegreen.deprecated_names import RENAMED
 from tests.compat.releases import RELEASES, read_json
 
 ROOT: Final = Path(__file__).parents[2]
-UNRECORDED: Final = ("bluegreen.testing.conformance.metrics:RULES", "bluegreen.testing.conformance.records:RULES")
-"""Names that the manual has always used, but that no `__all__` in the source lists."""
-COMPUTED_ALL: Final = tuple(
-    f"bluegreen.{module}:"
-    for module in (
-        "core.record",
-        "core.runs",
-        "core.snapshot",
-        "engine.events",
-        "testing.conformance.metrics",
-        "testing.conformance.records",
-    )
-)
-"""In 09603f7, `deprecated_names` gave these modules an `__all__` of everything in them, even their imports. Such names
-keep working, but the reference does not offer them."""
 
 
 class Name(NamedTuple):
@@ -43,15 +28,14 @@ class Name(NamedTuple):
 
 
 def public_names() -> set[Name]:
-    """Return every released name at its current location, and every name in an `__all__`."""
-    places = {*released_places(), *UNRECORDED, *(place for place in RENAMED.values() if ":" in place)}
-    return {current(place) for place in places if "." not in place.partition(":")[2]} | set(_exported())
+    """Return every released name at its current location, and every name in an `__all__`.
 
-
-def released_places() -> set[str]:
-    """Return every `module:name` and `module:Class.member` of the recorded releases."""
-    recorded = ((release, place) for release in RELEASES for place in read_json(release, "names.json"))
-    return {place for release, place in recorded if release != "09603f7" or not place.startswith(COMPUTED_ALL)}
+    A release may have exported what a module only imports. Such a name keeps working, but is not offered.
+    """
+    released = {place for release in RELEASES for place in read_json(release, "names.json")}
+    places = released | {place for place in RENAMED.values() if ":" in place}
+    names = {current(place) for place in places if "." not in place.partition(":")[2]}
+    return {name for name in names if name.name not in _private_imports(name.module)} | set(_exported())
 
 
 def current(place: str) -> Name:
@@ -108,8 +92,15 @@ def _exported() -> Iterator[Name]:
         if "\n__all__ = " not in path.read_text():
             continue
         for node in _tree(module).body:
-            if isinstance(node, ast.Assign) and _target(node) == "__all__":
+            if _target(node) == "__all__":
                 yield from (Name(module, name) for name in ast.literal_eval(node.value))
+
+
+@cache
+def _private_imports(module: str) -> set[str]:
+    """Return the names that the module imports, except those that it re-exports with `import name as name`."""
+    aliases = (node for node in ast.walk(_tree(module)) if isinstance(node, ast.alias))
+    return {alias.asname or alias.name for alias in aliases if alias.asname != alias.name}
 
 
 def _constant_docstring(module: str, name: str) -> str:
@@ -122,7 +113,7 @@ def _constant_docstring(module: str, name: str) -> str:
 
 def _target(node: ast.stmt) -> str:
     match node:
-        case ast.Assign(targets=[ast.Name(name)]) | ast.AnnAssign(target=ast.Name(name)):
+        case ast.Assign(targets=[ast.Name(name)]) | ast.AnnAssign(ast.Name(name)) | ast.AugAssign(ast.Name(name)):
             return name
     return ""
 

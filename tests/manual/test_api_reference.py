@@ -10,9 +10,6 @@ from tests.manual import api_reference
 from tests.manual.markdown import PAGES, blocks
 from tests.manual.public_names import Name, current, public_names, summary
 
-ADDED_BY_THE_MANUAL = {Name("bluegreen.engine.events", "Event"), Name("bluegreen.engine.events", "Observer")}
-"""Names that only the reference makes public. A name in the reference is kept for ever."""
-
 
 def listed():
     """Return the names that the committed pages describe or list."""
@@ -27,7 +24,7 @@ def test_the_page_of_low_level_names_is_current():
 
 
 def test_the_reference_has_exactly_the_public_names():
-    assert listed() == public_names() | ADDED_BY_THE_MANUAL
+    assert listed() == public_names()
 
 
 def test_every_name_can_be_imported_without_a_deprecation_warning():
