@@ -3,14 +3,12 @@
 from __future__ import annotations
 
 import os
-import shutil
 import signal
 import subprocess
 import sys
 from collections.abc import Generator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
-from tempfile import mkdtemp
 from typing import Final, Self
 
 from attrs import frozen
@@ -23,6 +21,7 @@ from tests.cluster.process import ROOT
 from tests.cluster.programs import PATH
 from tests.cluster.real_node import cgroups, tools
 from tests.cluster.real_node.controller_image import write_controller_image
+from tests.cluster.real_node.folders import new_folder
 from tests.cluster.real_node.images import write_small_images
 from tests.cluster.real_node.subprocesses import run, started
 from tests.support.waiting import until_blocking
@@ -64,15 +63,13 @@ def running_node() -> Generator[RealNode]:
     """Run a new node for the duration of the block. If it does not start, the error has the end of the relevant log."""
     tools.install()
     with _cleanup() as stack:
-        folder = Path(mkdtemp(prefix="bluegreen-node-"))
-        stack.callback(shutil.rmtree, folder)
+        folder = stack.enter_context(new_folder())
         (folder / "logs").mkdir()
         (folder / "images").mkdir()
         write_small_images(folder / "images")
         write_controller_image(folder / "images" / "controller.tar")
 
         parents = cgroups.parents(folder.name)
-        stack.callback(cgroups.remove, parents)
         cgroups.create(parents)
 
         log = folder / "logs" / "sandbox.log"
