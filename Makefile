@@ -38,7 +38,7 @@ DOCS := docs/requirements.lock
 DOCS_READY := .venv/.ready-for-the-docs
 
 help: ## list the targets
-	@echo "Start with make demo. Run make test before a commit. All targets:"
+	@echo "Start with make demo. Run make test before a commit. AREA=\"core cli\" limits the tests. All targets:"
 	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "  make %-10s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 # While the linters run, one process lists the tests. That also compiles them, which every worker would do otherwise.
@@ -50,7 +50,8 @@ test: $(READY) ## style, types, and the fast tests, which need nothing but Pytho
 	@$(if $(COVERAGE),echo "== what the tests cover of the core" && $(BIN)/coverage combine --quiet && $(BIN)/coverage report)
 
 lint: $(READY) ## style, types and imports only
-	@echo "== style" && $(BIN)/ruff check --quiet $(SOURCES) && $(BIN)/ruff format --quiet --check $(SOURCES)
+	@echo "== style" && $(BIN)/ruff check --quiet $(SOURCES)
+	@$(BIN)/ruff format --quiet --check $(SOURCES) || { echo "Run make format."; exit 1; }
 	@echo "== types" && $(BIN)/mypy bluegreen
 	@echo "== imports" && $(BIN)/lint-imports --no-logo
 
@@ -70,7 +71,7 @@ cluster: stages ## the tests on a real Kubernetes control plane and Istio, as ro
 pods: stages ## releases on real pods, with a kubelet and containerd, as root with cgroup v1
 	@$(call stage,pods,-n 4 --dist load,$(NODE))
 
-nightly: stages ## what CI leaves out: exhaustive variants, new random seeds, the newest Kubernetes (AREA="core cli")
+nightly: stages ## what CI leaves out: exhaustive variants, new random seeds, the newest Kubernetes
 	@BLUEGREEN_NIGHTLY=1 $(MAKE) --no-print-directory --keep-going --old-file stages searches servers cluster pods manual
 
 docs: $(DOCS_READY) ## build the manual as a site in build/site; any warning or broken link fails
@@ -80,7 +81,7 @@ docs: $(DOCS_READY) ## build the manual as a site in build/site; any warning or 
 manual: stages ## run the commands and programs of the README and the tutorials, from a wheel, as root
 	@$(call stage,manual,-n 4,$(PROGRAMS) && $(BIN)/python -m tests.manual.wheel &&)
 
-oldest: programs ## the same on Kubernetes 1.22, as root: its programs come from conda-forge, by micromamba
+oldest: programs ## the cluster tests on Kubernetes 1.22, as root: its programs come from conda-forge, by micromamba
 	@[ -d .venv/oldest ] || micromamba create --yes --quiet --prefix $(CURDIR)/.venv/oldest --channel conda-forge kubernetes-server=1.22
 	@KUBEBUILDER_ASSETS=$(CURDIR)/.venv/oldest/bin $(CLUSTER) $(PYTEST) -n 6 $(ON_CLUSTER) \
 	  -m "cluster and not (alone or recent)" $(addprefix tests/,backends/kubernetes controller compat)

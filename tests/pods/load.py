@@ -97,13 +97,15 @@ class Load:
         return Counter(answer for _, answers in self._clients for answer in answers if answer.error)
 
     def summary(self) -> str:
-        """Return one line with the number of requests by connection kind and revision, and how many of them failed."""
+        """Return one line with the number of requests by connection kind and revision, how many failed, and why."""
         parts = []
         for kind in KINDS:
             answers = [answer for its_kind, answers in self._clients if its_kind == kind for answer in answers]
             counts = Counter(answer.revision or "unanswered" for answer in answers)
             failed = sum(bool(answer.error) for answer in answers)
             parts.append(f"{kind} {' '.join(f'{name}={count}' for name, count in counts.items())} failed={failed}")
+        for answer, count in self.failures().items():
+            parts.append(f"{count} failures are {answer.error} from {answer.revision or 'the connection'}")
         return "; ".join(parts)
 
     def _send(self, kind: Kind, address: str, answers: list[Answer]) -> None:
