@@ -147,5 +147,5 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
         if name == "requests"
     ]
     if lines:
-        terminalreporter.section("requests on real pods, by connection kind and revision")
+        terminalreporter.section("requests on real pods, on new and on kept connections, by revision")
         terminalreporter.line("\n".join(sorted(lines)))

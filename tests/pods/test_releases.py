@@ -152,15 +152,14 @@ def test_a_rollout_replaces_a_deployment_that_it_references(shop, load):
     # Both sets of pods have the same template. Only the Rollout's have the hash label, which they add to their answers.
     spec = workload("v1")
     label = {"fieldRef": {"fieldPath": "metadata.labels['rollouts-pod-template-hash']"}}
-    env = [{"name": "HASH", "valueFrom": label}, {"name": "REVISION", "value": "v1$(HASH)"}]
-    spec["template"]["spec"]["containers"][0]["env"] = env
+    spec["template"]["spec"]["containers"][0]["env"].append({"name": "HASH", "valueFrom": label})
     start_deployment(shop, spec)
 
     reference = {"apiVersion": "apps/v1", "kind": "Deployment", "name": "shop", "scaleDown": "onsuccess"}
     shop.declare(
         {"selector": {"matchLabels": LABELS}, "workloadRef": reference}, strategy=strategy(autoPromotionEnabled=False)
     )
-    replacement = "v1" + shop.wait_for_phase("Paused")["currentPodHash"]
+    replacement = "v1-" + shop.wait_for_phase("Paused")["currentPodHash"]
     shop.wait_for_answer("shop-preview", replacement)
     assert_only_v1_has_answered(shop, load)
 

@@ -1,5 +1,6 @@
 // The application that the tests release. It listens on port 8080, and answers with the value of REVISION.
 //
+//	HASH=abc       append "-abc" to the answer
 //	FAULT=crash    exit with code 1 before listening
 //	FAULT=errors   become ready, but answer all other requests with status 500
 package main
@@ -21,6 +22,10 @@ func main() {
 	if os.Getenv("FAULT") == "crash" {
 		log.Fatal("cannot reach the database")
 	}
+	revision := os.Getenv("REVISION")
+	if hash := os.Getenv("HASH"); hash != "" {
+		revision += "-" + hash
+	}
 	var stopping atomic.Bool
 	http.HandleFunc("/ready", func(http.ResponseWriter, *http.Request) {})
 	http.HandleFunc("/", func(response http.ResponseWriter, _ *http.Request) {
@@ -31,7 +36,7 @@ func main() {
 		if os.Getenv("FAULT") == "errors" {
 			response.WriteHeader(http.StatusInternalServerError)
 		}
-		fmt.Fprint(response, os.Getenv("REVISION"))
+		fmt.Fprint(response, revision)
 	})
 
 	var connections sync.WaitGroup
