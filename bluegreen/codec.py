@@ -15,12 +15,13 @@ from enum import StrEnum
 from functools import cache
 from typing import TYPE_CHECKING, Any, Final, cast, get_origin
 
-from attrs import evolve, has, resolve_types
+from attrs import evolve, fields, has, resolve_types
 
+from bluegreen.core.added_fields import SINCE_SCHEMA_2
 from bluegreen.core.check_gate import check_gate_named
 from bluegreen.core.gates import Gate
 from bluegreen.core.python_gates import GatesByName, MissingGate
-from bluegreen.core.record import SCHEMA, Healthy, Paused, Phase, Promoting, Record
+from bluegreen.core.record import SCHEMA, Healthy, Paused, Phase, Promoting, Record, schema_1
 from bluegreen.core.spec import Rollout
 from bluegreen.errors import RecordDamaged, RecordFromTheFuture, SpecError
 from bluegreen.plugins import make_gate
@@ -33,10 +34,17 @@ if TYPE_CHECKING:
 
 
 def dump_record(record: Record) -> str:
-    """Serialize the record as compact JSON, omitting default values. The schema version is omitted if it is 1."""
-    data = _converter().unstructure(record)
-    if record.schema != 1:  # even if it is this version's default: older versions must be able to detect it
-        data["schema"] = record.schema
+    """Serialize the record as compact JSON, omitting default values.
+
+    A record of schema 1 is written as older versions wrote it, so that they can still read it.
+    """
+    if record.schema == 1:
+        converter = _schema_1_converter()
+        data = converter.unstructure(record)
+        if layers := schema_1.layers_with_notes(record):
+            data["layers"] = converter.unstructure(layers)
+    else:
+        data = _converter().unstructure(record)
     return json.dumps(data, separators=(",", ":"), sort_keys=True)
 
 
@@ -128,11 +136,32 @@ def _structure(data: dict[str, Any], cls: type[Any], document_name: str) -> Any:
 
 
 @cache
+def _schema_1_converter() -> Converter:
+    """Return a converter that writes only the fields of schema 1."""
+    from cattrs.gen import make_dict_unstructure_fn, override
+
+    converter = _new_converter(detailed_errors=False)
+
+    def added(cls: Any) -> dict[str, Any]:
+        return {field.name: override(omit=True) for field in fields(cls) if field.metadata == SINCE_SCHEMA_2}
+
+    converter.register_unstructure_hook_factory(
+        lambda cls: has(cls) and bool(added(cls)),
+        lambda cls: make_dict_unstructure_fn(cls, converter, _cattrs_omit_if_default=True, **added(cls)),
+    )
+    return converter
+
+
+@cache
 def _converter(*, detailed_errors: bool = False) -> Converter:
     """Return the cattrs converter, built on first use because cattrs is slow to import.
 
     With `detailed_errors`, errors include their location, at the cost of three times as much generated code.
     """
+    return _new_converter(detailed_errors=detailed_errors)
+
+
+def _new_converter(*, detailed_errors: bool) -> Converter:
     from cattrs import Converter
     from cattrs.strategies import configure_tagged_union
 

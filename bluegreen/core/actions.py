@@ -9,7 +9,7 @@ observed. The action is rejected if the object has changed since then.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from typing import Final, TypeAlias
 
 from attrs import field, frozen
@@ -158,6 +158,12 @@ def router_label(name: str) -> str:
     `layer edge` does not match `layer edge2`.
     """
     return f"layer {name}"
+
+
+def router_names(names: Iterable[str]) -> str:
+    """Format router names for a message: "router edge" or "routers edge, service"."""
+    listed = list(names)
+    return f"{'router' if len(listed) == 1 else 'routers'} {', '.join(listed)}"
 
 
 def reworded(what: str) -> str:

@@ -11,26 +11,35 @@ from datetime import datetime
 
 from attrs import evolve, frozen
 
-from bluegreen.core import stored_text
+from bluegreen.core.gate_names import APPROVAL_GATE_PREFIX, APPROVER_PREFIX
 from bluegreen.core.gates import PROMOTION
 from bluegreen.core.history import note_declaration as note_declaration
 from bluegreen.core.history import noted as noted
-from bluegreen.core.notes import UNFIT, read_note
-from bluegreen.core.notes.retirement import failed_hook, scheduled, unfit_reason
+from bluegreen.core.history import with_entry
 from bluegreen.core.record import (
-    RECOVERING,
     Approval,
+    ApprovalKind,
     Degraded,
+    EntryKind,
+    Findings,
     Healthy,
     Paused,
     PauseReason,
-    Progressing,
     Promoting,
     Reason,
     Record,
     Request,
+    Rollback,
     Waiver,
+    WaiverKind,
+    has_ended,
+    has_failed,
+    is_frozen,
+    is_given_up,
+    requests_full_promotion,
+    waiver_kind,
 )
+from bluegreen.core.retirement import failed_hook, scheduled, unfit_reason
 from bluegreen.core.snapshot import RevisionState, WorkloadsState
 from bluegreen.core.spec import HookPoint, RevisionId, Rollout
 from bluegreen.errors import IllegalCommand, Problem, SpecError, StaleCommand
@@ -54,34 +63,42 @@ def promote(record: Record, revision: RevisionId, by: str, now: datetime) -> Rec
     _must_be_current(record, revision, "promote")
     phase = record.phase
     if isinstance(phase, Paused | Promoting) and phase.reason is PauseReason.INCONCLUSIVE:
-        rerun = Approval(phase.gate, revision, record.attempt, by, now, again=True)
+        rerun = Approval(phase.gate, revision, record.attempt, by, now, again=True, kind=ApprovalKind.RERUN)
         again = evolve(record, approvals=(*record.approvals, rerun), phase=evolve(phase, reason=PauseReason.GATE))
-        return noted(again, stored_text.RESUMED, now, by=by, why=f"running {phase.gate} again")
+        return with_entry(again, EntryKind.RESUMED, now, by=by, why=f"running {phase.gate} again")
     return approve(record, revision, by, now, gate=PROMOTION)
 
 
 def approve(record: Record, revision: RevisionId, by: str, now: datetime, *, gate: str, why: str = "") -> Record:
     """Approve the named gate for this revision in the current attempt. The history notes `why`."""
     _must_be_current(record, revision, "promote" if gate == PROMOTION else f"approve {gate} for")
-    if gate.startswith((stored_text.APPROVAL_GATE_PREFIX, stored_text.APPROVER_PREFIX)):
+    if gate.startswith((APPROVAL_GATE_PREFIX, APPROVER_PREFIX)):
         rule = gate.partition("/")[2]
         raise IllegalCommand(f"gate {gate} counts only RolloutApproval objects: use bluegreen approve --gate {rule}")
     if record.approved(gate):
         return record
-    phase = record.phase
-    waiting = isinstance(phase, Progressing | Paused) or (isinstance(phase, Promoting) and gate != PROMOTION)
-    recovering = isinstance(phase, Degraded) and phase.reason in RECOVERING
-    on_abort = gate.startswith(f"{HookPoint.ON_ABORT}/") and any(memory.gate == gate for memory in record.gates)
-    results = {memory.gate: memory.answer for memory in record.gates}
-    after_retirement = bool(due := scheduled(record)) and not results.get(gate, "" if gate in due else "absent")
-    if not (waiting or recovering or on_abort or after_retirement):
-        phase_name = type(phase).__name__
-        hint = "use retry to start a new attempt" if isinstance(phase, Degraded) else "there is nothing left to approve"
-        raise IllegalCommand(f"revision {revision} is {phase_name}: {hint}")
+    if not _may_still_run(record, gate):
+        hint = "use retry to start a new attempt" if has_failed(record) else "there is nothing left to approve"
+        raise IllegalCommand(f"revision {revision} is {type(record.phase).__name__}: {hint}")
     approval = Approval(gate, revision, record.attempt, by, now)
     record = evolve(record, approvals=(*record.approvals, approval))
-    what = stored_text.PROMOTED if gate == PROMOTION else f"{stored_text.APPROVED} {gate}"
-    return noted(record, what, now, by=by, why=why)
+    if gate == PROMOTION:
+        return with_entry(record, EntryKind.PROMOTED, now, by=by, why=why)
+    return with_entry(record, EntryKind.APPROVED, now, gate=gate, by=by, why=why)
+
+
+def _may_still_run(record: Record, gate: str) -> bool:
+    """Return True if the current attempt may still evaluate the gate, so that an approval would have an effect."""
+    if isinstance(record.phase, Promoting):
+        return gate != PROMOTION  # that pause is over
+    if not has_ended(record):
+        return True
+    answers = {memory.gate: memory.answer for memory in record.gates}
+    if gate.startswith(f"{HookPoint.ON_ABORT}/") and gate in answers:
+        return True
+    if not (due := scheduled(record)):  # only `afterRetirement` hooks, and the gates before them, run after that
+        return False
+    return not answers[gate] if gate in answers else gate in due
 
 
 def promote_full(record: Record, revision: RevisionId, by: str, now: datetime) -> Record:
@@ -93,20 +110,20 @@ def promote_full(record: Record, revision: RevisionId, by: str, now: datetime) -
     moves to the revision only once its replicas are available.
     """
     _must_be_current(record, revision, "fully promote")
-    phase = record.phase
-    if isinstance(phase, Healthy):
+    full = WaiverKind.PROMOTE_FULL
+    if isinstance(record.phase, Healthy):
         raise IllegalCommand(f"revision {revision} is Healthy: it is already promoted")
-    if isinstance(phase, Degraded) and phase.reason not in RECOVERING:
-        if record.request and record.request.what == stored_text.PROMOTE_FULL:
+    if has_failed(record):
+        if requests_full_promotion(record):
             return record
-        record = evolve(record, request=Request(stored_text.PROMOTE_FULL, revision, by, now))
+        record = evolve(record, request=Request(full.value, revision, by, now))
     else:
         if record.waived():
             return record
         record = record.ended_runs(now, f"skipped by {by}")
-        record = evolve(record, waiver=Waiver(revision, record.attempt, stored_text.PROMOTE_FULL, by, now))
+        record = evolve(record, waiver=Waiver(revision, record.attempt, full.value, by, now, kind=full))
     why = "this attempt skips all gates but approvals, dependencies and windows"
-    return noted(record, stored_text.PROMOTED_FULLY, now, by=by, why=why)
+    return with_entry(record, EntryKind.PROMOTED_FULLY, now, by=by, why=why)
 
 
 def terminate(record: Record, revision: RevisionId, by: str, now: datetime, *, gate: str) -> Record:
@@ -119,7 +136,7 @@ def terminate(record: Record, revision: RevisionId, by: str, now: datetime, *, g
         return record
     ended = evolve(memory, run=memory.run.ended(now, f"terminated by {by}"))
     record = evolve(record, gates=tuple(ended if entry is memory else entry for entry in record.gates))
-    return noted(record, stored_text.TERMINATED, now, by=by, why=f"the analysis run of {gate}")
+    return with_entry(record, EntryKind.TERMINATED, now, by=by, why=f"the analysis run of {gate}")
 
 
 def abort(record: Record, revision: RevisionId, by: str, now: datetime, *, why: str = "") -> Record:
@@ -129,16 +146,15 @@ def abort(record: Record, revision: RevisionId, by: str, now: datetime, *, why: 
     to the revision that was stable before. Raises `IllegalCommand` if that revision is no longer running.
     """
     _must_be_current(record, revision, "abort")
-    phase = record.phase
-    if isinstance(phase, Degraded) and phase.reason not in RECOVERING | {Reason.FROZEN}:
+    if is_given_up(record):
         return evolve(record, request=None) if record.request else record
-    if isinstance(phase, Healthy) and record.previous is None:
+    if isinstance(record.phase, Healthy) and record.previous is None:
         advice = "use undo to roll back"
-        if any(cause.get("revision") == revision for cause in read_note(record, UNFIT).values()):
+        if any(mark.later_revision == revision for mark in record.unfit):
             advice = "release a fix, because after its afterRetirement hook only undo --force can roll back"
         raise IllegalCommand(f"revision {revision} is Healthy and no previous revision is still running: {advice}")
     reason = f"aborted by {by}" + (f": {why}" if why else "")
-    return noted(failed(record, Reason.ABORTED, reason, now), stored_text.ABORTED, now, by=by, why=why)
+    return with_entry(failed(record, Reason.ABORTED, reason, now), EntryKind.ABORTED, now, by=by, why=why)
 
 
 def failed(record: Record, reason: Reason, why: str, now: datetime) -> Record:
@@ -160,13 +176,16 @@ def failed(record: Record, reason: Reason, why: str, now: datetime) -> Record:
         dead_since=None,
         proven=tuple(revision for revision in record.proven if revision != record.current),
         layers=tuple(evolve(layer, off_since=None, heals=0) for layer in record.layers),
+        findings=Findings(rollback=Rollback.REQUESTED),
+        interrupted=False,
+        freed=record.freed and evolve(record.freed, since=None, retried=False),
     )
 
 
 def fast_track_reason(record: Record) -> str:
     """Return the reason that was recorded when the current attempt started on the fast track, or "" if it did not."""
     waiver = record.waived()
-    return waiver.why if waiver is not None and waiver.why.startswith(stored_text.FAST_TRACK) else ""
+    return waiver.why if waiver is not None and waiver.kind is WaiverKind.FAST_TRACK else ""
 
 
 def retry(record: Record, revision: RevisionId, by: str, now: datetime) -> Record:
@@ -180,14 +199,14 @@ def retry(record: Record, revision: RevisionId, by: str, now: datetime) -> Recor
         raise IllegalCommand(
             f"revision {revision} is {type(record.phase).__name__}: only a Degraded rollout can be retried"
         )
-    if isinstance(record.phase, Degraded) and record.phase.reason is Reason.FROZEN:
+    if is_frozen(record):
         raise IllegalCommand(
             f"revision {revision} failed, but is frozen with traffic left in place (onFailure: freeze), so it cannot "
             "be retried: use abort to roll back, or promote --full to accept the revision"
         )
     if record.request:
         return record
-    return noted(evolve(record, request=Request("retry", revision, by, now)), stored_text.RETRIED, now, by=by)
+    return with_entry(evolve(record, request=Request("retry", revision, by, now)), EntryKind.RETRIED, now, by=by)
 
 
 def pause(rollout: Rollout) -> Rollout:
@@ -271,17 +290,15 @@ def _is_rolling_back_to(record: Record, revision: RevisionId) -> bool:
     """Return True if the declared `revision` is a rollback that has not started, or is on the fast track."""
     if record.current != revision:
         return revision != record.stable and revision in record.proven
-    phase = record.phase
-    has_ended = isinstance(phase, Healthy) or (isinstance(phase, Degraded) and phase.reason not in RECOVERING)
-    return not has_ended and bool(fast_track_reason(record))
+    return not has_ended(record) and waiver_kind(record) is WaiverKind.FAST_TRACK
 
 
 def _rank_for_undo(record: Record, state: RevisionState, stable_number: int) -> tuple[int, UndoChoice]:
     """Rank the revision `state` as a candidate for `undo` to roll back to. Return the rank (0 is best) and why."""
     ended = [
-        entry.what
+        entry.kind
         for entry in record.history
-        if entry.revision == state.id and entry.what in (stored_text.COMPLETED, stored_text.ABORTED)
+        if entry.revision == state.id and entry.kind in (EntryKind.COMPLETED, EntryKind.ABORTED)
     ]
     if state.id == record.previous:
         was_undone = state.ordinal > stable_number and state.id not in record.proven  # an adopted one is never proven
@@ -293,7 +310,7 @@ def _rank_for_undo(record: Record, state: RevisionState, stable_number: int) -> 
     elif state.id in record.proven:
         rank = 3
         why = "it is the newest revision that served and was never rolled back"
-    elif ended[-1:] != [stored_text.ABORTED]:
+    elif ended[-1:] != [EntryKind.ABORTED]:
         rank = 4
         why = "no revision that served before is left, and this one has not failed"
     else:

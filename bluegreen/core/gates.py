@@ -15,7 +15,7 @@ import posixpath
 from collections.abc import Mapping
 from datetime import datetime, timedelta
 from enum import StrEnum
-from typing import Protocol, TypeAlias
+from typing import Final, Protocol, TypeAlias
 
 from attrs import field, frozen
 
@@ -26,7 +26,6 @@ from bluegreen.core.runs import AnalysisRun
 from bluegreen.core.snapshot import Key, Outcome
 from bluegreen.core.spec import Hook, HookPoint, OnDeadline, OnHookFailure, RevisionId, Rollout
 from bluegreen.core.spec.check import PROMOTION
-from bluegreen.core.stored_text import HOOK_SUCCEEDED
 
 __all__ = [
     "PROMOTION",
@@ -121,6 +120,8 @@ class CannotSay:
 
 Answer: TypeAlias = Yes | No | WaitUntil | CannotSay
 """The result of evaluating a gate."""
+HOOK_SUCCEEDED: Final = Yes("hook succeeded")
+"""The answer for a hook that finished without an error. An approved hook, or an ignored failure, has another."""
 
 
 @frozen
@@ -176,6 +177,11 @@ class Gate(Protocol):
     def answer(self, release: Release, now: datetime) -> Answer:
         """Evaluate the gate at time `now`. The same arguments must give the same answer. Must not raise."""
         ...
+
+
+def must_hold(gate: Gate) -> bool:
+    """Return True if the gate has the optional attribute `must_hold`, and so must keep passing until the promotion."""
+    return bool(getattr(gate, "must_hold", False))
 
 
 @frozen
@@ -285,7 +291,7 @@ class HookGate:
             return CannotSay(f"running hook {self.name}", (self._task(release, 0, now),))
         last = outcomes[-1]
         if not last.error:
-            return Yes(HOOK_SUCCEEDED)
+            return HOOK_SUCCEEDED
         if not last.retry:
             return Yes(f"hook failed, but the release continues: {last.error}") if self.harmless else No(last.error)
         task = self._task(release, len(outcomes), now)

@@ -9,12 +9,11 @@ from __future__ import annotations
 
 from collections.abc import Collection
 from datetime import datetime
-from typing import Final
+from typing import Any, Final
 
 from attrs import evolve
 
-from bluegreen.core import stored_text
-from bluegreen.core.record import HISTORY_LIMIT, Entry, Record
+from bluegreen.core.record import HISTORY_LIMIT, Entry, EntryKind, Record, schema_1
 from bluegreen.core.spec import RevisionId, Rollout
 
 LIMIT: Final = 100
@@ -23,8 +22,22 @@ WHY_MAX = 1000
 """Maximum length of `Entry.why`, in characters."""
 OLD_WHY_MAX = 160
 """Maximum length of `Entry.why`, in characters, for entries older than the newest `HISTORY_LIMIT`."""
-_DETAILS: Final = (stored_text.GATE_PREFIX, stored_text.PROMOTING, stored_text.TERMINATED, stored_text.IGNORED)
-"""Prefixes of `Entry.what` for minor entries, which are dropped once they are not among the newest."""
+_DETAILS: Final = frozenset(
+    {EntryKind.GATE_PASSED, EntryKind.GATE_FAILED, EntryKind.PROMOTING, EntryKind.TERMINATED, EntryKind.IGNORED}
+)
+"""The minor entries, which are dropped once they are not among the newest."""
+_WORDS: Final = {EntryKind.GATE_PASSED: "Gate {gate} said yes", EntryKind.GATE_FAILED: "Gate {gate} said no"}
+"""`Entry.what` where it is not the kind followed by the gate. Programs and JSON output have these words."""
+
+
+def with_entry(record: Record, kind: EntryKind, now: datetime, *, gate: str = "", **fields: Any) -> Record:
+    """Return the record with a new history entry, by default about the current revision.
+
+    `fields` are further fields of `Entry`, such as `by` and `why`.
+    """
+    what = _WORDS.get(kind, "{kind} {gate}" if gate else "{kind}").format(kind=kind, gate=gate)
+    fields = {"what": what, "revision": record.current, **fields}
+    return _appended(record, Entry(now, kind=kind, gate=gate, **fields))
 
 
 def noted(record: Record, what: str, now: datetime, *, by: str = "", why: str = "") -> Record:
@@ -32,12 +45,12 @@ def noted(record: Record, what: str, now: datetime, *, by: str = "", why: str = 
 
     `what` is the event, such as a pause. `by` is the user who caused it, and `why` is the reason.
     """
-    return _with_entry(record, Entry(now, what, record.current, by, why))
+    return _appended(record, schema_1.with_facts(Entry(now, what, record.current, by, why)))
 
 
-def _with_entry(record: Record, entry: Entry) -> Record:
+def _appended(record: Record, entry: Entry) -> Record:
     history = (*record.history, evolve(entry, why=_shortened(entry.why, WHY_MAX)))
-    older = (_compacted(old) for old in history[:-HISTORY_LIMIT] if not old.what.startswith(_DETAILS))
+    older = (_compacted(old) for old in history[:-HISTORY_LIMIT] if old.kind not in _DETAILS)
     return evolve(record, history=(*older, *history[-HISTORY_LIMIT:])[-LIMIT:])
 
 
@@ -47,6 +60,19 @@ def _compacted(entry: Entry) -> Entry:
 
 def _shortened(text: str, limit: int) -> str:
     return text if len(text) <= limit else text[: limit - 3] + "..."
+
+
+def last_result(record: Record) -> EntryKind | None:
+    """Return how the current revision's last release ended, such as `COMPLETED` or `ADOPTED`, or None if unknown."""
+    for entry in reversed(record.history):
+        if entry.kind is EntryKind.ADOPTED and entry.stable and entry.stable == record.current:
+            return entry.kind
+        if (
+            entry.kind in (EntryKind.COMPLETED, EntryKind.ABORTED, EntryKind.FROZEN)
+            and entry.revision == record.current
+        ):
+            return entry.kind
+    return None
 
 
 def without_forgotten(record: Record, known: Collection[RevisionId | None]) -> Record:
@@ -71,16 +97,13 @@ def note_declaration(
     record = record or Record.new(now)
     old_pause = (before.paused, bool(before.paused_by_hand)) if before else (False, False)
     if old_pause != (after.paused, bool(after.paused_by_hand)):
-        how = "manually, until an operator resumes it" if after.paused_by_hand else "as declared"
-        record = noted(
-            record,
-            stored_text.PAUSED if after.paused else stored_text.RESUMED,
-            now,
-            by=by,
-            why=how if after.paused else "",
-        )
+        if after.paused:
+            how = "manually, until an operator resumes it" if after.paused_by_hand else "as declared"
+            record = with_entry(record, EntryKind.PAUSED, now, by=by, why=how)
+        else:
+            record = with_entry(record, EntryKind.RESUMED, now, by=by)
     if changes := _changes(before, after):
-        record = _with_entry(record, Entry(now, stored_text.DECLARED, revision, by, ", ".join(changes)))
+        record = with_entry(record, EntryKind.DECLARED, now, revision=revision, by=by, why=", ".join(changes))
     return record
 
 

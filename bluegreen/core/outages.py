@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import Final
 
-from bluegreen.core import stored_text
 from bluegreen.core.record import Record
 from bluegreen.core.snapshot import Everything, Observed, RevisionState, Shown, Snapshot
 from bluegreen.core.spec import RevisionId, Rollout
@@ -17,12 +16,32 @@ def _active_routes(snapshot: Snapshot) -> dict[str, Shown]:
     return {layer.name: layer.seen.value.active for layer in snapshot.layers if isinstance(layer.seen, Observed)}
 
 
+def unknown_live_revision(snapshot: Snapshot) -> RevisionId | None:
+    """Return the revision whose unknown replicas are seen to serve the live traffic of every router, or None."""
+    states = [layer.seen.value for layer in snapshot.layers if isinstance(layer.seen, Observed)]
+    targets = {state.active for state in states}
+    target = targets.pop() if len(targets) == 1 else None
+    is_served = any(UNKNOWN_REPLICAS_NOTE in state.note for state in states)
+    return target if is_served and isinstance(target, str) else None
+
+
+def unknown_replicas_text(revision: RevisionId) -> str:
+    """Say that unknown replicas of the revision have the live traffic."""
+    return f"revision {revision} serves live traffic unsupervised, because the stored state does not know its replicas"
+
+
+def with_unknown_replicas(message: str, snapshot: Snapshot) -> str:
+    """Return `message`, followed by a note if unknown replicas have the live traffic."""
+    revision = unknown_live_revision(snapshot)
+    return "; ".join(filter(None, (message, revision and unknown_replicas_text(revision))))
+
+
 def unserved_routers(rollout: Rollout, snapshot: Snapshot) -> list[str]:
     """Return the names of the routers whose active route is known to reach no available replica of the rollout.
 
     The result is empty if the rollout is scaled to zero.
     """
-    if not rollout.replicas or not isinstance(snapshot.workloads, Observed):
+    if not rollout.replicas or not isinstance(snapshot.workloads, Observed) or unknown_live_revision(snapshot):
         return []
     serving = {state.id for state in snapshot.workloads.value.revisions if state.available}
     return [
@@ -52,15 +71,14 @@ def lost_revision_text(rollout: Rollout, record: Record, snapshot: Snapshot) -> 
         return ""
     resume = "resume and " if rollout.paused else ""
     return (
-        f"live revision {stable} was deleted and cannot be recreated, so it {stored_text.NOTHING_AVAILABLE}. "
+        f"live revision {stable} was deleted and cannot be recreated, so it has nothing available. "
         f"Apply its pod template again, or use {resume}promote --full to send traffic to revision {record.current}"
     )
 
 
 def reports_outage(record: Record) -> bool:
-    """Return True if there is a stable revision, and the status message says that a revision has nothing available."""
-    message = record.phase.message.removeprefix(getattr(record.phase, "why", ""))
-    return record.stable is not None and stored_text.NOTHING_AVAILABLE in message
+    """Return True if there is a stable revision, and the latest decision found an outage."""
+    return record.stable is not None and record.findings.outage
 
 
 def reason_text(revision: str, reason: str) -> str:

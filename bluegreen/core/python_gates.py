@@ -10,7 +10,7 @@ from collections.abc import Awaitable, Callable, Iterable
 from datetime import datetime, timedelta
 from functools import partial
 from itertools import count
-from typing import Final, TypeAlias, cast
+from typing import ClassVar, Final, TypeAlias, cast
 
 from attrs import evolve, field, frozen
 
@@ -25,10 +25,7 @@ GateFunction: TypeAlias = Callable[[Release], bool | Awaitable[bool]] | Callable
 CALLS_MAX: Final = 5
 """Number of times that a gate function may raise an exception in one attempt before the gate fails."""
 MUST_HOLD_SUFFIX: Final = " (must hold until promotion)"
-"""Ends the stored reason of a `must_hold` gate that passes, so that a process without its code does not rely on it.
-
-It is stored, so it never changes.
-"""
+"""Ends the stored reason of a `must_hold` gate that passes."""
 
 
 @frozen
@@ -76,6 +73,18 @@ class MissingGate:
             f"this process does not have the code of gate {self.name}; run the program that defines the gate, "
             "approve the gate, or apply a rollout without it"
         )
+
+
+class StandInGate:
+    """The base of a gate that holds a release in place of gates whose declaration cannot be read.
+
+    With `follows_analysis`, the pre-promotion analysis runs first. With `replaces_after`, it stands in for the policy's
+    `after`, and is waived only when that would be.
+    """
+
+    __slots__ = ()
+    follows_analysis: bool
+    replaces_after: ClassVar[bool] = False
 
 
 class GatesByName(tuple[Gate, ...]):

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 from attrs import evolve, field, frozen
 
 from bluegreen import deprecated_names
+from bluegreen.core.added_fields import SINCE_SCHEMA_2, opens_old_pickles
 from bluegreen.core.snapshot import Outcome
 from bluegreen.core.spec import JSON, RevisionId
 
@@ -75,6 +76,7 @@ class SequentialScore:
     squared_weights: float = 0.0
 
 
+@opens_old_pickles
 @frozen
 class MetricResult:
     """The accumulated result of one metric in an analysis run.
@@ -88,6 +90,7 @@ class MetricResult:
     - `preview`, `active`: the newest values of a metric that compares the two revisions.
     - `half`: for such a metric, the measurement of one revision while that of the other is still running.
     - `sequential`: the state of the metric's sequential test, once a measurement has had requests.
+    - `cut_short`: the run ended before this metric had a verdict.
     """
 
     name: str
@@ -113,6 +116,7 @@ class MetricResult:
     active: tuple[float, ...] = ()
     half: tuple[Outcome, ...] = ()
     sequential: SequentialScore | None = None
+    cut_short: bool = field(default=False, kw_only=True, eq=False, metadata=SINCE_SCHEMA_2)
 
     def stopped(self, phase: AnalysisPhase) -> MetricResult:
         """Return this metric's final result, now that its analysis run has ended with the status `phase`.
@@ -122,16 +126,17 @@ class MetricResult:
         if self.phase.is_terminal:
             return self
         message = f"metric {self.name}: stopped because the analysis run ended as {phase}"
-        return evolve(self, phase=AnalysisPhase.INCONCLUSIVE, half=(), message=message)
+        return evolve(self, phase=AnalysisPhase.INCONCLUSIVE, half=(), message=message, cut_short=True)
 
 
+@opens_old_pickles
 @frozen
 class AnalysisRun:
     """One run of an analysis. `name` is the gate's name, and `number` counts its runs within an attempt from 0.
 
     `definition` is a hash of the analysis configuration when the run started. If the configuration changes, a new run
     starts. `again` is the number of reruns that operators had requested when this run started. If that number grows, a
-    new run starts too.
+    new run starts too. So does one after a run that is `suspended`, which ended because the rollout was scaled to zero.
     """
 
     name: str
@@ -145,6 +150,7 @@ class AnalysisRun:
     message: str = ""
     finished_at: datetime | None = None
     metrics: tuple[MetricResult, ...] = ()
+    suspended: bool = field(default=False, kw_only=True, metadata=SINCE_SCHEMA_2)
 
     @property
     def id(self) -> str:

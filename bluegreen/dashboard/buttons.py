@@ -6,10 +6,10 @@ from typing import Final, Literal
 
 from attrs import frozen
 
+from bluegreen.core.gate_names import AFTER_GATE_PREFIX, APPROVAL_GATE_PREFIX, UNFIT_GATE, WINDOW_GATE
 from bluegreen.core.gates import PROMOTION
-from bluegreen.core.notes.retirement import failed_hook
 from bluegreen.core.record import RECOVERING, Degraded, Healthy, Paused, PauseReason, Promoting, Reason, Record
-from bluegreen.core.stored_text import AFTER_GATE_PREFIX, APPROVAL_GATE_PREFIX, UNFIT_GATE, WINDOW_GATE
+from bluegreen.core.retirement import failed_hook
 from bluegreen.views.rollout import RolloutView
 
 

@@ -34,8 +34,8 @@ from bluegreen.backends.kubernetes.rollout_client import is_written_by_argo
 from bluegreen.codec import load_record
 from bluegreen.controller.status.parser import status_in
 from bluegreen.controller.status.record_condition import record_in
+from bluegreen.core.gate_names import APPROVAL_GATE_PREFIX, WINDOW_GATE
 from bluegreen.core.record import Promoting, Reason, Record
-from bluegreen.core.stored_text import APPROVAL_GATE_PREFIX, WINDOW_GATE
 from bluegreen.dashboard.buttons import Button
 from bluegreen.dashboard.rows import RolloutRow, RowGroup, row_of_record, unreadable_row
 from bluegreen.dashboard.source import READ_TIMEOUT_S, RolloutListing, RolloutSource, hold_lines

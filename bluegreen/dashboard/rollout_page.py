@@ -8,8 +8,8 @@ from xml.etree.ElementTree import Element
 
 from attrs import evolve
 
+from bluegreen.core.gate_names import WINDOW_GATE
 from bluegreen.core.record import Healthy, PauseReason, Record
-from bluegreen.core.stored_text import WINDOW_GATE
 from bluegreen.dashboard.page import (
     Fragment,
     Layout,

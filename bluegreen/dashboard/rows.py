@@ -9,10 +9,10 @@ from typing import Final
 
 from attrs import evolve, frozen
 
+from bluegreen.core.gate_names import AFTER_GATE_PREFIX, APPROVAL_GATE_PREFIX, WINDOW_GATE
 from bluegreen.core.gates import PROMOTION
-from bluegreen.core.notes.retirement import failed_hook
 from bluegreen.core.record import Degraded, Healthy, Paused, PauseReason, Promoting, Record
-from bluegreen.core.stored_text import AFTER_GATE_PREFIX, APPROVAL_GATE_PREFIX, WINDOW_GATE
+from bluegreen.core.retirement import failed_hook
 from bluegreen.dashboard.buttons import Button, buttons_for
 from bluegreen.errors import BluegreenError
 from bluegreen.views.availability import outage_notice

@@ -16,9 +16,9 @@ from attrs import evolve
 from bluegreen.backends.dependencies import POLL_S
 from bluegreen.backends.kubernetes.client.kinds import Object
 from bluegreen.backends.kubernetes.rollout_client import RolloutClient, RolloutStatus
+from bluegreen.core.gate_names import AFTER_GATE_PREFIX, WINDOW_GATE
 from bluegreen.core.record import Paused, Promoting
 from bluegreen.core.spec import RevisionId, Rollout
-from bluegreen.core.stored_text import AFTER_GATE_PREFIX, WINDOW_GATE
 from bluegreen.deployment.progress import ProgressOutput
 from bluegreen.engine.job.end_condition import Ending, Until
 from bluegreen.engine.job.evidence import JobEvidence, rollback_incomplete, stop_reason

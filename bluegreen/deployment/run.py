@@ -10,8 +10,8 @@ from functools import partial
 
 from attrs import evolve, frozen
 
-from bluegreen.core.notes.retirement import has_pending_hooks
 from bluegreen.core.record import Healthy, elapsed
+from bluegreen.core.retirement import has_pending_hooks
 from bluegreen.core.spec import Rollout
 from bluegreen.deployment.follow import run_or_follow
 from bluegreen.deployment.progress import ProgressOutput

@@ -10,8 +10,8 @@ from typing import Any, Self, TypeVar, overload
 
 from bluegreen import deprecated_names
 from bluegreen.core import commands
-from bluegreen.core.notes.retirement import has_pending_hooks
 from bluegreen.core.record import Degraded, Healthy, Paused, Phase, Record
+from bluegreen.core.retirement import has_pending_hooks
 from bluegreen.core.snapshot import Observed, RevisionState
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.engine.clock import Clock, with_uptime

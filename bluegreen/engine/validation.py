@@ -11,17 +11,16 @@ from contextlib import suppress
 from difflib import get_close_matches
 from typing import Any, Final
 
-from bluegreen.core.decide.gates import gates_of
-from bluegreen.core.decide.restrictions import window_name
+from bluegreen.core.gate_names import UNFIT_GATE
+from bluegreen.core.gate_order import gates_of, window_name
 from bluegreen.core.gates import PROMOTION, Stage
-from bluegreen.core.notes.retirement import unfinished_hooks
 from bluegreen.core.placeholders import filled, unfilled
 from bluegreen.core.python_gates import FunctionGate
 from bluegreen.core.record import Record
+from bluegreen.core.retirement import unfinished_hooks
 from bluegreen.core.spec import Analysis, Metric, OnDeadline, Rollout
 from bluegreen.core.spec.check import POST_ANALYSIS, PRE_ANALYSIS
 from bluegreen.core.spec.identity import unverifiable_approvals
-from bluegreen.core.stored_text import UNFIT_GATE
 from bluegreen.engine.providers import FUNCTION, ProviderMissing, find_provider
 from bluegreen.errors import IllegalCommand, Problem, SpecError, StaleCommand, did_you_mean
 from bluegreen.plugins import METRICS, NoSuchPlugin, check_of, find, installed

@@ -9,17 +9,25 @@ from typing import Final
 
 from attrs import evolve, frozen
 
-from bluegreen.core import stored_text
 from bluegreen.core.analysis import AnalysisGate
 from bluegreen.core.analysis.run import definition_of
 from bluegreen.core.check_gate import check_gate_named
-from bluegreen.core.commands import fast_track_reason
-from bluegreen.core.decide.gates import gates_of
+from bluegreen.core.gate_names import WINDOW_GATE
+from bluegreen.core.gate_order import gates_of
 from bluegreen.core.gates import Gate, Stage
-from bluegreen.core.notes.retirement import failed_hook, scheduled
-from bluegreen.core.record import RECOVERING, Degraded, Healthy, Record, elapsed
+from bluegreen.core.record import (
+    EntryKind,
+    Healthy,
+    Paused,
+    Promoting,
+    Record,
+    WaiverKind,
+    elapsed,
+    has_ended,
+)
 from bluegreen.core.restrictions.approvals import ApprovalGate
 from bluegreen.core.restrictions.windows import WindowGate
+from bluegreen.core.retirement import failed_hook, scheduled
 from bluegreen.core.runs import AnalysisPhase, AnalysisRun, Measurement, MetricResult
 from bluegreen.core.spec import HookPoint, Metric
 from bluegreen.reports.content import ReportContent
@@ -118,14 +126,14 @@ def gate_sections(content: ReportContent, record: Record | None) -> tuple[GateSe
 def _ordered_names(declared: Mapping[str, Gate], evaluated: Mapping[str, GateView]) -> list[str]:
     """Return the names of all gates. The window gate of a calendar is not declared, but has a place in the order."""
     names = list({**declared, **evaluated})
-    if stored_text.WINDOW_GATE in evaluated and stored_text.WINDOW_GATE not in declared:
+    if WINDOW_GATE in evaluated and WINDOW_GATE not in declared:
         earlier = [
             gate
             for gate in declared.values()
             if gate.stage is Stage.PRE_PREVIEW or (gate.stage is Stage.PRE_PROMOTION and not hook_name(gate.name))
         ]
-        names.remove(stored_text.WINDOW_GATE)
-        names.insert(len(earlier), stored_text.WINDOW_GATE)
+        names.remove(WINDOW_GATE)
+        names.insert(len(earlier), WINDOW_GATE)
     return names
 
 
@@ -137,11 +145,11 @@ def _why_skipped(record: Record | None, gate: Gate | None) -> str:
     if gate and gate.stage == Stage.POST_RETIREMENT and isinstance(record.phase, Healthy):
         return _why_not_run_after_retirement(record, gate)
     is_restriction = isinstance(gate, ApprovalGate | WindowGate)
-    if (waiver := record.waived()) and (not is_restriction or fast_track_reason(record)):
+    if (waiver := record.waived()) and (not is_restriction or waiver.kind is WaiverKind.FAST_TRACK):
         return f"waived{f' by {waiver.by}' if waiver.by else ''}: {waiver.why}"
     if isinstance(record.phase, Healthy):
         return "not evaluated in this attempt"
-    return "the release ended before this gate" if _has_ended(record) else NOT_REACHED
+    return "the release ended before this gate" if has_ended(record) else NOT_REACHED
 
 
 def _why_not_run_after_retirement(record: Record, gate: Gate) -> str:
@@ -150,11 +158,6 @@ def _why_not_run_after_retirement(record: Record, gate: Gate) -> str:
     if failure := failed_hook(record):
         return f"{failure.gate} failed"
     return "not started: it runs once only the stable revision is left"
-
-
-def _has_ended(record: Record) -> bool:
-    phase = record.phase
-    return isinstance(phase, Healthy) or (isinstance(phase, Degraded) and phase.reason not in RECOVERING)
 
 
 def _never_ran(name: str, gate: Gate | None, why: str) -> GateSection:
@@ -187,12 +190,13 @@ def _gate_verdict(content: ReportContent, record: Record, view: GateView) -> tup
     if view.answer == "yes":
         hook = hooks_in(record).get(view.name)
         hook_failed = hook is not None and hook.outcome is not None and not hook.succeeded
-        ignored = hook_failed or view.why.startswith(stored_text.NO_ANSWER)
+        ignored = hook_failed or any(memory.gate == view.name and memory.late for memory in record.gates)
         return Grade.IGNORED if ignored else Grade.PASSED, view.why
     if hook_name(view.name) and view.name.startswith((Stage.ON_ABORT, HookPoint.AFTER_RETIREMENT)):
         return Grade.PENDING, "the hook has not finished"
-    waits_here = getattr(record.phase, "gate", "") == view.name  # a waiver does not end the wait for an approval
-    if _has_ended(record) or (record.waived() and not waits_here) or content.reason == "superseded":
+    waits_here = isinstance(record.phase, Paused | Promoting) and record.phase.gate == view.name
+    # A waiver does not end the wait for an approval.
+    if has_ended(record) or (record.waived() and not waits_here) or content.reason == "superseded":
         return Grade.STOPPED, "the release moved on or ended before this gate had a result"
     why = record.phase.message.removeprefix(f"{view.name}: ") if waits_here else "no result yet"
     return Grade.INCONCLUSIVE if view.run and view.run.phase is AnalysisPhase.INCONCLUSIVE else Grade.PENDING, why
@@ -202,20 +206,19 @@ def _ended_at(content: ReportContent, record: Record, view: GateView) -> datetim
     """Return when the gate got its result, or else the end of the attempt or of the report."""
     if view.run and view.run.finished_at:
         return view.run.finished_at
-    suffixes = (stored_text.GATE_PASSED_SUFFIX, stored_text.GATE_FAILED_SUFFIX)
-    events = {stored_text.GATE_PREFIX + view.name + suffix for suffix in suffixes}
+    results = (EntryKind.GATE_PASSED, EntryKind.GATE_FAILED)
     for entry in reversed(record.history):
-        if entry.what in events and entry.at >= view.asked_at:
+        if entry.kind in results and entry.gate == view.name and entry.at >= view.asked_at:
             return entry.at
     if view.answer == "yes":
         return view.asked_at  # the history has dropped the entry, so the duration is unknown
-    return record.phase.since if _has_ended(record) else content.finished_at
+    return record.phase.since if has_ended(record) else content.finished_at
 
 
 def _metric(run: AnalysisRun, result: MetricResult, declared: Metric | None, gate: GateView) -> MetricSection:
     grade = _GRADES.get(result.phase, Grade.PENDING)
     why = result.message.removeprefix(f"metric {result.name}").lstrip(": ") or "no measurement yet"
-    if result.message == MetricResult(result.name).stopped(run.phase).message:
+    if result.cut_short:
         grade = Grade.STOPPED
     elif grade in PROBLEMS and result.dry_run:
         grade = Grade.IGNORED

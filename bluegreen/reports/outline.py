@@ -7,9 +7,8 @@ from typing import Final
 
 from attrs import evolve, frozen
 
-from bluegreen.core import stored_text
 from bluegreen.core.json_values import brief
-from bluegreen.core.record import Degraded, Entry, Record, elapsed
+from bluegreen.core.record import Degraded, Entry, EntryKind, Record, elapsed
 from bluegreen.reports.content import NOT_STARTED, ReportContent
 from bluegreen.reports.gates import GateSection, Grade, MetricSection, gate_sections, grade_of
 from bluegreen.reports.text import time_of_day, timestamp
@@ -159,9 +158,9 @@ def _revisions(content: ReportContent) -> Grid:
 def attempt_entries(record: Record) -> tuple[Entry, ...]:
     """Return the history of the latest attempt, including the change of the manifest or the retry that started it."""
     history = record.history
-    start = max((index for index, entry in enumerate(history) if entry.what == stored_text.STARTED), default=0)
-    causes = (stored_text.DECLARED, stored_text.RETRIED)
-    if start and history[start - 1].what in causes and history[start - 1].revision == record.current:
+    start = max((index for index, entry in enumerate(history) if entry.kind is EntryKind.STARTED), default=0)
+    causes = (EntryKind.DECLARED, EntryKind.RETRIED)
+    if start and history[start - 1].kind in causes and history[start - 1].revision == record.current:
         start -= 1
     return history[start:]
 

@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Final, TypeAlias
 
-from bluegreen.core.decide.gates import gates_of
+from bluegreen.core.gate_order import gates_of
 from bluegreen.core.gates import Stage
 from bluegreen.core.snapshot import Slot
 from bluegreen.core.spec import HookPoint, OnDeadline, OnFailure, OnHookFailure, OnNoData, Rollout

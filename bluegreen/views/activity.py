@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from datetime import datetime, timedelta
 
-from bluegreen.core.decide.gates import gates_of
+from bluegreen.core.gate_order import gates_of
 from bluegreen.core.gates import Stage
 from bluegreen.core.record import Paused, PauseReason, Progressing, Promoting, Record, elapsed
 from bluegreen.core.snapshot import Observed, RouterState, Snapshot, WorkloadsState

@@ -10,12 +10,12 @@ from typing import Any, Final
 import attrs
 from attrs import frozen
 
+from bluegreen.core.gate_names import AFTER_GATE_PREFIX
 from bluegreen.core.json_values import encoded
 from bluegreen.core.python_gates import MUST_HOLD_SUFFIX
-from bluegreen.core.record import RECOVERING, Degraded, GateMemory, Healthy, Paused, Promoting, Record
+from bluegreen.core.record import GateMemory, Healthy, Paused, Promoting, Record, has_failed
 from bluegreen.core.runs import AnalysisRun, MetricResult
 from bluegreen.core.spec import JSON
-from bluegreen.core.stored_text import AFTER_GATE_PREFIX
 from bluegreen.views.hooks import hook_name, hooks_in
 
 MEASUREMENTS_SHOWN = 3
@@ -97,9 +97,7 @@ def with_final_phases(run: AnalysisRun) -> AnalysisRun:
 
 def _end_aborted_runs(record: Record) -> Record:
     """Return the record with its unfinished analysis runs marked as ended, if the release was aborted."""
-    phase = record.phase
-    aborted = isinstance(phase, Degraded) and phase.reason not in RECOVERING
-    return record.ended_runs(phase.since, "the release was aborted") if aborted else record
+    return record.ended_runs(record.phase.since, "the release was aborted") if has_failed(record) else record
 
 
 def run_data(run: AnalysisRun) -> dict[str, JSON]:

@@ -2,19 +2,14 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Mapping
-from datetime import datetime
 from typing import Any
 
-from bluegreen.core import stored_text
-from bluegreen.core.record import Record
+from bluegreen.core.record import Entry, EntryKind, Record
+from bluegreen.core.runs import AnalysisRun
 from bluegreen.views.analysis import run_data, runs_in
-from bluegreen.views.hooks import hook_name, hooks_in
+from bluegreen.views.hooks import hook_name
 from bluegreen.views.text import one_line, with_revision_numbers
-
-_HOOK_RESULT = re.compile(r'[^:]*: \{"(exitCode|job)": ')
-"""Matches the reason that earlier versions stored for a successful command or Job hook, which quotes its result."""
 
 
 def history_rows(record: Record) -> list[dict[str, Any]]:
@@ -23,16 +18,20 @@ def history_rows(record: Record) -> list[dict[str, Any]]:
     Event names and reasons are returned exactly as the record stores them. The time of an analysis run is its end time,
     or its start time while it is running.
     """
-    rows: list[dict[str, Any]] = [
+    return [
         {"at": entry.at.isoformat(), "what": entry.what, "revision": entry.revision, "by": entry.by, "why": entry.why}
-        for entry in record.history
+        | ({"analysis": run_data(run)} if run else {})
+        for entry, run in _entries(record)
     ]
+
+
+def _entries(record: Record) -> list[tuple[Entry, AnalysisRun | None]]:
+    """Return the history, and an entry for each analysis run together with that run, sorted by time."""
+    entries: list[tuple[Entry, AnalysisRun | None]] = [(entry, None) for entry in record.history]
     for run in runs_in(record):
-        at = (run.finished_at or run.started_at).isoformat()
-        event = f"Analysis {run.id}: {run.phase}"
-        row = {"at": at, "what": event, "revision": run.revision, "by": "", "why": run.message}
-        rows.append({**row, "analysis": run_data(run)})
-    return sorted(rows, key=lambda row: datetime.fromisoformat(row["at"]))
+        at = run.finished_at or run.started_at
+        entries.append((Entry(at, f"Analysis {run.id}: {run.phase}", run.revision, why=run.message), run))
+    return sorted(entries, key=lambda pair: pair[0].at)
 
 
 def history_table(record: Record, numbers: Mapping[str, int]) -> list[tuple[str, ...]]:
@@ -41,43 +40,27 @@ def history_table(record: Record, numbers: Mapping[str, int]) -> list[tuple[str,
     `numbers` maps revision IDs to revision numbers. A revision that is not in it is shown by its ID only.
     """
     table: list[tuple[str, ...]] = []
-    for row in history_rows(record):
-        at = datetime.fromisoformat(row["at"])
-        event, reason = _event_text(record, row["what"], row["why"], at)
-        revision = row["revision"] or "-"
+    for entry, _ in _entries(record):
+        event, reason = _event_text(entry)
+        revision = entry.revision or "-"
         label = f"{numbers[revision]} ({revision})" if revision in numbers else revision
         reason = with_revision_numbers(reason, numbers)
-        table.append((f"{at.astimezone():%Y-%m-%d %H:%M:%S}", event, label, one_line(row["by"]) or "-", reason))
+        table.append((f"{entry.at.astimezone():%Y-%m-%d %H:%M:%S}", event, label, one_line(entry.by) or "-", reason))
     return table
 
 
-def _event_text(record: Record, event: str, reason: str, at: datetime) -> tuple[str, str]:
+def _event_text(entry: Entry) -> tuple[str, str]:
     """Return the event name and the reason to display for a history entry.
 
     Gate results are reworded, for example to `Hook migrate failed`. All other entries are shown as they are stored.
     """
-    if not event.startswith(stored_text.GATE_PREFIX):
-        return event, reason
-    result = event.removeprefix(stored_text.GATE_PREFIX)
-    if result.endswith(stored_text.GATE_FAILED_SUFFIX):
-        gate = result.removesuffix(stored_text.GATE_FAILED_SUFFIX)
-        return f"Hook {hook_name(gate)} failed" if hook_name(gate) else f"Gate {gate} failed", reason
-    if result.endswith(stored_text.GATE_PASSED_SUFFIX):
-        gate = result.removesuffix(stored_text.GATE_PASSED_SUFFIX)
-        if hook_name(gate) and _hook_succeeded(record, gate, reason, at):
-            return f"Hook {hook_name(gate)} succeeded", ""
-        return f"Gate {gate} passed", reason
-    return event, reason
-
-
-def _hook_succeeded(record: Record, gate: str, reason: str, at: datetime) -> bool:
-    """Return True if a hook really succeeded, as opposed to being approved by a user or having its failure ignored.
-
-    `gate` is the hook's gate name. `at` and `reason` are the time and text of the history entry which says that the
-    gate passed. The record keeps hook results only for the current attempt, so for earlier attempts the answer is
-    inferred from `reason`.
-    """
-    hook = hooks_in(record).get(gate)
-    if hook is not None and any(memory.gate == gate and memory.asked_at <= at for memory in record.gates):
-        return hook.succeeded
-    return reason == stored_text.HOOK_SUCCEEDED or _HOOK_RESULT.match(reason) is not None
+    hook = hook_name(entry.gate)
+    match entry.kind:
+        case EntryKind.GATE_FAILED:
+            return f"Hook {hook} failed" if hook else f"Gate {entry.gate} failed", entry.why
+        case EntryKind.GATE_PASSED if hook and entry.hook_succeeded:
+            return f"Hook {hook} succeeded", ""
+        case EntryKind.GATE_PASSED:
+            return f"Gate {entry.gate} passed", entry.why
+        case _:
+            return entry.what, entry.why

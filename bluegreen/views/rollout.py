@@ -11,10 +11,15 @@ from datetime import datetime, timedelta
 import attrs
 from attrs import field, frozen
 
-from bluegreen.core import stored_text
-from bluegreen.core.actions import reworded
-from bluegreen.core.decide.traffic import router_names
-from bluegreen.core.outages import lost_revision_text, reason_text, unserved_routers, with_unready_reasons
+from bluegreen.core.actions import reworded, router_names
+from bluegreen.core.outages import (
+    lost_revision_text,
+    reason_text,
+    unknown_live_revision,
+    unknown_replicas_text,
+    unserved_routers,
+    with_unready_reasons,
+)
 from bluegreen.core.record import Degraded, Healthy, Paused, Progressing, Promoting, Reason, Record
 from bluegreen.core.restrictions.dependencies import older_dependencies
 from bluegreen.core.snapshot import (
@@ -33,7 +38,6 @@ from bluegreen.views.analysis import GateView, gates_in, json_value
 from bluegreen.views.availability import NO_TARGET as NO_TARGET
 from bluegreen.views.availability import outage
 from bluegreen.views.text import plural, with_indented_log, with_revision_numbers, without_log
-from bluegreen.views.unknown_replicas import unknown_live_revision, unknown_replicas_text, without_false_outage
 
 # With `NO_TARGET`, the values of `LayerView.active` and `preview` that are not revision IDs. JSON output has them.
 _FOREIGN_PREFIX = "something foreign: "
@@ -205,8 +209,9 @@ def view_of(
     workloads = snapshot.workloads
     state = workloads.value if isinstance(workloads, Observed) else None
     name, message = _observed_phase(rollout, record, snapshot)
-    older = older_dependencies(rollout, record, snapshot) if record else []  # a supervisor may not have saved them
-    message = "; ".join(filter(None, (message, *(warning for warning in older if warning not in message))))
+    older = older_dependencies(rollout, record, snapshot) if record else {}
+    unsaved = (warning for need, warning in older.items() if record and need not in record.findings.unmet_needs)
+    message = "; ".join(filter(None, (message, *unsaved)))
     layers = tuple(_layer(layer) for layer in snapshot.layers)
     routine = record is not None and not replica_shortfall(rollout, record, snapshot)
     is_outage = name == Degraded.__name__ and not isinstance(phase, Degraded)
@@ -254,10 +259,8 @@ def _observed_phase(rollout: Rollout, record: Record | None, snapshot: Snapshot)
     shortfall = lost or replica_shortfall(rollout, record, snapshot)
     if not shortfall and isinstance(phase, Healthy) and (routers := unserved_routers(rollout, snapshot)):
         shortfall = f"live traffic on {router_names(routers)} reaches no replica of this rollout"
-    is_known = (lost or stored_text.NOTHING_AVAILABLE) in phase.message
+    is_known = record.findings.outage and not unknown_live_revision(snapshot)
     message = "; ".join(filter(None, (phase.message, "" if is_known else shortfall)))
-    if unknown_live_revision(snapshot):
-        message = without_false_outage(phase.message, snapshot)
     message = message and with_unready_reasons(message, record, snapshot)
     if lost:
         return Degraded.__name__, message

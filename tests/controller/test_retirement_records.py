@@ -4,13 +4,13 @@ from types import SimpleNamespace
 
 import pytest
 from attrs import evolve
+from bluegreen.core.notes import DUE_HOOKS, NEEDED_VERSIONS, as_note, read_note
 
 from bluegreen.codec import dump_record
 from bluegreen.controller.argo.takeover import latest_record
 from bluegreen.controller.observability.rollout_events import RolloutTracker
 from bluegreen.controller.status.record_condition import condition_of, needs_write
-from bluegreen.core.notes import DUE_HOOKS, NEEDED_VERSIONS, as_note, read_note
-from bluegreen.core.notes.retirement import unfit_reason
+from bluegreen.core.retirement import unfit_reason
 from bluegreen.deployment.controlled.follow import Follower
 from bluegreen.deployment.progress import LoggedProgress
 from bluegreen.engine.events import Saved

@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from bluegreen.core.actions import RunHook
-from bluegreen.core.decide.gates import gates_of
+from bluegreen.core.gate_order import gates_of
 from bluegreen.core.gates import CannotSay, ClockGate, HookGate, ManualGate, OnDeadline, Release, Stage, WaitUntil, Yes
 from bluegreen.core.record import Approval, PauseReason
 from bluegreen.core.spec import Hook, HookPoint, LocalSpec

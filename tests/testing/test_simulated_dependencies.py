@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
-from bluegreen.core.notes.retirement import failed_hook
 from bluegreen.core.record import Healthy
+from bluegreen.core.retirement import failed_hook
 from bluegreen.core.spec import BlueGreen, Dependency, Hook, HookPoint, Rollout, RolloutPolicy
 from bluegreen.manifests import load
 from bluegreen.testing import invariants

@@ -14,10 +14,10 @@ from bluegreen.backends.kubernetes.client.kinds import OWN_ROLLOUT, ROLLOUT, Obj
 from bluegreen.backends.kubernetes.workloads.pod_template import template_hash, template_text, without_added_metadata
 from bluegreen.backends.kubernetes.workloads.workload_ref import KINDS
 from bluegreen.codec import load_record
-from bluegreen.core.notes.retirement import is_hook_running
+from bluegreen.core.gate_names import AFTER_GATE_PREFIX, APPROVAL_GATE_PREFIX, UNFIT_GATE, WINDOW_GATE
 from bluegreen.core.record import Paused, Record
+from bluegreen.core.retirement import is_hook_running
 from bluegreen.core.spec import JSON, Rollout
-from bluegreen.core.stored_text import AFTER_GATE_PREFIX, APPROVAL_GATE_PREFIX, UNFIT_GATE, WINDOW_GATE
 from bluegreen.errors import CommandError, RecordError
 
 HEALTHY: Final = "Healthy"

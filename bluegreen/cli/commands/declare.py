@@ -15,8 +15,8 @@ from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.dependents import warn_of_dependents
 from bluegreen.cli.release.release_command import release_command, save_and_follow
 from bluegreen.core import commands
-from bluegreen.core.decide.traffic import router_names
-from bluegreen.core.notes.retirement import unfit_reason
+from bluegreen.core.actions import router_names
+from bluegreen.core.retirement import unfit_reason
 from bluegreen.core.spec import RevisionId
 from bluegreen.deployment.run import user
 from bluegreen.deployment.stores.base import RolloutHandle

@@ -20,8 +20,8 @@ from bluegreen.cli.output.progress import no_supervisor_notice
 from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.next_steps import print_how_to_continue
 from bluegreen.cli.release.retirement_notices import hook_notices
+from bluegreen.core.gate_names import APPROVAL_GATE_PREFIX, WINDOW_GATE
 from bluegreen.core.spec import JSON
-from bluegreen.core.stored_text import APPROVAL_GATE_PREFIX, WINDOW_GATE
 from bluegreen.deployment.observe import RolloutReader, read_state
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.engine.job.end_condition import status_ending

@@ -12,10 +12,9 @@ from collections.abc import Mapping
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.plain import echo
 from bluegreen.cli.output.screen import Screen
-from bluegreen.core.notes import UNFIT, read_note
 from bluegreen.core.record import Record
+from bluegreen.core.retirement import unfit_mark
 from bluegreen.core.snapshot import Key, Outcome
-from bluegreen.core.spec import RevisionId
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.errors import CommandError
 from bluegreen.views.hooks import HookView, hook_name, hooks_in
@@ -63,10 +62,10 @@ async def print_hook_logs(handle: RolloutHandle, name: str, screen: Screen | Non
 
 def _retirement_log(handle: RolloutHandle, record: Record | None) -> str:
     """Return a clause with the location of the output of the hook that has made the current revision unfit, or ""."""
-    if record is None or not (cause := read_note(record, UNFIT).get(record.current or "")):
+    if record is None or not (mark := unfit_mark(record, record.current)):
         return ""
     for attempt in range(record.attempt, 0, -1)[:_ATTEMPTS_SEARCHED]:
-        key = Key(RevisionId(cause["revision"]), attempt, cause["hook"])
+        key = Key(mark.later_revision, attempt, mark.hook)
         if location := handle.hook_log_location(key):
             return f"; the full output of the earlier hook {key.run} (secrets are not masked): {location}"
     return ""

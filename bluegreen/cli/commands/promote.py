@@ -16,7 +16,7 @@ from bluegreen.cli.release.aborted_undo import warn_of_aborted_undo
 from bluegreen.cli.release.dependents import warn_of_dependents
 from bluegreen.cli.release.release_command import current_revision, record_of, release_command, save_and_follow
 from bluegreen.core import commands
-from bluegreen.core.notes.retirement import GATE_PREFIX, failed_hook
+from bluegreen.core.retirement import GATE_PREFIX, failed_hook
 from bluegreen.core.spec import RevisionId
 from bluegreen.deployment.commands import OperatorCommand, send_command
 from bluegreen.deployment.observe import read_state

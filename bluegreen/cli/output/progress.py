@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from datetime import datetime, timedelta
 
-from bluegreen.core.stored_text import WINDOW_GATE
+from bluegreen.core.gate_names import WINDOW_GATE
 from bluegreen.views.analysis import new_measurements
 from bluegreen.views.availability import available_text, images_text, outage_notice
 from bluegreen.views.rollout import NO_TARGET, RevisionView, RolloutView

@@ -10,8 +10,8 @@ from typing import Final
 from bluegreen.cli.options import CommonOptions
 from bluegreen.cli.output.plain import echo
 from bluegreen.cli.release.release_command import record_of
-from bluegreen.core.notes.retirement import unfit_reason
 from bluegreen.core.record import Healthy, Record
+from bluegreen.core.retirement import unfit_reason
 from bluegreen.core.spec import RevisionId
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.errors import BluegreenError

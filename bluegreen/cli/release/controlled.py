@@ -15,10 +15,10 @@ from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.next_steps import continuation_hints, retry_hint
 from bluegreen.cli.release.release_command import BEGIN_S
 from bluegreen.cli.release.retirement_notices import failure_notices
-from bluegreen.core.notes.retirement import GATE_PREFIX
+from bluegreen.core.gate_names import WINDOW_GATE
 from bluegreen.core.record import RECOVERING, Degraded, Healthy, Paused, PauseReason, Promoting, Reason
+from bluegreen.core.retirement import GATE_PREFIX
 from bluegreen.core.spec import RevisionId
-from bluegreen.core.stored_text import WINDOW_GATE
 from bluegreen.deployment.commands import OperatorCommand, send_command
 from bluegreen.deployment.controlled.follow import Follower, status_lines
 from bluegreen.deployment.controlled.receipt import ApprovalReceipt

@@ -13,15 +13,10 @@ from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.options import CommonOptions
 from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.retirement_notices import hook_notices
+from bluegreen.core.gate_names import AFTER_GATE_PREFIX, APPROVAL_GATE_PREFIX, UNFIT_GATE, WINDOW_GATE
 from bluegreen.core.gates import PROMOTION
 from bluegreen.core.record import Degraded, PauseReason, Reason
-from bluegreen.core.stored_text import (
-    AFTER_GATE_PREFIX,
-    APPROVAL_GATE_PREFIX,
-    FIRST_DEPLOYMENT,
-    UNFIT_GATE,
-    WINDOW_GATE,
-)
+from bluegreen.core.stored_text import FIRST_DEPLOYMENT
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.engine.job.end_condition import Ending
 from bluegreen.errors import BluegreenError, driver_words

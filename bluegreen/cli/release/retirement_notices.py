@@ -6,8 +6,8 @@ import shlex
 from collections.abc import Iterator
 
 from bluegreen.cli.options import CommonOptions
-from bluegreen.core.notes.retirement import due_hooks, failed_hook, unfinished_hooks
 from bluegreen.core.record import Record
+from bluegreen.core.retirement import due_hooks, failed_hook, unfinished_hooks
 from bluegreen.core.spec import Rollout
 from bluegreen.errors import driver_words
 

@@ -17,9 +17,9 @@ from bluegreen.backends.kubernetes.client.kinds import SERVICE, Object
 from bluegreen.backends.kubernetes.routers.service_selector import MANAGED_BY
 from bluegreen.controller.declaration.fallback_rollout import ClosedGate, current_template
 from bluegreen.controller.declaration.spec_reader import SpecReader
-from bluegreen.core import commands, stored_text
+from bluegreen.core import commands
 from bluegreen.core.gates import Stage
-from bluegreen.core.record import Degraded, Healthy, Reason, Record
+from bluegreen.core.record import Degraded, EntryKind, Healthy, Reason, Record
 from bluegreen.core.spec import Rollout
 
 STRATEGY: Final = "spec.strategy"
@@ -76,7 +76,7 @@ def abort_for_canary(declared: Object, record: Record, now: datetime) -> Record:
 def was_aborted_for_canary(record: Record) -> bool:
     """Return True if the release is aborted and the last abort came from `abort_for_canary`."""
     phase = record.phase
-    last = next((entry for entry in reversed(record.history) if entry.what == stored_text.ABORTED), None)
+    last = next((entry for entry in reversed(record.history) if entry.kind is EntryKind.ABORTED), None)
     return isinstance(phase, Degraded) and phase.reason is Reason.ABORTED and last is not None and last.by == STRATEGY
 
 

@@ -20,14 +20,13 @@ from bluegreen.backends.kubernetes.workloads.revisions import ARGO_REVISION
 from bluegreen.controller.status.client_requests import BLUE_GREEN
 from bluegreen.controller.status.parser import parse_time, status_in
 from bluegreen.controller.status.phase import FROZEN, TIMED_OUT
-from bluegreen.core import stored_text
 from bluegreen.core.analysis import definition_of
-from bluegreen.core.commands import noted
-from bluegreen.core.decide.gates import gates_of
+from bluegreen.core.gate_order import gates_of
 from bluegreen.core.gates import PROMOTION, Stage
-from bluegreen.core.notes import DUE_HOOKS, DURABLE
+from bluegreen.core.history import with_entry
 from bluegreen.core.record import (
     Degraded,
+    EntryKind,
     GateMemory,
     Healthy,
     Paused,
@@ -59,8 +58,7 @@ def latest_record(declared: Object, rollout: Rollout, record: Record | None, now
     if adopted is None or record is None:
         return adopted
     # What a revision needs, and what a hook has removed, stays true whichever controller ran in the meantime.
-    notes = (memory for memory in record.layers if memory.name in DURABLE and memory.name != DUE_HOOKS)
-    return evolve(adopted, layers=tuple(notes))
+    return evolve(adopted, needs=record.needs, unfit=record.unfit, schema=record.schema)
 
 
 def record_from_argo(declared: Object, rollout: Rollout, now: datetime, *, attempts: int = 0) -> Record | None:
@@ -87,8 +85,9 @@ def record_from_argo(declared: Object, rollout: Rollout, now: datetime, *, attem
         gates=tuple(argo.gates()),
         proven=(argo.stable,),
     )
-    why = f"taken over from the Rollout's existing status, where the phase was {argo.status.get('phase', 'not set')}"
-    return noted(record, stored_text.ADOPTED, now, why=why)
+    argo_phase = argo.status.get("phase", "")
+    why = f"taken over from the Rollout's existing status, where the phase was {argo_phase or 'not set'}"
+    return with_entry(record, EntryKind.ADOPTED, now, why=why, argo_phase=argo_phase)
 
 
 @frozen

@@ -16,11 +16,11 @@ from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.kinds import REPLICA_SET, ROLLOUT_LABEL, Object
 from bluegreen.backends.kubernetes.workloads.revisions import read_revisions
 from bluegreen.controller.declaration.spec_reader import SpecReader, policy_specs
+from bluegreen.core.gate_names import AFTER_GATE_PREFIX
 from bluegreen.core.gates import CannotSay, OnDeadline, Release, Stage
-from bluegreen.core.notes import PROMOTED_AFTER, read_note
+from bluegreen.core.python_gates import StandInGate
 from bluegreen.core.record import Record
 from bluegreen.core.spec import JSON, Rollout
-from bluegreen.core.stored_text import AFTER_GATE_PREFIX
 from bluegreen.errors import SpecError
 
 SPEC_FIELDS: Final = (
@@ -43,7 +43,7 @@ STRATEGY_FIELDS: Final = (
 
 
 @frozen
-class ClosedGate:
+class ClosedGate(StandInGate):
     """A gate that never passes. It blocks a release while the real gates cannot be read from the spec or policy.
 
     `stage` is the point in the release at which it blocks, such as before promotion. `why` is the message to show.
@@ -71,7 +71,7 @@ class ClosedAfterGate(ClosedGate):
     """Replaces the `after` gates while they cannot be read. It also holds `promote --full` and a first deployment."""
 
     follows_analysis: bool = True
-    _replaces_after: ClassVar[bool] = True
+    replaces_after: ClassVar[bool] = True
 
     @property
     def name(self) -> str:
@@ -82,7 +82,7 @@ class ClosedAfterGate(ClosedGate):
 def has_had_dependencies(record: Record) -> bool:
     """Return True if the current attempt or an earlier promotion has evaluated an `after` gate."""
     is_asked = any(memory.gate.startswith(AFTER_GATE_PREFIX) for memory in record.gates)
-    return is_asked or bool(read_note(record, PROMOTED_AFTER))
+    return is_asked or bool(record.needs)
 
 
 async def fallback_rollout(api: Api, specs: SpecReader, declared: Object, record: Record) -> Rollout:

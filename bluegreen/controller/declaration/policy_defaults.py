@@ -28,14 +28,8 @@ from bluegreen.controller.declaration.spec_reader import SpecReader
 from bluegreen.controller.runtime.cached_client import CachedClient
 from bluegreen.controller.status.conditions import Condition, merge_conditions
 from bluegreen.controller.status.parser import conditions_in
-from bluegreen.core.decide.capacity import FREED
-from bluegreen.core.decide.connection_draining import UNSERVED
-from bluegreen.core.decide.images import IMAGES_NOTE
-from bluegreen.core.decide.preview_route import NO_REVISION
-from bluegreen.core.decide.timekeeping import TIME_NOTE
 from bluegreen.core.gates import Stage
-from bluegreen.core.notes import DURABLE
-from bluegreen.core.record import Record
+from bluegreen.core.record import NO_REVISION, Record
 from bluegreen.core.spec import RouterSpec
 from bluegreen.errors import PermanentBackendError, RecordConflict
 from bluegreen.manifests import Loaded
@@ -186,8 +180,7 @@ class AttemptDefaults:
         """
         strategy = (declared["spec"].get("strategy") or {}).get("blueGreen") or {}
         service = await cache.get(SERVICE, self._namespace, str(strategy.get("activeService", "")))
-        notes = (UNSERVED, TIME_NOTE, FREED, IMAGES_NOTE, *DURABLE)
-        routers = {router.name for router in record.layers if not router.name.startswith(notes)}
+        routers = {router.name for router in record.layers}
         only_default = routers <= {RouterSpec().name, f"{RouterSpec().name}/preview"}
         return only_default and annotations_of(service).get(MANAGED_BY) == self._name
 

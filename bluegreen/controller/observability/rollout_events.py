@@ -15,9 +15,9 @@ from bluegreen.controller.approvals.decisions import ApprovalIgnored
 from bluegreen.core import stored_text
 from bluegreen.core.actions import Action, Ensure, Point, Prepare, Retire, reworded
 from bluegreen.core.json_values import printable
-from bluegreen.core.notes.retirement import failed_hook
 from bluegreen.core.record import Degraded, Entry, Paused, PauseReason, Phase, Promoting, Reason, Record
 from bluegreen.core.restrictions.dependencies import older_dependencies
+from bluegreen.core.retirement import failed_hook
 from bluegreen.core.runs import AnalysisPhase, AnalysisRun
 from bluegreen.core.snapshot import Observed, RevisionState, Shown, Slot
 from bluegreen.core.spec import RevisionId
@@ -244,7 +244,7 @@ def _pause_events(before: Phase | None, record: Record) -> Iterator[RolloutEvent
 
 def _dependency_events(before: Phase | None, record: Record, observation: SnapshotTaken) -> Iterator[RolloutEvent]:
     """Yield an Event for each warning about an older dependency that the status did not have before this save."""
-    for warning in older_dependencies(observation.rollout, record, observation.snapshot):
+    for warning in older_dependencies(observation.rollout, record, observation.snapshot).values():
         if warning in record.phase.message and not (before and warning in before.message):
             yield RolloutEvent("DependencyUnmet", warning, warning=True, about=warning)
 

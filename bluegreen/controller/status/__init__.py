@@ -37,7 +37,7 @@ from bluegreen.controller.status.duration import duration_of
 from bluegreen.controller.status.parser import format_time, status_in
 from bluegreen.controller.status.phase import ArgoPhase, phase_status
 from bluegreen.controller.status.replica_counts import ReplicaCounts
-from bluegreen.core.decide.gates import gates_of
+from bluegreen.core.gate_order import gates_of
 from bluegreen.core.gates import Stage
 from bluegreen.core.record import Degraded, Promoting, Record
 from bluegreen.core.runs import AnalysisRun

@@ -19,16 +19,30 @@ from attrs import frozen
 from bluegreen.backends.kubernetes.client.kinds import Object
 from bluegreen.controller.status.command_requests import CommandRequest, requests_in
 from bluegreen.controller.status.parser import status_in
-from bluegreen.core import commands, stored_text
+from bluegreen.core import commands
+from bluegreen.core.gate_names import APPROVAL_GATE_PREFIX, UNFIT_GATE
 from bluegreen.core.gates import PROMOTION
-from bluegreen.core.notes.retirement import failed_hook
-from bluegreen.core.record import RECOVERING, Degraded, Paused, PauseReason, Promoting, Reason, Record
+from bluegreen.core.history import with_entry
+from bluegreen.core.record import (
+    Degraded,
+    EntryKind,
+    IgnoredRequest,
+    Paused,
+    PauseReason,
+    Promoting,
+    Record,
+    WaiverKind,
+    has_failed,
+    is_given_up,
+    requests_full_promotion,
+    waiver_kind,
+)
+from bluegreen.core.retirement import failed_hook
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.errors import CommandError, IllegalCommand
 
 BLUE_GREEN: Final = "BlueGreenPause"
 INCONCLUSIVE: Final = "InconclusiveAnalysisRun"
-NO_EFFECT: Final = "the request has no effect"
 _PAUSES: Final = {
     PauseReason.PERSON: BLUE_GREEN,
     PauseReason.CLOCK: BLUE_GREEN,
@@ -50,7 +64,7 @@ class PauseCondition:
     @property
     def needs_approve(self) -> bool:
         """True if only `bluegreen approve` ends the pause. Scripts that promote every pause must not pass it."""
-        return self.gate == stored_text.UNFIT_GATE or self.gate.startswith(stored_text.APPROVAL_GATE_PREFIX)
+        return self.gate == UNFIT_GATE or self.gate.startswith(APPROVAL_GATE_PREFIX)
 
 
 @frozen
@@ -121,15 +135,12 @@ def carry_out_requests(
         results.append(RequestResult(request.id, updated is not record, refusal))
         aborted = aborted or (request.aborts and updated is not record)
         if updated is record:
-            why = f"{request.label}: {refusal or NO_EFFECT}" + (request_mark(request.id) if request.id else "")
-            updated = commands.noted(record, stored_text.IGNORED, now, by=request.by, why=why)
+            why = f"{request.label}: {refusal or 'the request has no effect'}"
+            why += f" (request {request.id})" if request.id else ""
+            ignored = IgnoredRequest(request.label, request.id, refused=refusal is not None)
+            updated = with_entry(record, EntryKind.IGNORED, now, by=request.by, why=why, request=ignored)
         record = updated
     return record, results
-
-
-def request_mark(request_id: str) -> str:
-    """Return the end of the history entry of an ignored request, by which its client finds the entry."""
-    return f" (request {request_id})"
 
 
 def argo_fields(request: CommandRequest, record: Record) -> dict[str, Any]:
@@ -190,8 +201,8 @@ def _requests(declared: Object, status: Mapping[str, Any], record: Record) -> It
         yield "abort", commands.abort
         return
     removed = expected.aborted_at and status.get("abortedAt") and not abort  # Argo CD retries by removing `abort`
-    has_failed = isinstance(record.phase, Degraded) or failed_hook(record)
-    if removed or (abort is False and has_failed):  # the controller never writes false
+    may_retry = isinstance(record.phase, Degraded) or failed_hook(record)
+    if removed or (abort is False and may_retry):  # the controller never writes false
         yield "abort", commands.retry
     if status.get("promoteFull") and not expected.promote_full:
         yield "promoteFull", commands.promote_full
@@ -202,11 +213,11 @@ def _requests(declared: Object, status: Mapping[str, Any], record: Record) -> It
 def _resume(declared: Object, pause: PauseCondition) -> _Command:
     def refuse(_record: Record, _revision: RevisionId, _by: str, _now: datetime) -> Record:
         metadata = declared["metadata"]
-        gate = pause.gate.removeprefix(stored_text.APPROVAL_GATE_PREFIX)
+        gate = pause.gate.removeprefix(APPROVAL_GATE_PREFIX)
         command = f"bluegreen approve {metadata['name']} --gate {gate} --backend kubernetes -n {metadata['namespace']}"
         raise IllegalCommand(f"promote does not pass the gate {pause.gate}; {who} must run: {command}")
 
-    who = "an operator" if pause.gate == stored_text.UNFIT_GATE else "an approver"
+    who = "an operator" if pause.gate == UNFIT_GATE else "an approver"
     if pause.needs_approve:
         return refuse
     if pause.gate == PROMOTION or pause.reason == INCONCLUSIVE:
@@ -240,17 +251,11 @@ def _pause(record: Record) -> PauseCondition | None:
 
 
 def _aborted_at(record: Record) -> datetime | None:
-    phase = record.phase
-    if not isinstance(phase, Degraded) or phase.reason in RECOVERING | {Reason.FROZEN} or record.request:
-        return None
-    return phase.since
+    return record.phase.since if is_given_up(record) and not record.request else None
 
 
 def _promotes_fully(record: Record) -> bool:
     if record.request:
-        return record.request.what == stored_text.PROMOTE_FULL
-    ended = isinstance(record.phase, Degraded) and record.phase.reason not in RECOVERING
-    waiver = record.waived()
-    return (
-        waiver is not None and waiver.why == stored_text.PROMOTE_FULL and record.current != record.stable and not ended
-    )
+        return requests_full_promotion(record)
+    is_running = record.current != record.stable and not has_failed(record)
+    return is_running and waiver_kind(record) is WaiverKind.PROMOTE_FULL

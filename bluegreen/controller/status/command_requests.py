@@ -18,8 +18,9 @@ from attrs import asdict, frozen
 
 from bluegreen.backends.kubernetes.client.kinds import Object
 from bluegreen.controller.status.parser import conditions_in, format_time
-from bluegreen.core import commands, stored_text
-from bluegreen.core.decide.restrictions import window_name
+from bluegreen.core import commands
+from bluegreen.core.gate_names import WINDOW_GATE
+from bluegreen.core.gate_order import window_name
 from bluegreen.core.history import WHY_MAX
 from bluegreen.core.record import Record
 from bluegreen.core.spec import RevisionId, Rollout
@@ -83,7 +84,7 @@ class CommandRequest:
     def _check_gate(self, rollout: Rollout | None, record: Record) -> None:
         if rollout is None:
             return
-        has_rule = any(rule.gate == stored_text.WINDOW_GATE for rule in rollout.policy.approvals)
+        has_rule = any(rule.gate == WINDOW_GATE for rule in rollout.policy.approvals)
         if has_rule and self.gate == window_name(rollout):
             raise IllegalCommand("only a RolloutApproval overrides the window: use bluegreen approve --gate window")
         must_have_gate(rollout, self.gate, record)

@@ -11,8 +11,7 @@ from datetime import datetime
 from typing import Any
 
 from bluegreen.controller.status.parser import format_time, parse_time
-from bluegreen.core import stored_text
-from bluegreen.core.record import PauseReason, Record
+from bluegreen.core.record import EntryKind, PauseReason, Record
 from bluegreen.core.spec import Rollout
 from bluegreen.views.attempts import attempts, pause_of
 
@@ -23,7 +22,7 @@ def duration_of(rollout: Rollout, record: Record, before: Mapping[str, Any], now
     `before` is the field's previous value. A pause that ends on a timer does not count as a manual pause.
     """
     unfinished = "rolloutStartedAt" in before and "finishedAt" not in before
-    start_in_history = any(entry.what == stored_text.STARTED for entry in record.history)
+    start_in_history = any(entry.kind is EntryKind.STARTED for entry in record.history)
     began = parse_time(before["rolloutStartedAt"], now) if unfinished and not start_in_history else None
     newest = next(reversed(list(attempts(record.history, began))), None)
     if newest is None:

@@ -10,7 +10,7 @@ from attrs import frozen
 from bluegreen.controller.status.client_requests import RequestFields
 from bluegreen.controller.status.replica_counts import ReplicaCounts
 from bluegreen.core import stored_text
-from bluegreen.core.decide.traffic import router_names
+from bluegreen.core.actions import router_names
 from bluegreen.core.outages import lost_revision_text, with_unready_reasons
 from bluegreen.core.record import Degraded, Healthy, Paused, Progressing, Promoting, Reason, Record
 from bluegreen.core.snapshot import Snapshot, Unobserved

@@ -12,9 +12,8 @@ from bluegreen.backends.kubernetes.client.kinds import Object
 from bluegreen.codec import dump_record, load_record
 from bluegreen.controller.status import RECORD
 from bluegreen.controller.status.parser import conditions_in, format_time
-from bluegreen.core.notes import DURABLE
 from bluegreen.core.outages import reports_outage
-from bluegreen.core.record import Phase, Progressing, Record, Retained
+from bluegreen.core.record import SCHEMA, Findings, Progressing, Record, Retained
 from bluegreen.core.runs import AnalysisRun
 from bluegreen.core.spec import RevisionId
 
@@ -101,19 +100,28 @@ def needs_write(before: Record, after: Record) -> bool:
 def _durable_part(record: Record, still_retained: Collection[RevisionId]) -> Record:
     """Return only the parts of the record that must be persisted. If two records agree in them, no write is needed.
 
-    Fields that can be recovered by observing the cluster are cleared. Entries for old revisions are dropped too, unless
-    the revision is in `still_retained`.
+    Fields that can be recovered by observing the cluster are cleared, and so are notes whose loss only repeats a wait.
+    Entries for old revisions are dropped too, unless the revision is in `still_retained`.
     """
-    retained = tuple(_without_short_delay(entry) for entry in record.retained if entry.revision in still_retained)
-    previous = record.previous if record.previous in still_retained else None
-    phase = _without_progress(record.phase)
-    notes = tuple(memory for memory in record.layers if memory.name in DURABLE)
-    durable = evolve(record, phase=phase, outstanding=(), may_show=(), retained=retained, previous=previous)
-    return evolve(durable, layers=notes, saved_at=None)
-
-
-def _without_progress(phase: Phase) -> Phase:
-    return evolve(phase, message="", best=0, progressed_at=None) if isinstance(phase, Progressing) else phase
+    phase = record.phase
+    is_progressing = isinstance(phase, Progressing)
+    return evolve(
+        record,
+        schema=SCHEMA,  # an upgrade waits for a write that is needed anyway
+        phase=Progressing(phase.revision, phase.since) if is_progressing else phase,
+        findings=Findings() if is_progressing else record.findings,
+        retained=tuple(_without_short_delay(entry) for entry in record.retained if entry.revision in still_retained),
+        previous=record.previous if record.previous in still_retained else None,
+        outstanding=(),
+        may_show=(),
+        layers=(),
+        saved_at=None,
+        unserved=(),
+        freed=None,
+        deadline_time=None,
+        timer_starts=(),
+        images=None,
+    )
 
 
 def _without_short_delay(retained: Retained) -> Retained:

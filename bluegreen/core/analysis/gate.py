@@ -7,7 +7,6 @@ from typing import assert_never
 
 from attrs import evolve, field, frozen
 
-from bluegreen.core import stored_text
 from bluegreen.core.analysis.run import Progress, RunContext, advance, definition_of
 from bluegreen.core.gates import Answer, CannotSay, No, OnDeadline, Release, Stage, WaitUntil, Yes
 from bluegreen.core.record import PauseReason
@@ -68,7 +67,7 @@ class AnalysisGate:
         run = release.run
         definition = definition_of(self.analysis)
         is_current = run is not None and run.definition == definition and run.again >= release.again
-        if run is not None and is_current and not run.message.endswith(stored_text.SUSPENDED):
+        if run is not None and is_current and not run.suspended:
             return run
         number = run.number + 1 if run else 0
         return AnalysisRun(self.name, release.revision, release.attempt, now, number, definition, again=release.again)

@@ -88,8 +88,8 @@ Modules
     lost_record                 which revision is stable if there is no record, and what a first deployment is
     phases, progressing_phase   one function for each phase
     suspension                  how checks wait while the rollout is scaled to zero
-    gate_order, restrictions    which gates an attempt must pass
-    gates                       evaluating gates
+    restrictions                when approvals, dependencies and windows apply
+    gates                       which gates an attempt skips, and evaluating the others
     retirement_hooks            when `afterRetirement` hooks run
     images                      which container images a revision has
     traffic                     which revision each router sends live traffic to
@@ -99,6 +99,7 @@ Modules
     capacity                    how much of an old revision may go while the stable one lacks replicas
     connection_draining         how long clients need a revision after traffic has left it
     timekeeping                 how elapsed time is carried from one engine to the next
+    advice                      what the status message adds about traffic, outages and errors
     decision                    `Decision`, and `Plan`, which builds one
 """
 
@@ -106,21 +107,25 @@ from __future__ import annotations
 
 from datetime import datetime
 
+from attrs import evolve
+
 from bluegreen.core.actions import Cancel, Ensure, Measure, RunHook
-from bluegreen.core.decide.capacity import clear_held, retry_rejected
+from bluegreen.core.decide.advice import report_fast_track, report_mistakes, report_outage
+from bluegreen.core.decide.capacity import retry_rejected
 from bluegreen.core.decide.decision import Decision, Plan
 from bluegreen.core.decide.gates import acknowledge, cancel_unwanted
 from bluegreen.core.decide.images import remember_images
 from bluegreen.core.decide.moments import clamped
-from bluegreen.core.decide.phases import report_fast_track, report_mistakes, report_outage, run_phase
+from bluegreen.core.decide.phases import run_phase
 from bluegreen.core.decide.preview_route import point_preview
 from bluegreen.core.decide.release_lifecycle import adopt, follow_template
 from bluegreen.core.decide.replicas import ensure_replicas, forget_oldest, prepare_layers, retire_expired
+from bluegreen.core.decide.restrictions import closed_window as closed_window
 from bluegreen.core.decide.restrictions import report_dependencies
 from bluegreen.core.decide.retirement_hooks import report_unfit, run_retirement_hooks
 from bluegreen.core.decide.timekeeping import update_time_notes
 from bluegreen.core.decide.traffic import settle_writes
-from bluegreen.core.record import Record
+from bluegreen.core.record import SCHEMA, Record
 from bluegreen.core.snapshot import Observed, Snapshot
 from bluegreen.core.spec import Rollout
 
@@ -140,45 +145,68 @@ def _decide(
     rollout: Rollout, record: Record | None, snapshot: Snapshot, now: datetime, *, keeps_time: bool
 ) -> Decision:
     """Decide. The model checker turns `keeps_time` off, because each update of a note would be another state."""
-    before = record if record is not None else Record.new(now)
+    stored = record if record is not None else Record.new(now)
+    before = stored if stored.schema == SCHEMA else evolve(stored, schema=SCHEMA)
     plan = Plan.of(rollout, clamped(before, now), snapshot, now)
-    clear_held(plan)
+    _catch_up(plan)
+    if adopt(plan):  # nothing else is safe before it is known which revision is stable
+        _advance_release(plan, keeps_time=keeps_time)
+        _warn(plan)
+        _fit_revisions(plan)
+    report_mistakes(plan)  # last, so that it repeats no error that a stage has reported
+    if plan.findings != plan.record.findings:
+        plan.remember(findings=plan.findings)
+    if keeps_time and _all_live(snapshot):  # after all other changes, because the notes ride along with those
+        update_time_notes(plan, saving=plan.record is not before and plan.record != before)
+    changed = record is None or (plan.record is not before and plan.record != before)
+    return _decision(plan, stored, changed=changed)
+
+
+def _catch_up(plan: Plan) -> None:
+    """Learn what became of earlier actions. Every later stage depends on which writes and tasks are still pending."""
     settle_writes(plan)
     acknowledge(plan)
-    if adopt(plan):
-        if plan.record.current is None and plan.workloads is None:
-            plan.set_message("cannot observe the workloads yet")
-        elif follow_template(plan):
-            if keeps_time:
-                remember_images(plan)
-            run_phase(plan)
-        cancel_unwanted(plan)
-        report_outage(plan)
-        report_fast_track(plan)
-        report_dependencies(plan)
-        report_unfit(plan)
-        point_preview(plan)
-        retire_expired(plan)
-        run_retirement_hooks(plan)
-        retry_rejected(plan)
-        ensure_replicas(plan)
-        prepare_layers(plan)
-        forget_oldest(plan)
-    report_mistakes(plan)
-    if keeps_time and _all_live(snapshot):
-        update_time_notes(plan, saving=plan.record is not before and plan.record != before)
-    return _decision(plan, before, record)
 
 
-def _decision(plan: Plan, before: Record, stored: Record | None) -> Decision:
-    changed = stored is None or (plan.record is not before and plan.record != before)
+def _advance_release(plan: Plan, *, keeps_time: bool) -> None:
+    """Start an attempt if one is due, and run its phase. Only this stage moves live traffic or changes the phase."""
+    if plan.record.current is None and plan.workloads is None:
+        plan.set_message("cannot observe the workloads yet")
+    elif follow_template(plan):
+        if keeps_time:
+            remember_images(plan)  # before the gates, which are told the images
+        run_phase(plan)
+    cancel_unwanted(plan)  # after the gates, which have said what they still wait for
+
+
+def _warn(plan: Plan) -> None:
+    """Add warnings to the message. This follows the phase, which sets the message anew in every decision."""
+    report_outage(plan)
+    report_fast_track(plan)
+    report_dependencies(plan)
+    report_unfit(plan)
+
+
+def _fit_revisions(plan: Plan) -> None:
+    """Make replicas and routes fit the release. This follows the phase, which has said which revisions are needed."""
+    point_preview(plan)  # a scale-down waits for a preview route that is leaving
+    retire_expired(plan)
+    run_retirement_hooks(plan)  # they wait until no old revision is retained
+    retry_rejected(plan)  # it waits for the scale-downs above to land
+    ensure_replicas(plan)  # it leaves out the revisions that have expired above
+    prepare_layers(plan)
+    forget_oldest(plan)
+
+
+def _decision(plan: Plan, stored: Record, *, changed: bool) -> Decision:
+    """Return the result. A record without changes is returned as it was stored, so it keeps its schema too."""
     if (changed or plan.actions) and not _all_live(plan.snapshot) and not _is_safe_on_cached_data(plan, changed):
-        return Decision(before, (), plan.now)
+        return Decision(stored, (), plan.now)
     if changed:
         plan.remember(saved_at=plan.now)
     actions = plan.actions  # a set cannot remove duplicates: some actions hold JSON, which is not hashable
     unique_actions = tuple(action for number, action in enumerate(actions) if action not in actions[:number])
-    return Decision(plan.record if changed else before, unique_actions, plan.wake_at, tuple(plan.errors))
+    return Decision(plan.record if changed else stored, unique_actions, plan.wake_at, tuple(plan.errors))
 
 
 def _all_live(snapshot: Snapshot) -> bool:

@@ -6,12 +6,10 @@ from collections.abc import Sequence
 from datetime import timedelta
 from typing import Final
 
-from attrs import evolve
-
 from bluegreen.core.actions import Ensure, Retire
 from bluegreen.core.decide.connection_draining import is_unserved
 from bluegreen.core.decide.decision import Plan
-from bluegreen.core.record import LayerMemory
+from bluegreen.core.record import FreedCapacity
 from bluegreen.core.snapshot import RevisionState
 from bluegreen.core.spec import RevisionId
 
@@ -21,13 +19,6 @@ RETRY_AFTER_S: Final = 5
 """Seconds that the backend gets to free the capacity of a scale-down, before rejected replicas are retried."""
 RECOUNT_S: Final = 30
 """Seconds after that retry at which the backend's count of rejected replicas is trusted again."""
-FREED: Final = "capacity/freed"
-"""The name of the `LayerMemory` entry which notes that capacity was freed for the stable revision `on`.
-
-While that revision still has rejected replicas, `heals` is 1 once they have been retried, and `off_since` is the
-start of the current wait.
-"""
-_HELD: Final = "the scale-down of revision "
 
 
 def may_go(plan: Plan, revision: RevisionId) -> bool:
@@ -63,16 +54,18 @@ def scale_down(plan: Plan, expired: Sequence[RevisionState]) -> None:
             plan.act(Retire(state.id, state.version, max(state.replicas - state.rejected - rejected(plan), 0)))
         elif plan.pending("revision", state.id):
             plan.act(Ensure(state.id, state.replicas))  # held after all: invalidate the pending scale-down
-    if rejected(plan) and (leaving or donor):
-        plan.memorize(LayerMemory(FREED, on=plan.record.stable))
+    if (leaving or donor) and (stable := _stable(plan)) and stable.rejected:
+        plan.remember(freed=FreedCapacity(stable.id))
 
 
 def _stable(plan: Plan) -> RevisionState | None:
     return plan.revisions.get(plan.record.stable) if plan.record.stable else None
 
 
-def _was_freed(plan: Plan) -> bool:
-    return plan.record.stable is not None and plan.record.layer(FREED).on == plan.record.stable
+def _freed(plan: Plan) -> FreedCapacity | None:
+    """Return the note that capacity was freed, if that was for the revision that is stable now."""
+    freed = plan.record.freed
+    return freed if freed and freed.revision == plan.record.stable else None
 
 
 def _may_shrink(plan: Plan, state: RevisionState) -> bool:
@@ -83,10 +76,10 @@ def _may_shrink(plan: Plan, state: RevisionState) -> bool:
 
 def _is_count_current(plan: Plan, donor: RevisionState) -> bool:
     """Return True unless the count of rejected replicas may be left over from before the last scale-down."""
-    if not _was_freed(plan) or plan.pending("revision", donor.id):  # a pending scale-down has freed nothing yet
+    freed = _freed(plan)
+    if freed is None or plan.pending("revision", donor.id):  # a pending scale-down has freed nothing yet
         return True
-    note = plan.record.layer(FREED)
-    return note.heals > 0 and plan.passed(note.off_since or plan.now, RECOUNT_S)
+    return freed.retried and plan.passed(freed.since or plan.now, RECOUNT_S)
 
 
 def retry_rejected(plan: Plan) -> None:
@@ -96,19 +89,19 @@ def retry_rejected(plan: Plan) -> None:
     revision again ends that wait.
     """
     record = plan.record
-    note = record.layer(FREED)
-    if note.on is None:
+    if record.freed is None:
         return
-    if not _was_freed(plan) or (plan.is_fully_available(note.on) and not record.retained):
-        plan.remember(layers=tuple(memory for memory in record.layers if memory != note))
-    elif record.outstanding or not rejected(plan):
-        plan.memorize(LayerMemory(FREED, on=note.on))
-    elif not note.heals:
-        since = note.off_since or plan.now
-        plan.memorize(evolve(note, off_since=since))
+    freed = _freed(plan)
+    if freed is None or (plan.is_fully_available(freed.revision) and not record.retained):
+        plan.remember(freed=None)
+    elif record.outstanding or not rejected(plan):  # the wait starts once the scale-down has landed
+        plan.remember(freed=FreedCapacity(freed.revision))
+    elif not freed.retried:
+        since = freed.since or plan.now
+        plan.remember(freed=FreedCapacity(freed.revision, since))
         if plan.passed(since, RETRY_AFTER_S):
-            plan.act(Ensure(note.on, plan.rollout.replicas))
-            plan.memorize(evolve(note, off_since=plan.now, heals=1))
+            plan.act(Ensure(freed.revision, plan.rollout.replicas))
+            plan.remember(freed=FreedCapacity(freed.revision, plan.now, retried=True))
             plan.wake(plan.now + timedelta(seconds=RECOUNT_S))
 
 
@@ -120,7 +113,7 @@ def standby_size(plan: Plan, previous: RevisionState) -> int:
     """
     available = plan.available(plan.record.stable)
     desired = plan.rollout.replicas
-    if available < desired and (rejected(plan) or _was_freed(plan)):
+    if available < desired and (rejected(plan) or _freed(plan)):
         return 0
     return min(available, desired) if available >= max(previous.available, 1) else desired
 
@@ -141,11 +134,4 @@ def shortage(plan: Plan, state: RevisionState) -> str:
 
 def report_held(plan: Plan, revision: RevisionId, cause: str) -> None:
     """Add a note to the status message that the revision's scale-down is on hold, and why."""
-    plan.set_message("; ".join(filter(None, (plan.record.phase.message, f"{_HELD}{revision} is on hold: {cause}"))))
-
-
-def clear_held(plan: Plan) -> None:
-    """Remove the notes of `report_held`, because some phases keep their message from one decision to the next."""
-    message, found, _ = plan.record.phase.message.partition(_HELD)
-    if found:
-        plan.set_message(message.removesuffix("; "))
+    plan.add_message(f"the scale-down of revision {revision} is on hold: {cause}")

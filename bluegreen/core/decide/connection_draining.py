@@ -6,16 +6,8 @@ from collections.abc import Collection
 from datetime import datetime
 
 from bluegreen.core.decide.decision import Plan
-from bluegreen.core.record import LayerMemory
 from bluegreen.core.snapshot import Everything, RouterState
 from bluegreen.core.spec import RevisionId
-
-UNSERVED = "unserved/"
-"""Name prefix of the `LayerMemory` entries that mark a revision as unserved.
-
-A revision is unserved if no router has routed to it since it last had zero replicas. A revision without such an entry
-is assumed to have served traffic.
-"""
 
 
 def mark_unserved(plan: Plan, revision: RevisionId) -> None:
@@ -24,7 +16,7 @@ def mark_unserved(plan: Plan, revision: RevisionId) -> None:
     Does nothing if the revision already has replicas, or if a router may route to it.
     """
     if plan.workloads is not None and not _has_replicas(plan, revision) and revision not in plan.record.may_show:
-        plan.memorize(LayerMemory(f"{UNSERVED}{revision}", on=revision))
+        plan.remember(unserved=tuple(sorted({*plan.record.unserved, revision})))
 
 
 def unmark_unserved(plan: Plan, served: Collection[RevisionId]) -> None:
@@ -36,27 +28,22 @@ def unmark_unserved(plan: Plan, served: Collection[RevisionId]) -> None:
     - old revisions that have no replicas left
     - every revision, if a router sends traffic to the pods of all revisions at once
     """
-    marks = unserved(plan)
-    if not marks:
+    unserved = plan.record.unserved
+    if not unserved:
         return
-    selects_all = any(state is not None and isinstance(state.active, Everything) for _, state in plan.layers)
-    gone = {mark.on for mark in marks if plan.workloads is not None and mark.on and not _has_replicas(plan, mark.on)}
-    outdated = [mark for mark in marks if selects_all or mark.on in served or mark.on in gone - {plan.record.current}]
-    if outdated:
-        plan.remember(layers=tuple(memory for memory in plan.record.layers if memory not in outdated))
-
-
-def unserved(plan: Plan) -> tuple[LayerMemory, ...]:
-    """Return the record's entries that flag a revision as having had no live traffic.
-
-    Such a revision needs no connection draining. The `on` field of each entry holds the revision ID.
-    """
-    return tuple(memory for memory in plan.record.layers if memory.name.startswith(UNSERVED))
+    if any(state is not None and isinstance(state.active, Everything) for _, state in plan.layers):
+        plan.remember(unserved=())
+        return
+    outdated = set(served)
+    if plan.workloads is not None:
+        outdated |= {old for old in unserved if old != plan.record.current and not _has_replicas(plan, old)}
+    if outdated.intersection(unserved):
+        plan.remember(unserved=tuple(revision for revision in unserved if revision not in outdated))
 
 
 def is_unserved(plan: Plan, revision: RevisionId) -> bool:
     """Return True if the revision has had no live traffic, so no client can be connected to it."""
-    return any(memory.on == revision for memory in unserved(plan))
+    return revision in plan.record.unserved
 
 
 def drain_seconds(plan: Plan, revision: RevisionId) -> float:

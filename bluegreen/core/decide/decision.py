@@ -11,8 +11,18 @@ import attrs
 from attrs import define, evolve, frozen
 
 from bluegreen.core.actions import Action, Point, Retire
-from bluegreen.core.history import noted
-from bluegreen.core.record import RECOVERING, Degraded, LayerMemory, Phase, Reason, Record, Write
+from bluegreen.core.history import with_entry
+from bluegreen.core.record import (
+    NO_FINDINGS,
+    EntryKind,
+    Findings,
+    LayerMemory,
+    Phase,
+    Record,
+    Write,
+    is_given_up,
+    is_switching,
+)
 from bluegreen.core.runs import AnalysisPhase, AnalysisRun
 from bluegreen.core.snapshot import Key, Observed, RevisionState, RouterState, Slot, Snapshot, WorkloadsState
 from bluegreen.core.spec import RevisionId, Rollout
@@ -34,12 +44,6 @@ class Decision:
     wake_at: datetime | None
     errors: tuple[tuple[str, Exception], ...] = attrs.field(default=(), eq=False, repr=False)
     """Exceptions that gates raised, each with the gate's name. A correct gate never raises."""
-
-
-def is_given_up(record: Record) -> bool:
-    """Return True if the record's current attempt has failed permanently. See `Plan.given_up`."""
-    phase = record.phase
-    return isinstance(phase, Degraded) and phase.reason not in RECOVERING | {Reason.FROZEN}
 
 
 @define
@@ -67,6 +71,8 @@ class Plan:
     """Revisions whose scale-down delay has expired. They are scaled down as soon as that is safe."""
     deadline_since: datetime | None = None
     """The start of the progress or router deadline that this decision found running, if any."""
+    findings: Findings = NO_FINDINGS
+    """What this decision has found so far. Until it ends, the record has the findings of the decision before."""
 
     @staticmethod
     def of(rollout: Rollout, record: Record, snapshot: Snapshot, now: datetime) -> Plan:
@@ -112,7 +118,7 @@ class Plan:
 
     def pending_layers(self) -> bool:
         """Return True if a traffic switch that was requested earlier may still take effect on any router."""
-        return any(write.object.startswith("layer:") for write in self.record.outstanding)
+        return is_switching(self.record)
 
     def passed(self, since: datetime, seconds: float) -> bool:
         """Return True if `seconds` have elapsed since `since`. If not, schedule another decision for that time."""
@@ -155,9 +161,13 @@ class Plan:
         if text not in message:
             self.set_message(f"{message}; {text}" if message else text)
 
-    def note(self, what: str, *, by: str = "", why: str = "") -> None:
-        """Add an entry to the rollout's history in the record: `what` happened, who caused it (`by`), and `why`."""
-        self.record = noted(self.record, what, self.now, by=by, why=why)
+    def found(self, **findings: Any) -> None:
+        """Set fields of `Findings`, for the facts that the message reports."""
+        self.findings = evolve(self.findings, **findings)
+
+    def note(self, kind: EntryKind, **fields: Any) -> None:
+        """Add an entry to the rollout's history. `fields` are further fields of `Entry`, such as `by` and `why`."""
+        self.record = with_entry(self.record, kind, self.now, **fields)
 
     def archive_runs(self, runs: Iterable[AnalysisRun]) -> None:
         """Add finished analysis runs to the record, keeping only the newest within the rollout's history limits."""
@@ -178,6 +188,10 @@ class Plan:
             return
         others = (layer for layer in self.record.layers if layer.name != memory.name)
         self.remember(layers=tuple(sorted((*others, memory), key=lambda layer: layer.name)))
+
+    def reset_router_deadlines(self) -> None:
+        """Let the time that a router may take to switch start again, because no switch is due now."""
+        self.remember(layers=tuple(evolve(layer, off_since=None) for layer in self.record.layers))
 
     def act(self, action: Action) -> None:
         """Add an action to the decision.

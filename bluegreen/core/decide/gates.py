@@ -7,15 +7,14 @@ from typing import assert_never
 
 from attrs import evolve
 
-from bluegreen.core import stored_text
 from bluegreen.core.actions import Cancel, Task, task_label
 from bluegreen.core.decide.decision import Plan
-from bluegreen.core.decide.gate_order import gates_of as gates_of
-from bluegreen.core.decide.gate_order import required_gates, waiver_for
 from bluegreen.core.decide.images import gate_images
 from bluegreen.core.decide.moments import clamped
-from bluegreen.core.decide.restrictions import needs_verified_approval
+from bluegreen.core.decide.restrictions import needs_verified_approval, restrictions, why_unfit
+from bluegreen.core.gate_order import gates_of, in_order
 from bluegreen.core.gates import (
+    HOOK_SUCCEEDED,
     PROMOTION,
     Answer,
     CannotSay,
@@ -27,11 +26,13 @@ from bluegreen.core.gates import (
     Stage,
     WaitUntil,
     Yes,
+    must_hold,
 )
-from bluegreen.core.notes.retirement import unfinished_hooks
 from bluegreen.core.python_gates import MUST_HOLD_SUFFIX, MissingGate
-from bluegreen.core.record import RECOVERING, Degraded, GateMemory, Healthy, Reason
+from bluegreen.core.record import EntryKind, GateMemory, Healthy, Reason, WaiverKind, has_failed, is_frozen, waiver_kind
 from bluegreen.core.restrictions.approvals import ApprovalGate
+from bluegreen.core.restrictions.unfit import UnfitGate
+from bluegreen.core.retirement import unfinished_hooks
 from bluegreen.core.runs import AnalysisRun
 from bluegreen.core.snapshot import Key
 
@@ -93,19 +94,35 @@ def _belongs_to(key: Key, gate: Gate) -> bool:
 def _open_stages(plan: Plan) -> set[Stage]:
     """Return the release stages (such as pre-promotion or on-abort) whose gates may run in the current phase."""
     record = plan.record
-    phase = plan.record.phase
-    if isinstance(phase, Degraded) and phase.reason not in RECOVERING:
-        return set() if phase.reason is Reason.FROZEN else {Stage.ON_ABORT}
-    if isinstance(phase, Healthy) or record.current == record.stable:
+    if has_failed(record):
+        return set() if is_frozen(record) else {Stage.ON_ABORT}
+    if isinstance(record.phase, Healthy) or record.current == record.stable:
         return {Stage.POST_RETIREMENT}
-    return {stage for stage in Stage if stage not in _AFTER_ATTEMPT and waiver_for(plan, stage) is None}
+    return {stage for stage in Stage if stage not in _AFTER_ATTEMPT and not _is_waived(plan, stage)}
+
+
+def _is_waived(plan: Plan, stage: Stage) -> bool:
+    """Return True if the attempt skips the gates of `stage`. `restrictions` and `retirement_hooks` have other rules."""
+    if stage is Stage.ON_ABORT:  # they undo what the attempt has done
+        return False
+    if stage is Stage.PRE_PREVIEW and waiver_kind(plan.record) is WaiverKind.FIRST_DEPLOYMENT:
+        return False  # a first revision needs its migrations too
+    return plan.record.waived() is not None
+
+
+def _required_gates(plan: Plan, stage: Stage) -> tuple[Gate, ...]:
+    """Return the gates of `stage` that the current attempt must pass, including those whose code is missing."""
+    restricting = restrictions(plan) if stage is Stage.PRE_PROMOTION else ()
+    gates = restricting if _is_waived(plan, stage) else in_order(plan.rollout, stage, restricting, with_missing=True)
+    reason = why_unfit(plan) if stage is Stage.PRE_PREVIEW else ""
+    return (UnfitGate(reason), *gates) if reason else gates
 
 
 def gates_asked(plan: Plan) -> bool:
     """Return True if any pre-promotion gate has been evaluated in the current attempt, and none is suspended."""
     names = {gate.name for gate in gates_of(plan.rollout, Stage.PRE_PROMOTION)}
     memories = [memory for memory in plan.record.gates if _is_current(plan, memory) and memory.gate in names]
-    return bool(memories) and all(memory.why != stored_text.SUSPENDED for memory in memories)
+    return bool(memories) and not any(memory.suspended for memory in memories)
 
 
 def checks_due(plan: Plan) -> bool:
@@ -115,7 +132,7 @@ def checks_due(plan: Plan) -> bool:
     """
     gates = gates_of(plan.rollout, Stage.PRE_PROMOTION)
     due = any(gate.name != PROMOTION or not plan.record.approved(PROMOTION) for gate in gates)
-    return due and not gates_asked(plan) and waiver_for(plan, Stage.PRE_PROMOTION) is None
+    return due and not gates_asked(plan) and not _is_waived(plan, Stage.PRE_PROMOTION)
 
 
 def ask(
@@ -126,20 +143,20 @@ def ask(
     Return the first gate that is pending or has failed, with its result. Return None if all gates have passed, or are
     skipped in this attempt.
     """
-    for gate in required_gates(plan, stage) if only is None else only:
+    for gate in _required_gates(plan, stage) if only is None else only:
         if isinstance(gate, MissingGate) and _is_unresolved(plan, gate, stage):
             if stage is Stage.PRE_PREVIEW and _has_preview(plan):
                 continue
             return gate, gate.answer(None, plan.now)  # nothing is stored, or the real gate's deadline would start
         memory = _ensure_memory(plan, gate)
-        if memory.answer == "yes" and not (stage is Stage.PRE_PROMOTION and getattr(gate, "must_hold", False)):
+        if memory.answer == "yes" and not (stage is Stage.PRE_PROMOTION and must_hold(gate)):
             continue
         if memory.answer == "no":
             return gate, No(memory.why)
         answer = _evaluate(plan, gate, memory)
         if not isinstance(answer, Yes):
             return gate, answer
-        if memory.answer == "yes" or getattr(gate, "must_hold", False):
+        if memory.answer == "yes" or must_hold(gate):
             plan.wake(answer.until or plan.now + timedelta(minutes=1))
     return None
 
@@ -149,7 +166,7 @@ def _is_unresolved(plan: Plan, gate: MissingGate, stage: Stage) -> bool:
     if plan.record.approved(gate.name):
         return False
     memory = _find_memory(plan, gate)
-    return not (memory and memory.answer) or (stage is Stage.PRE_PROMOTION and memory.why.endswith(MUST_HOLD_SUFFIX))
+    return not (memory and memory.answer) or (stage is Stage.PRE_PROMOTION and memory.must_hold)
 
 
 def _has_preview(plan: Plan) -> bool:
@@ -187,7 +204,7 @@ def ask_after_abort(plan: Plan) -> str:
             continue
         answer = _evaluate(plan, gate, memory)
         if isinstance(answer, No):
-            plan.note(stored_text.GATE_PREFIX + gate.name + stored_text.GATE_FAILED_SUFFIX, why=answer.reason)
+            plan.note(EntryKind.GATE_FAILED, gate=gate.name, why=answer.reason)
         elif not isinstance(answer, Yes):
             waits.append(waiting_message(gate, answer.reason))
     return "; ".join(waits)
@@ -200,23 +217,29 @@ def after_abort_pending(plan: Plan) -> bool:
 
 def _evaluate(plan: Plan, gate: Gate, memory: GateMemory) -> Answer:
     """Evaluate one gate, store its result in the record, and start the measurements or hooks that it requests."""
-    answer = _apply_deadline(plan, gate, memory, _with_failure(plan, _answer(plan, gate, memory)))
+    answer = _with_failure(plan, _answer(plan, gate, memory))
+    late = False
+    if not isinstance(answer, Yes | No) and gate.deadline_seconds is not None:
+        late = plan.passed(memory.asked_at, gate.deadline_seconds)
+        if late:
+            answer = _after_deadline(plan, gate, answer)
     if answer.run is not None:
         _store_run(plan, gate, memory, answer.run)
         memory = evolve(memory, run=answer.run)
     if memory.answer == "yes" and not isinstance(answer, Yes):  # a `must_hold` gate that has stopped passing
-        memory = evolve(memory, answer="", why="")
+        memory = _pending(memory)
         _store_memory(plan, memory)
     tasks: tuple[Task, ...] = ()
     match answer:
         case Yes(reason) if memory.answer != "yes":
-            suffix = MUST_HOLD_SUFFIX if gate.stage == Stage.PRE_PROMOTION and getattr(gate, "must_hold", False) else ""
-            _store_memory(plan, evolve(memory, answer="yes", why=reason + suffix))
-            plan.note(stored_text.GATE_PREFIX + gate.name + stored_text.GATE_PASSED_SUFFIX, why=reason)
+            holds = gate.stage == Stage.PRE_PROMOTION and must_hold(gate)
+            why = reason + MUST_HOLD_SUFFIX if holds else reason
+            _store_memory(plan, evolve(_pending(memory), answer="yes", why=why, late=late, must_hold=holds))
+            plan.note(EntryKind.GATE_PASSED, gate=gate.name, why=reason, hook_succeeded=answer is HOOK_SUCCEEDED)
         case Yes():  # it passed before, and still does
             pass
         case No(reason):
-            _store_memory(plan, evolve(memory, answer="no", why=reason))
+            _store_memory(plan, evolve(_pending(memory), answer="no", why=reason, late=late))
         case WaitUntil(when, _, tasks):
             plan.wake(when)
             _start_tasks(plan, tasks)
@@ -226,6 +249,11 @@ def _evaluate(plan: Plan, gate: Gate, memory: GateMemory) -> Answer:
             assert_never(answer)
     plan.awaited[gate.name] = tuple(task.key for task in tasks)
     return answer
+
+
+def _pending(memory: GateMemory) -> GateMemory:
+    """Return the memory of a gate without its result."""
+    return GateMemory(memory.gate, memory.revision, memory.attempt, memory.asked_at, run=memory.run)
 
 
 def _with_failure(plan: Plan, answer: Answer) -> Answer:
@@ -251,9 +279,7 @@ def _store_run(plan: Plan, gate: Gate, memory: GateMemory, run: AnalysisRun) -> 
 
 def reason_of(plan: Plan, gate: Gate) -> Reason:
     """Return the reason code for a rollout that `gate` made Degraded: the gate failed, or it missed its deadline."""
-    memory = _ensure_memory(plan, gate)
-    late = gate.deadline_seconds is not None and plan.passed(memory.asked_at, gate.deadline_seconds)
-    return Reason.GATE_DEADLINE if late and memory.why.startswith(stored_text.NO_ANSWER) else Reason.GATE_FAILED
+    return Reason.GATE_DEADLINE if _ensure_memory(plan, gate).late else Reason.GATE_FAILED
 
 
 def _is_current(plan: Plan, memory: GateMemory) -> bool:
@@ -268,7 +294,7 @@ def _find_memory(plan: Plan, gate: Gate) -> GateMemory | None:
 
 def _is_undecided(plan: Plan, gate: Gate) -> bool:
     memory = _find_memory(plan, gate)
-    return memory is None or not (memory.answer or memory.why == stored_text.SUSPENDED)
+    return memory is None or not (memory.answer or memory.suspended)
 
 
 def _ensure_memory(plan: Plan, gate: Gate) -> GateMemory:
@@ -314,12 +340,9 @@ def _answer(plan: Plan, gate: Gate, memory: GateMemory) -> Answer:
     return answer
 
 
-def _apply_deadline(plan: Plan, gate: Gate, memory: GateMemory, answer: Answer) -> Answer:
-    if gate.deadline_seconds is None or isinstance(answer, Yes | No):
-        return answer
-    if not plan.passed(memory.asked_at, gate.deadline_seconds):
-        return answer
-    late = f"{stored_text.NO_ANSWER} within {gate.deadline_seconds} s ({answer.reason})"
+def _after_deadline(plan: Plan, gate: Gate, answer: WaitUntil | CannotSay) -> Answer:
+    """Return the answer of a gate that is still pending at its deadline."""
+    late = f"no answer within {gate.deadline_seconds} s ({answer.reason})"
     run = answer.run
     match gate.on_deadline:
         case OnDeadline.ABORT:

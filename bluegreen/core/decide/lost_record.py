@@ -7,10 +7,10 @@ snapshot leaves doubt, no revision is stable and all gates apply.
 
 from __future__ import annotations
 
-from bluegreen.core import stored_text
 from bluegreen.core.decide.decision import Plan
-from bluegreen.core.decide.gates import gates_of
+from bluegreen.core.gate_order import gates_of
 from bluegreen.core.gates import Stage
+from bluegreen.core.record import WaiverKind, waiver_kind
 from bluegreen.core.snapshot import Everything, Foreign, RevisionState, Shown
 from bluegreen.core.spec import RevisionId
 
@@ -100,7 +100,7 @@ def is_first_deployment(plan: Plan, revision: RevisionId) -> bool:
     if record.stable is not None or _other_target_serves(plan, revision) or has_rival(plan, revision):
         return False
     if record.attempt:
-        return has_first_deployment_waiver(plan)
+        return waiver_kind(record) is WaiverKind.FIRST_DEPLOYMENT
     has_history = plan.workloads.has_history if plan.workloads else None
     if set(_routes(plan)) == {revision} and not _has_post_promotion_gates(plan):
         return True  # it already had all live traffic, so it had passed every gate
@@ -108,12 +108,6 @@ def is_first_deployment(plan: Plan, revision: RevisionId) -> bool:
     if has_history or (state is not None and _lacks_predecessors(plan, state)):
         return False
     return has_history is False or set(record.may_show) <= {revision}
-
-
-def has_first_deployment_waiver(plan: Plan) -> bool:
-    """Return True if the latest attempt skips its gates because it is a first deployment."""
-    waiver = plan.record.waived()
-    return waiver is not None and waiver.why == stored_text.FIRST_DEPLOYMENT
 
 
 def has_rival(plan: Plan, revision: RevisionId) -> bool:

@@ -4,19 +4,15 @@ from __future__ import annotations
 
 from typing import assert_never
 
-from attrs import evolve
-
-from bluegreen.core import stored_text
-from bluegreen.core.actions import reworded
-from bluegreen.core.commands import fast_track_reason
+from bluegreen.core.decide.advice import frozen_message, report_rollback, report_stranded
 from bluegreen.core.decide.decision import Plan
-from bluegreen.core.decide.gates import ask, ask_after_abort, failure_message, gates_of, reason_of, waiting_message
+from bluegreen.core.decide.gates import ask, ask_after_abort, failure_message, reason_of, waiting_message
 from bluegreen.core.decide.progressing_phase import DEAD_AFTER_S, progressing
 from bluegreen.core.decide.refusals import concerns_router, postpone_deadline, refusal
 from bluegreen.core.decide.release_lifecycle import complete, fail
 from bluegreen.core.decide.restrictions import restrictions
 from bluegreen.core.decide.retirement_hooks import schedule_hooks
-from bluegreen.core.decide.suspension import resume_analysis, suspend_analysis
+from bluegreen.core.decide.suspension import SUSPENDED, resume_analysis, suspend_analysis
 from bluegreen.core.decide.timekeeping import in_time
 from bluegreen.core.decide.traffic import (
     all_followed,
@@ -26,24 +22,24 @@ from bluegreen.core.decide.traffic import (
     followed,
     hold,
     point,
-    router_names,
     settled,
-    stranded,
     track,
 )
+from bluegreen.core.gate_order import gates_of
 from bluegreen.core.gates import No, Stage, WaitUntil
-from bluegreen.core.outages import is_lost, lost_revision_text, unserved_routers
-from bluegreen.core.record import RECOVERING, Degraded, Healthy, Paused, Progressing, Promoting, Reason
+from bluegreen.core.record import (
+    RECOVERING,
+    Degraded,
+    Healthy,
+    Paused,
+    Progressing,
+    Promoting,
+    Reason,
+    WaiverKind,
+    waiver_kind,
+)
 from bluegreen.core.snapshot import ActionFailure, RouterState, Unobserved
 from bluegreen.core.spec import RevisionId
-
-FAILING_S = 2
-"""Seconds for which an action must have been failing before the status message names it."""
-_RETRY_ADVICE = "Use retry to start a new attempt, or apply a different pod template"
-_FROZEN_ADVICE = (
-    "the release is frozen: traffic is not rolled back, and both revisions are kept. "
-    "Use abort to roll back, or promote --full to accept the new revision"
-)
 
 
 def run_phase(plan: Plan) -> None:
@@ -82,7 +78,7 @@ def promoting(plan: Plan) -> None:
         plan.remember(dead_since=None)
     moved = any(state is not None and state.active == current for _, state in plan.layers)
     if plan.workloads is not None and plan.available(current) == 0:
-        why = f"revision {current} {stored_text.NOTHING_AVAILABLE}: its replicas became unavailable during promotion"
+        why = f"revision {current} has nothing available: its replicas became unavailable during promotion"
         fail(plan, Reason.NOT_AVAILABLE, why, may_freeze=moved)
         return
     if moved or not _is_held(plan, current):
@@ -99,7 +95,7 @@ def _is_held(plan: Plan, current: RevisionId) -> bool:
     if not gates or _had_traffic(plan, current) or (waiting := ask(plan, Stage.PRE_PROMOTION, gates)) is None:
         return False
     gate, answer = waiting
-    plan.remember(layers=tuple(evolve(layer, off_since=None) for layer in plan.record.layers))  # the router deadlines
+    plan.reset_router_deadlines()
     if isinstance(answer, No) or not plan.pending_layers():
         plan.enter(Progressing(current, plan.now))
         return True
@@ -142,7 +138,7 @@ def _is_suspended(plan: Plan, current: RevisionId) -> bool:
     """
     is_empty = not plan.available(current) or plan.pending("revision", current)
     if plan.rollout.replicas:
-        return is_empty and stored_text.SUSPENDED in plan.record.phase.message
+        return is_empty and plan.record.findings.suspended
     return is_empty or (_has_post_gates(plan) and all_followed(plan, current))
 
 
@@ -156,10 +152,11 @@ def _suspend_promotion(plan: Plan, current: RevisionId) -> None:
     Fail the attempt if only the stable revision comes back, because a rollback then ends the outage.
     """
     suspend_analysis(plan, Stage.POST_PROMOTION)
-    plan.remember(layers=tuple(evolve(layer, off_since=None) for layer in plan.record.layers))  # the router deadlines
+    plan.reset_router_deadlines()
     end_all_pending(plan)
-    message = f"the promotion of revision {current} is {stored_text.SUSPENDED}, and continues when it has replicas"
+    message = f"the promotion of revision {current} is {SUSPENDED}, and continues when it has replicas"
     plan.enter(Promoting(current, plan.record.phase.since, message))
+    plan.found(suspended=True)
     _watch_rollback_window(plan, current, plan.record.stable)
 
 
@@ -178,7 +175,7 @@ def _has_switched(plan: Plan, name: str, state: RouterState | None, current: Rev
 
 def _switch_failure(plan: Plan, name: str, refused: ActionFailure | None, *, moved: bool) -> str:
     """Return why the promotion fails at a router that has not switched yet, or "" to keep waiting."""
-    if refused and not moved and fast_track_reason(plan.record):
+    if refused and not moved and waiver_kind(plan.record) is WaiverKind.FAST_TRACK:
         postpone_deadline(plan, name)  # failing would scale down the revision that the operator needs
         return ""
     if refused:
@@ -228,57 +225,9 @@ def healthy(plan: Plan) -> None:
     bring_back(plan, stable)
     unobserved = [f"router {name}" for name, state in plan.layers if state is None]
     unobserved += ["the workloads"] if plan.workloads is None else []
-    problems = [f"cannot observe {', '.join(unobserved)}, so scale-downs are on hold"] if unobserved else []
-    plan.set_message("; ".join([*problems, *filter(None, [stranded(plan, stable)])]))
+    plan.set_message(f"cannot observe {', '.join(unobserved)}, so scale-downs are on hold" if unobserved else "")
+    report_stranded(plan, stable)
     _watch_rollback_window(plan, stable, plan.record.previous)
-
-
-def report_outage(plan: Plan) -> None:
-    """Add a note to the status message if live traffic is routed to a revision with no available replicas.
-
-    Do nothing after a failed attempt, whose message already says where the traffic is.
-    """
-    if plan.workloads is None or plan.rollout.replicas == 0 or plan.given_up:
-        return
-    shown = [(name, state.active) for name, state in plan.layers if state and isinstance(state.active, str)]
-    down: dict[RevisionId, list[str]] = {}
-    for name, revision in shown:
-        if not plan.available(revision):
-            down.setdefault(revision, []).append(name)
-    if lost := lost_revision_text(plan.rollout, plan.record, plan.snapshot):
-        plan.add_message(lost)
-    elif down:
-        what = "; ".join(
-            f"revision {revision} (active on {router_names(names)}) {stored_text.NOTHING_AVAILABLE}"
-            for revision, names in down.items()
-        )
-        plan.add_message(what)
-
-
-def report_fast_track(plan: Plan) -> None:
-    """Add a note to the status message if gates and hooks are being skipped for a rollback to a recent revision."""
-    if (why := fast_track_reason(plan.record)) and not isinstance(plan.record.phase, Healthy | Degraded):
-        plan.add_message(why)
-
-
-def report_mistakes(plan: Plan) -> None:
-    """Add the actions that keep failing, and any unexpected exceptions from adapters, to the status message.
-
-    An unexpected exception is probably a bug in the adapter, whose author will look at the status message first.
-    """
-    seen = plan.snapshot.workloads
-    errors = [plan.workloads.note] if plan.workloads and plan.workloads.note else []
-    if isinstance(seen, Unobserved) and seen.unexpected:
-        errors.append(f"unexpected error from the workloads: {seen.error}")
-    for layer in plan.snapshot.layers:
-        if isinstance(layer.seen, Unobserved) and layer.seen.unexpected:
-            errors.append(f"unexpected error from router {layer.name}: {layer.seen.error}")
-    for failure in plan.snapshot.troubles:
-        is_new = failure.error not in plan.record.phase.message
-        if failure.unexpected or (is_new and (failure.permanent or plan.passed(failure.since, FAILING_S))):
-            errors.append(f"{reworded(failure.what)}: {failure.error}")
-    for error in errors:
-        plan.add_message(error)
 
 
 def _watch_rollback_window(plan: Plan, live: RevisionId, previous: RevisionId | None) -> None:
@@ -314,54 +263,13 @@ def degraded(plan: Plan) -> None:
         plan.preparing = True
         assert plan.record.current is not None  # every attempt has a revision
         hold(plan, plan.record.current)
-        plan.set_message(f"{phase.why}; {_FROZEN_ADVICE}")
+        plan.set_message(frozen_message(phase))
         return
     stable = plan.record.stable
     pending_gates = ask_after_abort(plan)
-    suffix = f"; {pending_gates}" if pending_gates else ""
-    if stable is None:
-        plan.set_message(f"{phase.why}; there is no stable revision to roll back to{_way_forward(plan)}{suffix}")
-        return
-    track(plan, stable)
-    bring_back(plan, stable)
-    plan.set_message(f"{phase.why}; {_whereabouts(plan, stable)}{suffix}")
-
-
-def _way_forward(plan: Plan) -> str:
-    """Say what the operator can do after a failure without a stable revision. After a restore, that may be urgent."""
-    if plan.record.waived() or not unserved_routers(plan.rollout, plan.snapshot):
-        return f". {_RETRY_ADVICE}"
-    return (
-        ", so live traffic reaches no replica. Restore the stable revision, apply a different pod template, "
-        f"or use promote --full to send traffic to revision {plan.record.current}"
-    )
-
-
-def _whereabouts(plan: Plan, stable: RevisionId) -> str:
-    """Describe where traffic is after an abort, and what the operator can do next."""
-    off = [(name, state) for name, state in plan.layers if state is None or state.active != stable]
-    if lost := lost_revision_text(plan.rollout, plan.record, plan.snapshot):
-        return lost
-    if not off and plan.workloads is not None and plan.rollout.replicas and not plan.available(stable):
-        advice = f"Use promote --full to send traffic to revision {plan.record.current}"
-        return f"live traffic is routed to revision {stable}, which {stored_text.NOTHING_AVAILABLE}. {advice}"
-    if not off:
-        return f"{stored_text.ALL_TRAFFIC_ON} revision {stable}. {_RETRY_ADVICE}"
-    routers = router_names(name for name, _ in off)
-    if plan.workloads is None:
-        return f"cannot observe the workloads; the rollback to revision {stable} is not confirmed on {routers}"
-    if plan.available(stable):
-        return f"rolling traffic back to revision {stable} (waiting for {routers})"
-    down = f"{'was deleted and ' if is_lost(stable, plan.snapshot) else ''}{stored_text.NOTHING_AVAILABLE}"
-    others = [state.active for _, state in off if state and isinstance(state.active, str)]
-    if any(plan.available(revision) for revision in others):
-        running = ", ".join(sorted(f"revision {revision}" for revision in set(others) if plan.available(revision)))
-        return (
-            f"revision {stable} {down}, so traffic on {routers} stays on {running}. "
-            f"Use promote --full to send all traffic to revision {plan.record.current}"
-        )
-    current = plan.record.current
-    outage = f"neither revision {stable} nor the revision that is active on {routers} has available replicas"
-    if plan.available(current):
-        return f"{outage}. Use promote --full to send traffic to revision {current}"
-    return f"{outage}; holding still: traffic is not moved, and both revisions are kept"
+    if stable is not None:
+        track(plan, stable)
+        bring_back(plan, stable)
+    report_rollback(plan, phase)
+    if pending_gates:
+        plan.add_message(pending_gates)

@@ -6,14 +6,13 @@ from attrs import evolve
 
 from bluegreen.core.actions import Point
 from bluegreen.core.decide.connection_draining import settle_seconds
-from bluegreen.core.decide.decision import Plan, is_given_up
+from bluegreen.core.decide.decision import Plan
 from bluegreen.core.decide.traffic import addressable, backoff_expired, mark_off_target
-from bluegreen.core.record import Record
+from bluegreen.core.preview import must_be_closed
+from bluegreen.core.record import NO_REVISION
 from bluegreen.core.snapshot import NOTHING, Nothing, RevisionState, RouterState, Shown, Slot
-from bluegreen.core.spec import RevisionId, Rollout
+from bluegreen.core.spec import RevisionId
 
-NO_REVISION = RevisionId("")
-"""The value stored for a preview slot that routes to nothing."""
 CLOCK_SKEW_S = 2
 """Seconds by which the clocks of two running engines may differ."""
 PREVIEW_MOVE_S = 30
@@ -51,16 +50,6 @@ def point_preview(plan: Plan) -> None:
             continue
         if backoff_expired(plan, plan.record.layer(memory.name)):
             plan.act(Point(name, Slot.PREVIEW, target, state.token(Slot.PREVIEW)))
-
-
-def must_be_closed(rollout: Rollout, record: Record) -> bool:
-    """Return True if `closePreview` applies because no release is in progress.
-
-    A release lasts until it is Healthy or aborted. It includes the post-promotion gates, which may use the preview,
-    and the time for which it is stalled or frozen.
-    """
-    is_over = record.current == record.stable or is_given_up(record)
-    return is_over and rollout.policy.close_preview and bool(rollout.strategy.preview_service)
 
 
 def _release_or_nothing(plan: Plan, shown: Shown) -> RevisionId | Nothing | None:

@@ -5,24 +5,38 @@ from __future__ import annotations
 from datetime import datetime
 from typing import assert_never
 
-from bluegreen.core import stored_text
-from bluegreen.core.actions import PREPARE_LABEL, Ensure, revision_label, reworded
-from bluegreen.core.decide.connection_draining import unserved
+from bluegreen.core.actions import PREPARE_LABEL, Ensure, revision_label, reworded, router_names
+from bluegreen.core.decide.advice import report_stranded
 from bluegreen.core.decide.decision import Plan
-from bluegreen.core.decide.gates import ask, checks_due, failure_message, gates_asked, gates_of, reason_of
+from bluegreen.core.decide.gates import ask, checks_due, failure_message, gates_asked, reason_of
 from bluegreen.core.decide.preview_route import preview_behind
 from bluegreen.core.decide.refusals import refused_backend
 from bluegreen.core.decide.release_lifecycle import fail
 from bluegreen.core.decide.restrictions import note_decisions, note_dependencies, rejected_gates, restrictions
 from bluegreen.core.decide.retirement_hooks import resume_hooks
 from bluegreen.core.decide.suspension import resume_analysis, suspend_analysis
-from bluegreen.core.decide.timekeeping import in_time, time_notes
-from bluegreen.core.decide.traffic import all_followed, bring_back, end_all_pending, router_names, stranded, track
+from bluegreen.core.decide.timekeeping import in_time
+from bluegreen.core.decide.traffic import all_followed, bring_back, end_all_pending, stranded, track
+from bluegreen.core.gate_order import gates_of
 from bluegreen.core.gates import PROMOTION, CannotSay, Gate, No, Stage, WaitUntil
-from bluegreen.core.notes import DURABLE
-from bluegreen.core.outages import reason_text, unserved_routers
-from bluegreen.core.record import RECOVERING, Degraded, Healthy, Paused, PauseReason, Progressing, Promoting, Reason
-from bluegreen.core.snapshot import Everything
+from bluegreen.core.outages import reason_text, unknown_live_revision, unserved_routers
+from bluegreen.core.record import (
+    RECOVERING,
+    Degraded,
+    EntryKind,
+    Findings,
+    Healthy,
+    Paused,
+    PauseReason,
+    Progressing,
+    Promoting,
+    Reason,
+    WaiverKind,
+    waiver_kind,
+)
+from bluegreen.core.restrictions.approvals import ApprovalGate
+from bluegreen.core.restrictions.windows import Opening
+from bluegreen.core.snapshot import Everything, Unobserved
 from bluegreen.core.spec import RevisionId
 
 DEAD_AFTER_S = 30
@@ -32,8 +46,6 @@ If the stable revision is dead, the next revision does not wait for traffic to r
 """
 _PAUSED_MESSAGE = "spec.paused is set, so no promotion will start"
 _RECOVERY_ADVICE = "The release continues automatically once the problem is resolved. To stop the release, use abort"
-_NO_ROLLBACK = "cannot roll "
-_NO_START = "cannot start revision "
 
 
 def progressing(plan: Plan) -> None:
@@ -41,12 +53,13 @@ def progressing(plan: Plan) -> None:
     _advance(plan)
     phase = plan.record.phase
     if isinstance(phase, Degraded) and phase.reason in RECOVERING:
-        plan.set_message(phase.why + _recovery_advice(plan, phase))
+        plan.found(needs_operator=plan.record.findings.needs_operator)  # it lasts as long as the phase's `why`
+        plan.set_message(phase.why + _recovery_advice(plan))
 
 
-def _recovery_advice(plan: Plan, phase: Degraded) -> str:
+def _recovery_advice(plan: Plan) -> str:
     """Return the text that follows the cause in the message of a stalled release."""
-    if phase.why.startswith((_NO_ROLLBACK, _NO_START)):  # the cause already ends with advice
+    if plan.findings.needs_operator:  # the cause already ends with advice
         return ""
     if plan.record.current == plan.record.stable:
         return "; the rollout continues automatically once this is resolved"
@@ -59,10 +72,7 @@ def _advance(plan: Plan) -> None:
     current = plan.record.current
     stable = plan.record.stable
     assert current is not None  # every attempt has a revision
-    waiver = plan.record.waived()
-    forced = (
-        waiver is not None and waiver.why == stored_text.PROMOTE_FULL and current != stable and not plan.rollout.paused
-    )
+    forced = waiver_kind(plan.record) is WaiverKind.PROMOTE_FULL and current != stable and not plan.rollout.paused
     if stable is not None:
         track(plan, stable)
         if not forced:
@@ -76,7 +86,7 @@ def _advance(plan: Plan) -> None:
     if forced and stable is not None and not (plan.given_up or isinstance(plan.record.phase, Promoting)):
         _route_while_forced(plan, current, stable)
     if plan.preparing and stable is not None and isinstance(plan.record.phase, Progressing | Paused):
-        _report_if_stranded(plan, current, stable)
+        report_stranded(plan, stable, _way_around(plan, current))
 
 
 def _may_start(plan: Plan, current: RevisionId, stable: RevisionId | None, forced: bool) -> bool:
@@ -136,19 +146,22 @@ def _gates_passed(plan: Plan, stage: Stage, only: tuple[Gate, ...] | None = None
             fail(plan, reason_of(plan, gate), failure_message(gate, reason))
         case WaitUntil(when, reason, _, pause):
             _pause(plan, pause, reason, gate.name, when)
+            plan.found(window_opens=isinstance(answer, Opening))
         case CannotSay(reason, _, pause):
             _pause(plan, pause, reason, gate.name)
+            plan.found(approvals_unknown=isinstance(gate, ApprovalGate) and isinstance(gate.decisions, Unobserved))
         case _:
             assert_never(answer)
     return False
 
 
-def _report_if_stranded(plan: Plan, current: RevisionId, stable: RevisionId) -> None:
-    """Add a note to the status message if a rollback is blocked because the stable revision has no available pods."""
-    if why := stranded(plan, stable):
-        command = "resume" if plan.rollout.paused else "" if plan.record.waived() else "promote --full"
-        advice = f". Use {command} to send traffic to revision {current}" if command else ""
-        plan.set_message(f"{plan.record.phase.message}; {why}{advice}")
+def _way_around(plan: Plan, current: RevisionId) -> str:
+    """Return the advice for when the stable revision cannot take the traffic back, so that only the new one can."""
+    if plan.rollout.paused:
+        return f". Use resume to send traffic to revision {current}"
+    if plan.record.waived() or unknown_live_revision(plan.snapshot):  # it is on its way, or users are served
+        return ""
+    return f". Use promote --full to send traffic to revision {current}"
 
 
 def _prepare(plan: Plan, current: RevisionId, stable: RevisionId | None, forced: bool) -> None:
@@ -223,12 +236,18 @@ def _wait_for_rollback(plan: Plan, current: RevisionId, stable: RevisionId | Non
     off = [name for name, state in plan.layers if state is not None and state.active != stable]
     since = min((plan.record.layer(name).off_since or plan.now for name in off), default=plan.now)
     dead = plan.workloads is not None and not plan.available(stable)
+    is_served = unknown_live_revision(plan.snapshot) is not None
     if dead and not in_time(plan, since, plan.rollout.progress_deadline_seconds):
-        why = f"{_NO_ROLLBACK}{router_names(off)} back to revision {stable}, which {stored_text.NOTHING_AVAILABLE}"
-        why += f"; use promote --full to send traffic to revision {current}"
-        _degrade(plan, Reason.PROGRESS_DEADLINE, why)
+        why = f"cannot roll {router_names(off)} back to revision {stable}, which has nothing available"
+        advice = "" if is_served else f"; use promote --full to send traffic to revision {current}"
+        _degrade(plan, Reason.PROGRESS_DEADLINE, why + advice, needs_operator=True)
         return
     message = f"rolling traffic back to revision {stable} before starting revision {current}"
+    if is_served:
+        message = (
+            f"waiting for the stable revision {stable} to take the traffic back; "
+            f"revision {current} starts after that, or once revision {stable} has stayed unavailable"
+        )
     _keep_progressing(plan, message, working=False)
 
 
@@ -243,13 +262,13 @@ def _routers_that_bypass_gates(plan: Plan, current: RevisionId) -> list[str]:
 def _wait_for_stable(plan: Plan, current: RevisionId, routers: list[str]) -> None:
     """Wait for a restore to bring back the stable revision. Enter Degraded when the progress deadline expires."""
     why = (
-        f"{_NO_START}{current}: no stable revision was found, and {router_names(routers)} would send it live traffic "
-        "before its gates pass; restore the stable revision, or use promote --full to skip the gates"
+        f"cannot start revision {current}: no stable revision was found, and {router_names(routers)} would send it "
+        "live traffic before its gates pass; restore the stable revision, or use promote --full to skip the gates"
     )
     if in_time(plan, plan.record.phase.since, plan.rollout.progress_deadline_seconds):
         _keep_progressing(plan, why, working=False)
     else:
-        _degrade(plan, Reason.PROGRESS_DEADLINE, why)
+        _degrade(plan, Reason.PROGRESS_DEADLINE, why, needs_operator=True)
 
 
 def _wait_for_replicas(plan: Plan, current: RevisionId) -> None:
@@ -322,7 +341,7 @@ def _progress_deadline_passed(plan: Plan) -> None:
         _degrade(plan, Reason.PROGRESS_DEADLINE, why)
 
 
-def _degrade(plan: Plan, reason: Reason, why: str) -> None:
+def _degrade(plan: Plan, reason: Reason, why: str, *, needs_operator: bool = False) -> None:
     """Set the phase to Degraded without failing the attempt, so that it continues once the problem is resolved."""
     phase = plan.record.phase
     if isinstance(phase, Degraded) and phase.reason is reason:
@@ -330,7 +349,8 @@ def _degrade(plan: Plan, reason: Reason, why: str) -> None:
     best = phase.best if isinstance(phase, Progressing) else 0
     progressed_at = phase.progressed_at if isinstance(phase, Progressing) else plan.now
     plan.enter(Degraded(plan.record.current, plan.now, reason, why, why, best, progressed_at))
-    plan.note(str(reason), why=why)
+    plan.remember(findings=Findings(needs_operator=needs_operator))
+    plan.note(EntryKind(reason), why=why)
 
 
 def _promote_if_ready(plan: Plan, current: RevisionId, stable: RevisionId | None, forced: bool) -> None:
@@ -356,13 +376,10 @@ def _promote_if_ready(plan: Plan, current: RevisionId, stable: RevisionId | None
 
 def _start_promoting(plan: Plan, current: RevisionId, stable: RevisionId | None) -> None:
     plan.enter(Promoting(current, plan.now))
-    notes = time_notes(plan)
-    notes += tuple(memory for memory in plan.record.layers if memory.name in DURABLE)
-    plan.remember(layers=tuple(mark for mark in unserved(plan) if mark.on != current))
-    for note in notes:
-        plan.memorize(note)
+    unserved = tuple(revision for revision in plan.record.unserved if revision != current)
+    plan.remember(layers=(), unserved=unserved, freed=None, findings=Findings())  # the rest was about the old routes
     note_dependencies(plan)
-    plan.note(stored_text.PROMOTING, why=f"moving traffic from revision {stable}" if stable else "")
+    plan.note(EntryKind.PROMOTING, stable=stable, why=f"moving traffic from revision {stable}" if stable else "")
 
 
 def _pause(plan: Plan, reason: PauseReason, message: str, gate: str = "", until: datetime | None = None) -> None:
@@ -382,11 +399,11 @@ def _return_to_stable(plan: Plan, stable: RevisionId) -> None:
             plan.enter(Progressing(stable, plan.now))
             return
         plan.enter(Healthy(stable, plan.now))
-        plan.note(stored_text.COMPLETED, why="the declared template is the stable revision")
+        plan.note(EntryKind.COMPLETED, stable=stable, why="the declared template is the stable revision")
         resume_hooks(plan)
     elif in_time(plan, phase.since, plan.rollout.progress_deadline_seconds) and not isinstance(phase, Degraded):
-        why = stranded(plan, stable)
-        plan.set_message(f"rolling traffic back to revision {stable}" + (f"; {why}" if why else ""))
+        plan.set_message(f"rolling traffic back to revision {stable}")
+        report_stranded(plan, stable)
     else:
         incomplete = f"revision {stable} is still not fully available, or does not have all live traffic"
         problem = stranded(plan, stable) or incomplete

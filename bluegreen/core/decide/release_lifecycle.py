@@ -2,29 +2,32 @@
 
 from __future__ import annotations
 
-from attrs import evolve
-
-from bluegreen.core import stored_text
-from bluegreen.core.commands import failed, fast_track_reason
+from bluegreen.core.commands import failed
+from bluegreen.core.decide.advice import frozen_message
 from bluegreen.core.decide.connection_draining import mark_unserved
 from bluegreen.core.decide.decision import Plan
 from bluegreen.core.decide.gates import after_abort_pending
-from bluegreen.core.decide.lost_record import find_stable, has_first_deployment_waiver, has_rival, is_first_deployment
+from bluegreen.core.decide.lost_record import find_stable, has_rival, is_first_deployment
 from bluegreen.core.decide.restrictions import may_be_another_template
 from bluegreen.core.decide.retirement_hooks import close_hooks
 from bluegreen.core.decide.traffic import bring_back, end_all_pending
-from bluegreen.core.notes.retirement import failed_hook, unfinished_hooks, unfit_reason
 from bluegreen.core.record import (
-    RECOVERING,
     Degraded,
+    EntryKind,
     Healthy,
     Paused,
     Progressing,
     Promoting,
     Reason,
     Retained,
+    Rollback,
     Waiver,
+    WaiverKind,
+    is_frozen,
+    requests_full_promotion,
+    waiver_kind,
 )
+from bluegreen.core.retirement import failed_hook, unfinished_hooks, unfit_reason
 from bluegreen.core.spec import OnFailure, RevisionId
 
 
@@ -54,14 +57,13 @@ def _adopt_stable(plan: Plan, template: RevisionId) -> None:
         plan.remember(adopted=True)
     if stable and stable != plan.record.current:  # the attempt itself gives its revision replicas and traffic
         plan.remember(stable=stable)
-        why = f"{stored_text.adopted_revision(stable)}{evidence} and was adopted as stable"
-        plan.note(stored_text.ADOPTED, why=why)
+        plan.note(EntryKind.ADOPTED, stable=stable, why=f"revision {stable} {evidence} and was adopted as stable")
 
 
 def _withdraw_first_deployment(plan: Plan) -> None:
     """Make the gates apply to a first deployment after all, if another revision has appeared since it started."""
     record = plan.record
-    if record.current is None or not has_first_deployment_waiver(plan):
+    if record.current is None or waiver_kind(record) is not WaiverKind.FIRST_DEPLOYMENT:
         return
     is_promoting = isinstance(record.phase, Promoting)
     if record.stable is not None or (not is_promoting and has_rival(plan, record.current)):
@@ -86,8 +88,8 @@ def follow_template(plan: Plan) -> bool:
         request = None
     if template is None or (template == record.current and request is None):
         return True
-    aborted = isinstance(record.phase, Degraded) and record.phase.reason not in RECOVERING | {Reason.FROZEN}
-    if aborted and after_abort_pending(plan) and not (request and request.what == stored_text.PROMOTE_FULL):
+    skips_gates = requests_full_promotion(plan.record)
+    if plan.given_up and after_abort_pending(plan) and not skips_gates:
         return True  # on-abort gates finish before the next attempt starts; traffic is rolled back meanwhile
     if unfinished_hooks(record) and plan.rollout.forced_revision != template:
         return True  # only a forced undo interrupts an afterRetirement hook; any other rollback would be held anyway
@@ -95,8 +97,10 @@ def follow_template(plan: Plan) -> bool:
         _close_attempt(plan, template)
         return False
     waiver = None
-    if template == record.current and request and request.what == stored_text.PROMOTE_FULL:
-        waiver = Waiver(template, record.attempt + 1, request.what, request.by, request.at)
+    if template == record.current and request and skips_gates:
+        waiver = Waiver(
+            template, record.attempt + 1, request.what, request.by, request.at, kind=WaiverKind.PROMOTE_FULL
+        )
     close_hooks(plan, is_retry=template == record.current and failed_hook(record) is not None)
     begin(plan, template, waiver)
     return True
@@ -108,6 +112,7 @@ def _close_attempt(plan: Plan, template: RevisionId) -> None:
     assert stable is not None  # without a stable revision, an attempt is superseded and never closed
     if isinstance(phase, Degraded) and phase.reason is Reason.FROZEN:
         end_all_pending(plan)
+        plan.set_message(frozen_message(phase))
         return
     if isinstance(phase, Promoting | Healthy | Paused):
         plan.enter(Progressing(template, plan.now))
@@ -115,6 +120,8 @@ def _close_attempt(plan: Plan, template: RevisionId) -> None:
         plan.set_message(f"rolling traffic back to revision {stable} before starting revision {template}")
     else:
         plan.set_message(f"cancelling an unconfirmed traffic switch before starting revision {template}")
+    if plan.given_up:
+        plan.found(rollback=Rollback.BLOCKED)
     bring_back(plan, stable)
 
 
@@ -130,9 +137,9 @@ def begin(plan: Plan, revision: RevisionId, waiver: Waiver | None = None) -> Non
     attempt = record.attempt + 1
     stable = record.stable
     if waiver is None and is_first_deployment(plan, revision):
-        waiver = Waiver(revision, attempt, stored_text.FIRST_DEPLOYMENT, "", plan.now)
+        waiver = Waiver(revision, attempt, "first deployment", "", plan.now, kind=WaiverKind.FIRST_DEPLOYMENT)
     elif waiver is None and revision != stable and (why := fast_track(plan, revision)):
-        waiver = Waiver(revision, attempt, why, "", plan.now)
+        waiver = Waiver(revision, attempt, why, "", plan.now, kind=WaiverKind.FAST_TRACK)
     proven = record.proven
     if stable and revision != stable and _ordinal(plan, revision) < _ordinal(plan, stable):
         proven = tuple(other for other in proven if other != stable)  # the stable revision is being undone
@@ -150,11 +157,15 @@ def begin(plan: Plan, revision: RevisionId, waiver: Waiver | None = None) -> Non
         outcomes=(),
         proven=proven,
         dead_since=None,
-        layers=tuple(evolve(layer, off_since=None) for layer in record.layers),
+        interrupted=False,
     )
+    plan.reset_router_deadlines()
     mark_unserved(plan, revision)
-    why = "" if waiver is None else fast_track_reason(plan.record) or f"gates skipped: {waiver.why}"
-    plan.note(stored_text.STARTED, by=waiver.by if waiver else "", why=why)
+    if waiver is None:
+        plan.note(EntryKind.STARTED)
+    else:
+        why = waiver.why if waiver.kind is WaiverKind.FAST_TRACK else f"gates skipped: {waiver.why}"
+        plan.note(EntryKind.STARTED, by=waiver.by, why=why, waiver=waiver.kind)
 
 
 def _accept_frozen(plan: Plan, revision: RevisionId) -> None:
@@ -164,11 +175,10 @@ def _accept_frozen(plan: Plan, revision: RevisionId) -> None:
     become stable, the new attempt would roll that traffic back, which the policy forbids.
     """
     record = plan.record
-    frozen = isinstance(record.phase, Degraded) and record.phase.reason is Reason.FROZEN
-    if frozen and revision not in (record.current, record.stable) and record.current:
+    if is_frozen(record) and revision not in (record.current, record.stable) and record.current:
         plan.remember(stable=record.current, previous=record.stable)
         why = f"the failed revision still had the live traffic (onFailure: freeze) when revision {revision} started"
-        plan.note(stored_text.ACCEPTED, why=why)
+        plan.note(EntryKind.ACCEPTED, why=why)
 
 
 _SKIPPED = "gates and hooks are skipped"
@@ -198,10 +208,10 @@ def fast_track(plan: Plan, revision: RevisionId) -> str:
         return ""
     kept = next((entry for entry in record.retained if entry.revision == revision), None)
     if state.replicas and kept is not None and _within_delay(plan, kept, is_older=ordinal < stable_ordinal):
-        return f"{stored_text.FAST_TRACK}: the revision served before and is still running; {_SKIPPED}"
+        return f"fast track: the revision served before and is still running; {_SKIPPED}"
     between = sum(ordinal < other.ordinal < stable_ordinal for other in plan.revisions.values())
     if window is not None and ordinal < stable_ordinal and between < window:
-        return f"{stored_text.FAST_TRACK}: the revision is within the rollback window of {window}; {_SKIPPED}"
+        return f"fast track: the revision is within the rollback window of {window}; {_SKIPPED}"
     return ""
 
 
@@ -239,10 +249,11 @@ def fail(plan: Plan, reason: Reason, why: str, *, may_freeze: bool = False) -> N
             plan.remember(stable=plan.record.previous, previous=None)
         plan.record = plan.record.ended_runs(plan.now, why)
         plan.enter(Degraded(plan.record.current, plan.now, Reason.FROZEN, why))
-        plan.note(stored_text.FROZEN, why=why)
+        plan.note(EntryKind.FROZEN, why=why)
         return
     plan.record = failed(plan.record, reason, why, plan.now)
-    plan.note(stored_text.ABORTED, why=why)
+    plan.found(rollback=Rollback.REQUESTED)
+    plan.note(EntryKind.ABORTED, why=why)
 
 
 def complete(plan: Plan) -> None:
@@ -263,4 +274,4 @@ def complete(plan: Plan) -> None:
         dead_since=None,
     )
     plan.record = plan.record.ended_runs(plan.now, "the attempt completed")
-    plan.note(stored_text.COMPLETED)
+    plan.note(EntryKind.COMPLETED)

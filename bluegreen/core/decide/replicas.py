@@ -14,7 +14,7 @@ from bluegreen.core.decide.preview_route import in_use
 from bluegreen.core.decide.timekeeping import backend_confirms
 from bluegreen.core.decide.traffic import all_followed, followed, is_reconfirming
 from bluegreen.core.history import without_forgotten
-from bluegreen.core.record import Degraded, Healthy, Promoting, Reason, Retained
+from bluegreen.core.record import Healthy, Promoting, Retained, is_frozen
 from bluegreen.core.snapshot import Everything, RevisionState, Target
 from bluegreen.core.spec import RevisionId
 
@@ -79,7 +79,7 @@ def _window_open(plan: Plan) -> bool:
         return False
     if record.stable is None:
         return plan.given_up and all(state is not None for _, state in plan.layers)
-    if isinstance(record.phase, Degraded) and record.phase.reason is Reason.FROZEN:
+    if is_frozen(record):
         return False
     return all_followed(plan, record.stable)
 

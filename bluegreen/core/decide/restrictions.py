@@ -7,36 +7,25 @@ was undone and is newer than the stable one, or may be another template with the
 
 from __future__ import annotations
 
+from datetime import datetime
+
 from attrs import evolve
 
-from bluegreen.core import stored_text
-from bluegreen.core.commands import fast_track_reason
 from bluegreen.core.decide.decision import Plan
 from bluegreen.core.decide.images import revision_images
+from bluegreen.core.gate_names import APPROVER_PREFIX, WINDOW_GATE
+from bluegreen.core.gate_order import window_name
 from bluegreen.core.gates import Gate
-from bluegreen.core.notes import NEEDED_VERSIONS, PROMOTED_AFTER, UNFIT, as_note, read_note
-from bluegreen.core.notes.retirement import unfit_reason
-from bluegreen.core.record import Approval, Record
+from bluegreen.core.history import last_result
+from bluegreen.core.python_gates import StandInGate
+from bluegreen.core.record import Approval, ApprovalKind, DependencyNeed, EntryKind, Record, WaiverKind, waiver_kind
 from bluegreen.core.restrictions.approvals import ApprovalGate
 from bluegreen.core.restrictions.dependencies import DependencyGate, dependency_gates, older_dependencies
 from bluegreen.core.restrictions.windows import WindowGate
-from bluegreen.core.snapshot import DependencyState
+from bluegreen.core.retirement import unfit_mark, unfit_reason
+from bluegreen.core.snapshot import DependencyState, Snapshot
 from bluegreen.core.spec import ApprovalRule, RevisionId, Rollout
 from bluegreen.core.spec.restriction_check import APPROVERS_MAX
-
-
-def declared_restrictions(rollout: Rollout) -> tuple[Gate, ...]:
-    """Return the restrictions that the rollout's policy declares, without their inputs."""
-    policy = rollout.policy
-    approvals = (ApprovalGate(rule) for rule in policy.approvals if rule.gate != stored_text.WINDOW_GATE)
-    windows = [WindowGate(policy.windows, name=window_name(rollout))] if policy.windows else []
-    return (*approvals, *dependency_gates(rollout), *windows)
-
-
-def window_name(rollout: Rollout) -> str:
-    """Return the name of the window gate. A custom gate that is named `window` keeps its name."""
-    is_taken = any(gate.name == stored_text.WINDOW_GATE for gate in rollout.gates)
-    return "calendar/window" if is_taken else stored_text.WINDOW_GATE
 
 
 def restrictions(plan: Plan) -> tuple[Gate, ...]:
@@ -46,16 +35,29 @@ def restrictions(plan: Plan) -> tuple[Gate, ...]:
     # A gate that has started is also kept when its calendar is deleted, so that it passes and is not left pending.
     has_window = policy.windows or plan.snapshot.calendars or any(memory.gate == name for memory in plan.record.gates)
     # The controller supplies such a gate while it cannot read the policy's `after`.
-    stand_ins = [gate for gate in plan.rollout.gates if getattr(gate, "_replaces_after", False)]
-    if not (policy.approvals or policy.after or has_window or stand_ins) or fast_track_reason(plan.record):
+    stand_ins = [gate for gate in plan.rollout.gates if isinstance(gate, StandInGate) and gate.replaces_after]
+    if not (policy.approvals or policy.after or has_window or stand_ins):
+        return ()
+    if waiver_kind(plan.record) is WaiverKind.FAST_TRACK:
         return ()
     approvals = {rule.gate: _approval_gate(plan, rule) for rule in policy.approvals}
-    override = approvals.pop(stored_text.WINDOW_GATE, None)
+    override = approvals.pop(WINDOW_GATE, None)
     exemption = _rollback_exemption(plan) or _outage_exemption(plan)
     window = WindowGate(policy.windows, plan.snapshot.calendars, override, exemption, name)
     dependencies = dependency_gates(plan.rollout, plan.snapshot, _rollback_exemption(plan))
     stand_ins = [] if _rollback_exemption(plan) else stand_ins
     return (*approvals.values(), *dependencies, *stand_ins, *([window] if has_window else ()))
+
+
+def closed_window(rollout: Rollout, record: Record, snapshot: Snapshot, now: datetime) -> str:
+    """Return why a freeze or a release window would hold the promotion now, or "" if none would."""
+    for gate in restrictions(Plan.of(rollout, record, snapshot, now)):
+        if isinstance(gate, WindowGate) and not gate.exemption:
+            own = gate.override
+            is_overridden = len(own.approvals) >= own.rule.min_approvals if own else record.approved(gate.name)
+            if not is_overridden and (waiting := gate.waiting(now)):
+                return waiting.reason
+    return ""
 
 
 def needs_verified_approval(gate: Gate) -> bool:
@@ -79,29 +81,33 @@ def note_decisions(plan: Plan) -> None:
             return
         _note_withdrawals(plan, gate)
         _note_approvals(plan, gate)
-        if gate.rejection and rule.gate != stored_text.WINDOW_GATE:
-            plan.note(f"{stored_text.REJECTED} {rule.gate}", by=gate.rejection.approver, why=gate.rejection.reason)
+        if gate.rejection and rule.gate != WINDOW_GATE:
+            plan.note(EntryKind.REJECTED, gate=rule.gate, by=gate.rejection.approver, why=gate.rejection.reason)
 
 
 def _note_withdrawals(plan: Plan, gate: ApprovalGate) -> None:
     counted = {approval.approver for approval in gate.approvals}
     for entry in _approver_entries(plan, gate.rule):
-        if not entry.again and entry.by not in counted:
-            _replace_entry(plan, entry, evolve(entry, again=True))
+        if entry.kind is ApprovalKind.VERIFIED and entry.by not in counted:
+            _replace_entry(plan, entry, evolve(entry, again=True, kind=ApprovalKind.WITHDRAWN))
             why = f"the approval of {entry.by} was deleted or is now ignored"  # who caused that is unknown
-            plan.note(f"{stored_text.WITHDRAWN} {gate.rule.gate}", why=why)
+            plan.note(EntryKind.WITHDRAWN, gate=gate.rule.gate, why=why)
 
 
 def _note_approvals(plan: Plan, gate: ApprovalGate) -> None:
     record = plan.record
     assert record.current is not None  # every attempt has a revision
-    name = stored_text.APPROVER_PREFIX + gate.rule.gate
-    known = {entry.by for entry in _approver_entries(plan, gate.rule) if not entry.again}
+    name = APPROVER_PREFIX + gate.rule.gate
+    known = {entry.by for entry in _approver_entries(plan, gate.rule) if entry.kind is ApprovalKind.VERIFIED}
     new = [approval for approval in gate.approvals if approval.approver not in known]
     for approval in new[: max(APPROVERS_MAX - len(known), 0)]:
-        withdrawn = next((entry for entry in _approver_entries(plan, gate.rule) if entry.again), None)
-        _replace_entry(plan, withdrawn, Approval(name, record.current, record.attempt, approval.approver, plan.now))
-        plan.note(f"{stored_text.APPROVED} {gate.rule.gate}", by=approval.approver, why=approval.reason)
+        entries = _approver_entries(plan, gate.rule)
+        withdrawn = next((entry for entry in entries if entry.kind is ApprovalKind.WITHDRAWN), None)
+        verified = Approval(
+            name, record.current, record.attempt, approval.approver, plan.now, kind=ApprovalKind.VERIFIED
+        )
+        _replace_entry(plan, withdrawn, verified)
+        plan.note(EntryKind.APPROVED, gate=gate.rule.gate, by=approval.approver, why=approval.reason)
 
 
 def _replace_entry(plan: Plan, old: Approval | None, new: Approval) -> None:
@@ -114,19 +120,22 @@ def note_dependencies(plan: Plan) -> None:
     A rollback keeps what was stored for its revision, because the policy may still be that of a later one.
     """
     gates = [gate for gate in restrictions(plan) if isinstance(gate, DependencyGate)]
-    if fast_track_reason(plan.record) or any(gate.exemption for gate in gates):
+    record = plan.record
+    assert record.current is not None  # every attempt has a revision
+    if waiver_kind(record) is WaiverKind.FAST_TRACK or any(gate.exemption for gate in gates):
         return
-    revisions = {gate.name: gate.state.revision or "" for gate in gates if isinstance(gate.state, DependencyState)}
-    versions = {gate.name: gate.dependency.version for gate in gates if gate.dependency.version}
-    for name, needs in ((PROMOTED_AFTER, revisions), (NEEDED_VERSIONS, versions)):
-        content = {**read_note(plan.record, name), str(plan.record.current): needs}
-        plan.memorize(as_note(name, {key: value for key, value in content.items() if value and key in plan.revisions}))
+    needs = [need for need in record.needs if need.revision != record.current and need.revision in plan.revisions]
+    for gate in gates:
+        served = gate.state.revision if isinstance(gate.state, DependencyState) else None
+        needs.append(DependencyNeed(record.current, gate.name, served or "", gate.dependency.version))
+    plan.remember(needs=tuple(sorted(needs, key=lambda need: (need.revision, need.gate))))
 
 
 def report_dependencies(plan: Plan) -> None:
     """Add a warning to the status message for each dependency that is older than a live revision needs."""
-    for warning in older_dependencies(plan.rollout, plan.record, plan.snapshot):
+    for need, warning in older_dependencies(plan.rollout, plan.record, plan.snapshot).items():
         plan.add_message(warning)
+        plan.found(unmet_needs=(*plan.findings.unmet_needs, need))
 
 
 def why_unfit(plan: Plan) -> str:
@@ -135,14 +144,13 @@ def why_unfit(plan: Plan) -> str:
     That also applies to a new revision with the images of an unfit one, unless they have served since the hook.
     """
     record = plan.record
-    marks = read_note(record, UNFIT)
-    if not marks or record.current in (*marks, *record.proven):
+    if not record.unfit or unfit_mark(record, record.current) or record.current in record.proven:
         return unfit_reason(record, record.current)
     images = revision_images(plan, record.current)
-    for revision, cause in marks.items():
-        known_good = [revision_images(plan, good) for good in (RevisionId(cause.get("revision", "")), record.stable)]
-        if images and images == revision_images(plan, RevisionId(revision)) and images not in known_good:
-            return f"{unfit_reason(record, RevisionId(revision))}, and revision {record.current} has the same images"
+    for mark in record.unfit:
+        known_good = [revision_images(plan, good) for good in (mark.later_revision, record.stable)]
+        if images and images == revision_images(plan, mark.revision) and images not in known_good:
+            return f"{unfit_reason(record, mark.revision)}, and revision {record.current} has the same images"
     return ""
 
 
@@ -168,7 +176,7 @@ def _approval_gate(plan: Plan, rule: ApprovalRule) -> ApprovalGate:
 
 
 def _approver_entries(plan: Plan, rule: ApprovalRule) -> list[Approval]:
-    return [entry for entry in plan.record.approvals if entry.gate == stored_text.APPROVER_PREFIX + rule.gate]
+    return [entry for entry in plan.record.approvals if entry.gate == APPROVER_PREFIX + rule.gate]
 
 
 def _rollback_exemption(plan: Plan) -> str:
@@ -186,29 +194,16 @@ def _returns_to_unproven(plan: Plan) -> bool:
     result = last_result(record)
     current = plan.revisions.get(record.current) if record.current else None
     stable = plan.revisions.get(record.stable) if record.stable else None
-    if result == stored_text.ADOPTED and not plan.rollout.policy.approvals:
+    if result is EntryKind.ADOPTED and not plan.rollout.policy.approvals:
         return True
     is_older = current is not None and stable is not None and current.ordinal < stable.ordinal
-    return is_older and result in (stored_text.ADOPTED, stored_text.COMPLETED)
-
-
-def last_result(record: Record) -> str:
-    """Return how the current revision's last release ended, such as `Completed` or `Adopted`, or "" if unknown."""
-    results = (stored_text.COMPLETED, stored_text.ABORTED, stored_text.FROZEN)
-    adopted = stored_text.adopted_revision(record.current)
-    for entry in reversed(record.history):
-        if entry.what == stored_text.ADOPTED and entry.why.startswith(adopted):
-            return entry.what
-        if entry.revision == record.current and entry.what in results:
-            return entry.what
-    return ""
+    return is_older and result in (EntryKind.ADOPTED, EntryKind.COMPLETED)
 
 
 def _outage_exemption(plan: Plan) -> str:
     """Return why no window holds this `promote --full`, or ""."""
-    waiver = plan.record.waived()
     stable = plan.record.stable
     is_down = stable is not None and plan.workloads is not None and not plan.available(stable)
-    if waiver and waiver.why == stored_text.PROMOTE_FULL and is_down:
-        return f"not required for promote --full, because revision {stable} {stored_text.NOTHING_AVAILABLE}"
+    if waiver_kind(plan.record) is WaiverKind.PROMOTE_FULL and is_down:
+        return f"not required for promote --full, because revision {stable} has nothing available"
     return ""

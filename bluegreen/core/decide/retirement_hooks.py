@@ -9,15 +9,18 @@ from __future__ import annotations
 from collections.abc import Mapping
 from datetime import timedelta
 
-from bluegreen.core import stored_text
+from attrs import evolve
+
 from bluegreen.core.decide.decision import Plan
-from bluegreen.core.decide.gate_order import gates_of
 from bluegreen.core.decide.gates import ask, cancel_unwanted, waiting_message
 from bluegreen.core.decide.restrictions import why_unfit
 from bluegreen.core.decide.traffic import all_followed
+from bluegreen.core.gate_names import UNFIT_GATE
+from bluegreen.core.gate_order import gates_of
 from bluegreen.core.gates import HookGate, No, Stage
-from bluegreen.core.notes import DUE_HOOKS, UNFIT, as_note, read_note
-from bluegreen.core.notes.retirement import (
+from bluegreen.core.record import DueHook, DueHooks, EntryKind, Healthy, UnfitMark
+from bluegreen.core.restrictions.removed_hook import RemovedHookGate
+from bluegreen.core.retirement import (
     GATE_PREFIX,
     declared_hooks,
     digest,
@@ -25,13 +28,11 @@ from bluegreen.core.notes.retirement import (
     failed_hook,
     has_pending_hooks,
     is_hook_running,
-    release_of,
     scheduled,
     unfinished_hooks,
+    unfit_mark,
     unfit_reason,
 )
-from bluegreen.core.record import Healthy
-from bluegreen.core.restrictions.removed_hook import RemovedHookGate
 from bluegreen.core.spec import Hook
 
 TERMINATION_POLL_S = 2
@@ -45,21 +46,20 @@ def schedule_hooks(plan: Plan) -> None:
     record = plan.record
     hooks = declared_hooks(plan.rollout)
     newest = max(plan.revisions.values(), key=lambda state: state.ordinal, default=None)
-    was_unfit = any(memory.gate == stored_text.UNFIT_GATE for memory in record.gates)
+    was_unfit = any(memory.gate == UNFIT_GATE for memory in record.gates)
     is_rollback = newest is None or newest.id != record.current or was_unfit
-    unfit = read_note(record, UNFIT)
-    plan.memorize(as_note(UNFIT, {revision: cause for revision, cause in unfit.items() if revision != record.current}))
+    plan.remember(unfit=tuple(mark for mark in record.unfit if mark.revision != record.current))
     _store_due(plan, {} if is_rollback else hooks)
     if hooks and is_rollback:
         why = "afterRetirement hooks do not run for an earlier revision, because it may need what they remove"
-        plan.note(f"{stored_text.SKIPPED} {', '.join(hooks)}", why=why)
+        plan.note(EntryKind.SKIPPED, what=f"{EntryKind.SKIPPED} {', '.join(hooks)}", why=why)
 
 
 def _store_due(plan: Plan, hooks: Mapping[str, Hook]) -> None:
-    digests = {name: digest(hook) for name, hook in hooks.items()}
-    deadlines = {name: str(hook.deadline_seconds) for name, hook in hooks.items()}
-    content = {"release": release_of(plan.record), "digests": digests, "deadlines": deadlines}
-    plan.memorize(as_note(DUE_HOOKS, content if hooks else {}))
+    record = plan.record
+    assert record.current is not None  # only a release has hooks
+    due = tuple(DueHook(name, digest(hooks[name]), hooks[name].deadline_seconds) for name in sorted(hooks))
+    plan.remember(due_hooks=DueHooks(record.current, record.attempt, due) if due else None)
 
 
 def close_hooks(plan: Plan, *, is_retry: bool) -> None:
@@ -69,22 +69,22 @@ def close_hooks(plan: Plan, *, is_retry: bool) -> None:
     """
     record = plan.record
     for name in unfinished_hooks(record):
-        plan.note(stored_text.GATE_PREFIX + name + stored_text.GATE_FAILED_SUFFIX, why="cancelled by undo --force")
+        plan.note(EntryKind.GATE_FAILED, gate=name, why="cancelled by undo --force")
+    if (due := record.due_hooks) is None:
+        return
     passed = {memory.gate for memory in record.gates if memory.answer == "yes"}
-    note = read_note(record, DUE_HOOKS)
-    digests = note.get("digests", {})
-    left = {name: digests[name] for name in digests if name not in passed and not record.approved(name)}
+    left = {hook.gate: hook for hook in due.hooks if hook.gate not in passed and not record.approved(hook.gate)}
     if is_retry:
         _store_due(plan, {name: hook for name, hook in declared_hooks(plan.rollout).items() if name in left})
     else:
-        plan.memorize(as_note(DUE_HOOKS, {**note, "digests": left} if left else {}))
+        plan.remember(due_hooks=evolve(due, hooks=tuple(left.values())) if left else None)
 
 
 def resume_hooks(plan: Plan) -> None:
     """Make the hooks of the stable revision due again, now that a later attempt has ended without replacing it."""
-    note = read_note(plan.record, DUE_HOOKS)
-    if note.get("release", {}).get("revision") == plan.record.current:
-        plan.memorize(as_note(DUE_HOOKS, {**note, "release": release_of(plan.record)}))
+    due = plan.record.due_hooks
+    if due is not None and due.revision == plan.record.current:
+        plan.remember(due_hooks=evolve(due, attempt=plan.record.attempt))
 
 
 def run_retirement_hooks(plan: Plan) -> None:
@@ -113,19 +113,19 @@ def _advance(plan: Plan) -> None:
         plan.add_message(f"hook {next(iter(due))} waits until only the stable revision is running")
         return
     declared = gates_of(plan.rollout, Stage.POST_RETIREMENT, with_missing=True)
-    deadlines = read_note(plan.record, DUE_HOOKS).get("deadlines", {})
+    stored = scheduled(plan.record)
     unfinished = unfinished_hooks(plan.record)
     is_reverted = plan.workloads is not None and bool(unfit_reason(plan.record, plan.workloads.template))
     gates = (
         *(gate for gate in declared if not isinstance(gate, HookGate)),
-        *(RemovedHookGate(name, int(deadlines[name])) for name in unfinished if name not in due),
+        *(RemovedHookGate(name, stored[name].deadline_seconds) for name in unfinished if name not in due),
         *(HookGate(hook) for name, hook in due.items() if name in unfinished or not is_reverted),
     )
     if (waiting := ask(plan, Stage.POST_RETIREMENT, gates)) is None:
         return
     gate, answer = waiting
     if isinstance(answer, No):
-        plan.note(stored_text.GATE_PREFIX + gate.name + stored_text.GATE_FAILED_SUFFIX, why=answer.reason)
+        plan.note(EntryKind.GATE_FAILED, gate=gate.name, why=answer.reason)
         return
     plan.add_message(waiting_message(gate, answer.reason))
     if is_hook_running(plan.record):
@@ -155,12 +155,10 @@ def _only_stable_remains(plan: Plan) -> bool:
 def _mark_unfit(plan: Plan, hook: str) -> None:
     """Mark every older revision as unfit. One that is already marked keeps its first cause."""
     current = plan.record.current
-    if current not in plan.revisions:
+    if current is None or current not in plan.revisions:
         return
-    known = read_note(plan.record, UNFIT)
-    cause = {"hook": hook, "revision": str(current)}
-    older = (state.id for state in plan.revisions.values() if state.ordinal < plan.revisions[current].ordinal)
-    plan.memorize(as_note(UNFIT, {revision: known.get(revision, cause) for revision in older}))
+    older = sorted(state.id for state in plan.revisions.values() if state.ordinal < plan.revisions[current].ordinal)
+    plan.remember(unfit=tuple(unfit_mark(plan.record, old) or UnfitMark(old, hook, current) for old in older))
 
 
 def report_unfit(plan: Plan) -> None:

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from attrs import evolve
 
-from bluegreen.core import stored_text
 from bluegreen.core.decide.decision import Plan
-from bluegreen.core.decide.gates import gates_of
+from bluegreen.core.gate_order import gates_of
 from bluegreen.core.gates import Stage
 from bluegreen.core.record import GateMemory
 from bluegreen.core.spec.check import POST_ANALYSIS, PRE_ANALYSIS
 
+SUSPENDED = "suspended because spec.replicas was set to 0"
 _ANALYSES = {Stage.PRE_PROMOTION: PRE_ANALYSIS, Stage.POST_PROMOTION: POST_ANALYSIS}
 
 
@@ -26,14 +26,14 @@ def suspend_analysis(plan: Plan, stage: Stage) -> None:
     run = memory.run
     if run is not None and run.phase.is_terminal and run.again >= record.asked_again(name):
         return
-    suspended = evolve(memory, why=stored_text.SUSPENDED, run=run and run.ended(plan.now, stored_text.SUSPENDED))
+    if run is not None and not run.phase.is_terminal:
+        run = evolve(run.ended(plan.now, SUSPENDED), suspended=True)
+    suspended = evolve(memory, why=SUSPENDED, run=run, suspended=True)
     plan.remember(gates=(*(other for other in record.gates if other.gate != name), suspended))
 
 
 def resume_analysis(plan: Plan) -> None:
     """Let a suspended analysis be evaluated again. Its gate then starts a new run."""
     gates = plan.record.gates
-    if any(memory.why == stored_text.SUSPENDED for memory in gates):
-        plan.remember(
-            gates=tuple(evolve(gate, why="") if gate.why == stored_text.SUSPENDED else gate for gate in gates)
-        )
+    if any(memory.suspended for memory in gates):
+        plan.remember(gates=tuple(evolve(gate, why="", suspended=False) if gate.suspended else gate for gate in gates))

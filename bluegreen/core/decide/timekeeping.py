@@ -6,10 +6,6 @@ A new engine cannot tell a long gap from a wrong clock. Two kinds of notes in th
 - For each scale-down timer: the reading of the backend's own clock when the timer was already running.
 
 A note only ever shortens the wait that follows a restart. If it is lost, an engine relies on its own uptime.
-
-Notes are stored as `LayerMemory` entries, which every released version can read. `converged_at` is the start of the
-timer that the note belongs to. `on` holds whole microseconds as text, because timestamps in the future are clamped: two
-engines with different clocks would then count the same interval again and again.
 """
 
 from __future__ import annotations
@@ -18,16 +14,12 @@ from datetime import datetime, timedelta
 from typing import Final
 
 from bluegreen.core.decide.decision import Plan
-from bluegreen.core.record import LayerMemory, Progressing, Promoting, Retained, elapsed
+from bluegreen.core.record import DeadlineTime, Progressing, Promoting, Retained, TimerStart, elapsed
 from bluegreen.core.snapshot import Observed
-from bluegreen.core.spec import RevisionId
 
-TIME_NOTE: Final = "time/"
-"""Name prefix of the `LayerMemory` entries that hold the notes."""
-_DEADLINE: Final = f"{TIME_NOTE}deadline"
 _SECOND: Final = 1_000_000
 """One second in microseconds, the unit of all integers in this module."""
-_DIGITS_MAX: Final = 18
+_CLOCK_MAX: Final = 10**18
 _UPTIME_PER_SAVE: Final = 4
 """Observed time is saved whenever the engine's uptime has grown by a quarter, and at most once per second.
 
@@ -52,16 +44,11 @@ def in_time(plan: Plan, since: datetime, seconds: float) -> bool:
 def backend_confirms(plan: Plan, entry: Retained, seconds: float) -> bool:
     """Return True if the backend's own clock shows that the scale-down timer of `entry` has run for `seconds`."""
     reading = _backend_clock(plan)
-    started = _numbers(plan, _timer_name(entry), entry.since)
-    if reading is None or len(started) != 1:
+    start = _timer_start(plan, entry)
+    if reading is None or start is None:
         return False
-    left_s = seconds - (reading - started[0]) / _SECOND
+    left_s = seconds - (reading - start.clock_us) / _SECOND
     return left_s <= 0 or plan.passed(plan.now, max(left_s, 1))
-
-
-def time_notes(plan: Plan) -> tuple[LayerMemory, ...]:
-    """Return the record's notes about elapsed time."""
-    return tuple(memory for memory in plan.record.layers if memory.name.startswith(TIME_NOTE))
 
 
 def update_time_notes(plan: Plan, *, saving: bool) -> None:
@@ -75,9 +62,11 @@ def update_time_notes(plan: Plan, *, saving: bool) -> None:
     if not saving:
         return
     timers = [entry for entry in plan.record.retained if entry.since is not None and entry.delay_s is not None]
-    needed = {*map(_timer_name, timers), *([_DEADLINE] if has_deadline else [])}
-    if outdated := [note for note in time_notes(plan) if note.name not in needed]:
-        plan.remember(layers=tuple(memory for memory in plan.record.layers if memory not in outdated))
+    running = {entry.revision for entry in timers}
+    plan.remember(
+        deadline_time=plan.record.deadline_time if has_deadline else None,
+        timer_starts=tuple(start for start in plan.record.timer_starts if start.revision in running),
+    )
     if not plan.pending_layers():  # a switch must be decided alike from a cache, which has no clock
         for entry in timers:
             _note_backend_clock(plan, entry)
@@ -88,16 +77,17 @@ def _observed(plan: Plan, since: datetime) -> tuple[int, int]:
 
     Both are microseconds, and the second counts from `since`.
     """
-    numbers = _numbers(plan, _DEADLINE, since)
-    observed, saved_until = numbers if len(numbers) == 2 else (0, 0)
-    return observed, max(saved_until, _between(since, plan.snapshot.running_since))
+    saved = plan.record.deadline_time
+    if saved is None or saved.since != since:  # the note belongs to another deadline
+        saved = DeadlineTime(since, 0, 0)
+    return saved.observed_us, max(saved.until_us, _between(since, plan.snapshot.running_since))
 
 
 def _note_observed_time(plan: Plan, since: datetime, saving: bool) -> None:
     observed, unsaved_from = _observed(plan, since)
     now = _between(since, plan.now)
     if now > unsaved_from and (saving or now >= _next_save(plan, since, unsaved_from)):
-        _write(plan, _DEADLINE, since, observed + now - unsaved_from, now)
+        plan.remember(deadline_time=DeadlineTime(since, observed + now - unsaved_from, now))
         unsaved_from = now
     plan.passed(since, _next_save(plan, since, unsaved_from) / _SECOND)  # schedules the next save
 
@@ -111,34 +101,26 @@ def _note_backend_clock(plan: Plan, entry: Retained) -> None:
     """Note the backend's clock for a scale-down timer, unless it has a note and that clock was not reset since."""
     reading = _backend_clock(plan)
     seen = plan.snapshot.workloads
-    if reading is None or not isinstance(seen, Observed):
+    if reading is None or entry.since is None or not isinstance(seen, Observed):
         return
     reading += _between(seen.started_at, plan.now)  # traffic may have left while the routers were still being read
-    started = _numbers(plan, _timer_name(entry), entry.since)
-    if len(started) != 1 or started[0] > reading:
-        _write(plan, _timer_name(entry), entry.since, reading)
+    start = _timer_start(plan, entry)
+    if start is None or start.clock_us > reading:
+        others = (other for other in plan.record.timer_starts if other.revision != entry.revision)
+        starts = (*others, TimerStart(entry.revision, entry.since, reading))
+        plan.remember(timer_starts=tuple(sorted(starts, key=lambda start: start.revision)))
 
 
 def _backend_clock(plan: Plan) -> int | None:
     clock_s = plan.workloads.clock_s if plan.workloads else None
-    return round(clock_s * _SECOND) if clock_s is not None and 0 <= clock_s * _SECOND < 10**_DIGITS_MAX else None
+    return round(clock_s * _SECOND) if clock_s is not None and 0 <= clock_s * _SECOND < _CLOCK_MAX else None
 
 
-def _timer_name(entry: Retained) -> str:
-    return f"{TIME_NOTE}retained/{entry.revision}"
+def _timer_start(plan: Plan, entry: Retained) -> TimerStart | None:
+    """Return the note of this scale-down timer. One from before the timer was reset does not count."""
+    starts = plan.record.timer_starts
+    return next((start for start in starts if (start.revision, start.since) == (entry.revision, entry.since)), None)
 
 
 def _between(earlier: datetime, later: datetime) -> int:
     return elapsed(earlier, later) // timedelta.resolution
-
-
-def _numbers(plan: Plan, name: str, since: datetime | None) -> list[int]:
-    """Return the numbers in a note, or none if the note is missing, is damaged or belongs to another timer."""
-    note = plan.record.layer(name)
-    words = note.on.split() if note.on and note.converged_at == since else []
-    is_valid = all(word.isdecimal() and len(word) <= _DIGITS_MAX for word in words)
-    return [int(word) for word in words] if is_valid else []
-
-
-def _write(plan: Plan, name: str, since: datetime | None, *numbers: int) -> None:
-    plan.memorize(LayerMemory(name, on=RevisionId(" ".join(map(str, numbers))), converged_at=since))

@@ -2,12 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-
 from attrs import evolve
 
-from bluegreen.core import stored_text
-from bluegreen.core.actions import Point
+from bluegreen.core.actions import Point, router_names
 from bluegreen.core.decide.connection_draining import settle_seconds, unmark_unserved
 from bluegreen.core.decide.decision import Plan
 from bluegreen.core.record import LayerMemory, elapsed
@@ -22,12 +19,6 @@ HEAL_LIMIT_S = 60
 """Maximum backoff, in seconds, before reverting repeated external edits of a router."""
 RECONFIRM_S = 10
 """Seconds that a new engine's probe may take to confirm an already confirmed route, before timers are reset."""
-
-
-def router_names(names: Iterable[str]) -> str:
-    """Format router names for a message: "router edge" or "routers edge, service"."""
-    listed = list(names)
-    return f"{'router' if len(listed) == 1 else 'routers'} {', '.join(listed)}"
 
 
 def settle_writes(plan: Plan) -> None:
@@ -152,7 +143,7 @@ def stranded(plan: Plan, stable: RevisionId) -> str:
     off = [name for name, state in plan.layers if state is not None and state.active != stable]
     if not off or plan.workloads is None or plan.available(stable):
         return ""
-    return f"revision {stable} {stored_text.NOTHING_AVAILABLE}, so {router_names(off)} cannot be rolled back to it"
+    return f"revision {stable} has nothing available, so {router_names(off)} cannot be rolled back to it"
 
 
 def bring_back(plan: Plan, target: RevisionId, *, empty_only: bool = False, but: str = "") -> None:

@@ -7,7 +7,7 @@ from typing import ClassVar
 
 from attrs import frozen
 
-from bluegreen.core import stored_text
+from bluegreen.core.gate_names import APPROVAL_GATE_PREFIX
 from bluegreen.core.gates import Answer, CannotSay, No, OnDeadline, Release, Stage, Yes
 from bluegreen.core.record import PauseReason
 from bluegreen.core.snapshot import ApprovalDecision, Unobserved
@@ -34,7 +34,7 @@ class ApprovalGate:
     @property
     def name(self) -> str:
         """The gate's name, such as `approval/business`."""
-        return stored_text.APPROVAL_GATE_PREFIX + self.rule.gate
+        return APPROVAL_GATE_PREFIX + self.rule.gate
 
     @property
     def deadline_seconds(self) -> int | None:
@@ -66,7 +66,7 @@ class ApprovalGate:
         if self.decisions is None:
             return CannotSay("approvals need the Kubernetes controller, because only it can verify who approves")
         if isinstance(self.decisions, Unobserved):
-            return CannotSay(stored_text.CANNOT_COUNT + self.decisions.error)
+            return CannotSay(f"cannot count approvals: {self.decisions.error}")
         if rejection := self.rejection:
             return No(f"rejected by {rejection.approver}" + (f": {rejection.reason}" if rejection.reason else ""))
         approvers = [approval.approver for approval in self.approvals]

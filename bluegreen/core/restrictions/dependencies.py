@@ -12,10 +12,9 @@ from typing import ClassVar
 
 from attrs import frozen
 
-from bluegreen.core import stored_text
+from bluegreen.core.gate_names import AFTER_GATE_PREFIX
 from bluegreen.core.gates import Answer, CannotSay, OnDeadline, Release, Stage, Yes
-from bluegreen.core.notes import NEEDED_VERSIONS, PROMOTED_AFTER, read_note
-from bluegreen.core.record import Degraded, Healthy, Paused, Promoting, Reason, Record
+from bluegreen.core.record import Degraded, Healthy, Paused, Promoting, Reason, Record, UnmetNeed
 from bluegreen.core.snapshot import DependencyState, RevisionState, Snapshot, Unobserved, WorkloadsState
 from bluegreen.core.spec import Dependency, RevisionId, Rollout
 from bluegreen.core.spec.dependencies import VERSION_LABEL, is_at_least
@@ -23,7 +22,7 @@ from bluegreen.core.spec.dependencies import VERSION_LABEL, is_at_least
 
 def gate_name(name: str, namespace: str, own_namespace: str) -> str:
     """Return the name of the gate that waits for a rollout: `after/NAME`, or `after/NAMESPACE/NAME`."""
-    return stored_text.AFTER_GATE_PREFIX + (name if namespace in ("", own_namespace) else f"{namespace}/{name}")
+    return AFTER_GATE_PREFIX + (name if namespace in ("", own_namespace) else f"{namespace}/{name}")
 
 
 def dependency_state(name: str, namespace: str, record: Record | None, workloads: WorkloadsState) -> DependencyState:
@@ -89,7 +88,7 @@ class DependencyGate:
     @property
     def subject(self) -> str:
         """The dependency's name, with its namespace if that is another one."""
-        return self.name.removeprefix(stored_text.AFTER_GATE_PREFIX)
+        return self.name.removeprefix(AFTER_GATE_PREFIX)
 
     def answer(self, release: Release, now: datetime) -> Answer:
         """Pass if the dependency is ready. Otherwise say what it lacks."""
@@ -129,29 +128,29 @@ def dependency_gates(rollout: Rollout, snapshot: Snapshot | None = None, exempti
     return gates
 
 
-def older_dependencies(rollout: Rollout, record: Record, snapshot: Snapshot) -> list[str]:
-    """Return a warning for each dependency that is missing, or older than a live revision of the rollout needs.
+def older_dependencies(rollout: Rollout, record: Record, snapshot: Snapshot) -> dict[UnmetNeed, str]:
+    """Return each dependency that is missing, or older than a live revision of the rollout needs, with a warning.
 
     A revision needs the `version` that was declared when it was promoted. Without one, it needs the revision that the
     dependency served at that time.
     """
-    if not rollout.policy.after:
-        return []
-    revisions = read_note(record, PROMOTED_AFTER)
-    versions = read_note(record, NEEDED_VERSIONS)
-    warnings = list[str]()
-    for gate in dependency_gates(rollout, snapshot):
+    warnings = dict[UnmetNeed, str]()
+    needs = {(need.revision, need.gate): need for need in record.needs if need.served or need.version}
+    for gate in dependency_gates(rollout, snapshot) if needs else ():
+        state = gate.state
         for live in live_revisions(record):
-            revision = revisions.get(live, {}).get(gate.name, "")
-            version = versions.get(live, {}).get(gate.name, "")
-            if not (isinstance(gate.state, DependencyState) and (revision or version)):
+            need = needs.get((live, gate.name))
+            if need is None or not isinstance(state, DependencyState):
                 continue
-            if gate.state.is_missing:
-                warnings.append(f"revision {live} depends on {gate.subject}, which does not exist")
-            elif is_older(gate.state, revision, version):
-                needed = f"version {version} or later" if version else f"revision {revision}"
-                found = f"{gate.subject} serves {_described(gate.state)}"
-                warnings.append(f"revision {live} runs against an older {gate.subject}: it needs {needed}, but {found}")
+            if state.is_missing:
+                warnings[UnmetNeed(live, gate.name)] = (
+                    f"revision {live} depends on {gate.subject}, which does not exist"
+                )
+            elif is_older(state, need.served, need.version):
+                needed = f"version {need.version} or later" if need.version else f"revision {need.served}"
+                found = f"{gate.subject} serves {_described(state)}"
+                warning = f"revision {live} runs against an older {gate.subject}: it needs {needed}, but {found}"
+                warnings[UnmetNeed(live, gate.name, state.revision)] = warning
     return warnings
 
 

@@ -7,8 +7,7 @@ from typing import ClassVar
 
 from attrs import frozen
 
-from bluegreen.core.gates import Answer, CannotSay, No, OnDeadline, Release, Stage, Yes
-from bluegreen.core.stored_text import HOOK_SUCCEEDED
+from bluegreen.core.gates import HOOK_SUCCEEDED, Answer, CannotSay, No, OnDeadline, Release, Stage
 
 
 @frozen
@@ -33,4 +32,4 @@ class RemovedHookGate:
                 f"the hook was removed from the policy while it was running; waiting until {deadline:%H:%M:%S} UTC for "
                 f"its result. If it has finished, declare it again or use approve --gate {self.name}"
             )
-        return No(outcomes[-1].error) if outcomes[-1].error else Yes(HOOK_SUCCEEDED)
+        return No(outcomes[-1].error) if outcomes[-1].error else HOOK_SUCCEEDED

@@ -10,7 +10,7 @@ from typing import ClassVar
 
 from attrs import frozen
 
-from bluegreen.core import stored_text
+from bluegreen.core.gate_names import UNFIT_GATE
 from bluegreen.core.gates import Answer, CannotSay, OnDeadline, Release, Stage, Yes
 from bluegreen.core.record import PauseReason
 
@@ -24,7 +24,7 @@ class UnfitGate:
 
     reason: str
 
-    name: ClassVar[str] = stored_text.UNFIT_GATE
+    name: ClassVar[str] = UNFIT_GATE
     stage: ClassVar[Stage] = Stage.PRE_PREVIEW
     deadline_seconds: ClassVar[int | None] = None
     on_deadline: ClassVar[OnDeadline] = OnDeadline.HOLD

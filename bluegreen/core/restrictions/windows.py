@@ -13,7 +13,7 @@ from zoneinfo import ZoneInfo
 
 from attrs import frozen
 
-from bluegreen.core import stored_text
+from bluegreen.core.gate_names import WINDOW_GATE
 from bluegreen.core.gates import Answer, CannotSay, OnDeadline, Release, Stage, WaitUntil, Yes
 from bluegreen.core.restrictions.approvals import ApprovalGate
 from bluegreen.core.snapshot import Unobserved
@@ -125,6 +125,11 @@ def _starts(window: Window, origin: datetime, *, reverse: bool = False) -> Itera
 
 
 @frozen
+class Opening(WaitUntil):
+    """The answer of a closed window that is known to open at `when`. Another `WaitUntil` only ends the search."""
+
+
+@frozen
 class WindowGate:
     """A gate that passes while promotions are allowed by the policy's `windows` and by all `calendars`.
 
@@ -136,7 +141,7 @@ class WindowGate:
     calendars: tuple[Calendar, ...] | Unobserved = ()
     override: ApprovalGate | None = None
     exemption: str = ""
-    name: str = stored_text.WINDOW_GATE
+    name: str = WINDOW_GATE
 
     stage: ClassVar[Stage] = Stage.PRE_PROMOTION
     must_hold: ClassVar[bool] = True
@@ -166,5 +171,6 @@ class WindowGate:
         message = f"promotion is {closed.reason}"
         if moment is None:
             return CannotSay(f"{message}; no opening is scheduled")
-        outlook = "opens" if is_open else "stays closed at least until"
-        return WaitUntil(moment, f"{message}; the window {outlook} {closed.local_time(moment)}")
+        if is_open:
+            return Opening(moment, f"{message}; the window opens {closed.local_time(moment)}")
+        return WaitUntil(moment, f"{message}; the window stays closed at least until {closed.local_time(moment)}")

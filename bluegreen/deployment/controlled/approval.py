@@ -10,10 +10,10 @@ from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import Forbidden, NotInstalled, Refused
 from bluegreen.backends.kubernetes.client.kinds import ROLLOUT_APPROVAL, Kind
 from bluegreen.core import commands
+from bluegreen.core.gate_names import AFTER_GATE_PREFIX, APPROVAL_GATE_PREFIX, WINDOW_GATE
 from bluegreen.core.history import WHY_MAX
 from bluegreen.core.record import RECOVERING, Degraded, Healthy, Promoting, Record
 from bluegreen.core.spec import ApprovalRule, Rollout
-from bluegreen.core.stored_text import AFTER_GATE_PREFIX, APPROVAL_GATE_PREFIX, WINDOW_GATE
 from bluegreen.deployment.commands import OperatorCommand
 from bluegreen.deployment.controlled.receipt import ApprovalReceipt
 from bluegreen.deployment.controlled.rollout_object import RolloutObject, server_message

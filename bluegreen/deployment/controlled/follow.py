@@ -9,8 +9,8 @@ from typing import Final
 from bluegreen.controller.status.conditions import INVALID_SPEC
 from bluegreen.controller.status.parser import conditions_in, status_in
 from bluegreen.core import stored_text
-from bluegreen.core.notes.retirement import has_pending_hooks, is_hook_running, scheduled
 from bluegreen.core.record import RECOVERING, Degraded, Healthy, Paused, Promoting, Reason, Record
+from bluegreen.core.retirement import has_pending_hooks, is_hook_running, scheduled
 from bluegreen.core.spec import HookPoint
 from bluegreen.deployment import hand_over
 from bluegreen.deployment.controlled.receipt import Receipt

@@ -10,12 +10,12 @@ from attrs import frozen
 
 from bluegreen.backends.kubernetes.client.errors import Forbidden, NotFound
 from bluegreen.backends.kubernetes.client.kinds import ROLLOUT_APPROVAL
-from bluegreen.controller.status.client_requests import NO_EFFECT, carry_out_requests, request_mark
+from bluegreen.controller.status.client_requests import carry_out_requests
 from bluegreen.controller.status.command_requests import REQUEST_PREFIX, request_types
 from bluegreen.controller.status.parser import conditions_in
 from bluegreen.controller.status.record_condition import record_text
-from bluegreen.core import stored_text
-from bluegreen.core.record import RECOVERING, Degraded, Healthy, Paused, Record
+from bluegreen.core.gate_names import APPROVER_PREFIX, WINDOW_GATE
+from bluegreen.core.record import ApprovalKind, Record, has_ended
 from bluegreen.deployment.controlled.rollout_object import RolloutObject
 from bluegreen.errors import Conflict, IllegalCommand
 
@@ -46,9 +46,8 @@ class RequestReceipt:
         if REQUEST_PREFIX + self.id in request_types(current.body):
             return None if record_text(current.body) == self.record_json else await self._withdraw(current)
         for entry in current.record.history:
-            why = entry.why.removesuffix(request_mark(self.id))
-            if entry.what == stored_text.IGNORED and why != entry.why and not why.endswith(NO_EFFECT):
-                raise IllegalCommand(f"the controller ignored the request to {why}")
+            if entry.request and entry.request.id == self.id and entry.request.refused:
+                raise IllegalCommand(f"the controller ignored the request to {entry.why}")
         return _RECORDED
 
     async def _withdraw(self, current: RolloutObject) -> str | None:
@@ -98,11 +97,9 @@ class ApprovalReceipt:
             count = f"{len(approvers)} of {self.needed}" if self.needed else str(len(approvers))
             noun = "approval" if (self.needed or len(approvers)) == 1 else "approvals"
             return f"Gate {self.gate} has {count} {noun}: {', '.join(approvers)}."
-        if is_accepted and not self.approved and self.gate == stored_text.WINDOW_GATE:
+        if is_accepted and not self.approved and self.gate == WINDOW_GATE:
             return "The window can no longer be overridden in this attempt. The release continues when it opens."
-        has_failed = isinstance(record.phase, Degraded) and record.phase.reason not in RECOVERING
-        has_ended = record.attempt != self.attempt or isinstance(record.phase, Healthy) or has_failed
-        return "" if has_ended else None
+        return "" if record.attempt != self.attempt or has_ended(record) else None
 
     async def _is_accepted(self, current: RolloutObject) -> bool:
         """Return True if the object has the status Accepted, or the user may not read it. Raises if it is Ignored."""
@@ -119,14 +116,14 @@ class ApprovalReceipt:
 
     def approvers(self, record: Record) -> list[str]:
         """Return the users whose approval of this gate and attempt the controller counts."""
-        key = (stored_text.APPROVER_PREFIX + self.gate, self.attempt)
-        entries = () if _cannot_count(record) else record.approvals
-        return sorted({entry.by for entry in entries if (entry.gate, entry.attempt) == key and not entry.again})
+        key = (APPROVER_PREFIX + self.gate, self.attempt, ApprovalKind.VERIFIED)
+        entries = () if record.findings.approvals_unknown else record.approvals
+        return sorted({entry.by for entry in entries if (entry.gate, entry.attempt, entry.kind) == key})
 
     def delay_notice(self, current: RolloutObject) -> str:
         """Explain that the decision has not been counted."""
         message = current.record.phase.message
-        if _cannot_count(current.record):
+        if current.record.findings.approvals_unknown:
             return (
                 f"The controller reports: {message}. RolloutApproval {self.name} has not been counted. "
                 "Resolve that, and run this command again."
@@ -136,11 +133,6 @@ class ApprovalReceipt:
             f"the admission policies for approvals are installed, and that the policy has a rule for the gate "
             f"{self.gate}. The controller's last message: {message}"
         )
-
-
-def _cannot_count(record: Record) -> bool:
-    """Return True if the release is held because the controller cannot read or trust any approval."""
-    return isinstance(record.phase, Paused) and stored_text.CANNOT_COUNT in record.phase.message
 
 
 Receipt: TypeAlias = RequestReceipt | ApprovalReceipt

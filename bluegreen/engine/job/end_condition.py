@@ -24,12 +24,11 @@ from typing import Protocol
 
 from attrs import evolve, frozen
 
-from bluegreen.core.actions import Cancel, Forget, Point, Retire, RunHook
+from bluegreen.core.actions import Cancel, Forget, Point, Retire, RunHook, router_names
 from bluegreen.core.decide import Decision
-from bluegreen.core.decide.preview_route import must_be_closed
-from bluegreen.core.decide.restrictions import window_name
-from bluegreen.core.decide.traffic import router_names
-from bluegreen.core.notes.retirement import declared_hooks, scheduled, unfinished_hooks
+from bluegreen.core.gate_order import window_name
+from bluegreen.core.outages import unknown_live_revision
+from bluegreen.core.preview import must_be_closed
 from bluegreen.core.record import (
     RECOVERING,
     Degraded,
@@ -41,13 +40,13 @@ from bluegreen.core.record import (
     Record,
     Retained,
 )
+from bluegreen.core.retirement import declared_hooks, scheduled, unfinished_hooks
 from bluegreen.core.snapshot import NOTHING, Observed, Slot, Snapshot
 from bluegreen.core.spec import HookPoint, RevisionId, Rollout
 from bluegreen.engine.job.exit_code import Exit
 from bluegreen.engine.job.state import RolloutState
 from bluegreen.engine.observation import awaits_calendars
 from bluegreen.views.rollout import name_of, replica_shortfall, waits_for_replicas
-from bluegreen.views.unknown_replicas import unknown_live_revision
 
 
 class Until(StrEnum):

@@ -7,6 +7,7 @@ from typing import Final
 
 from attrs import define, evolve
 
+from bluegreen.core.outages import with_unknown_replicas
 from bluegreen.core.record import Record
 from bluegreen.core.snapshot import Observed
 from bluegreen.core.spec import RevisionId, Rollout
@@ -29,7 +30,6 @@ from bluegreen.reports.content import ReportContent
 from bluegreen.reports.outline import outline_of
 from bluegreen.views.analysis import gates_in
 from bluegreen.views.attempts import adopts
-from bluegreen.views.unknown_replicas import without_false_outage
 
 STOP_TEXTS: Final = {
     Exit.TIMED_OUT: "the job that applied the revision timed out",
@@ -121,7 +121,7 @@ class JobEvidence:
             return None  # the job did not end at the pause, for example because the active revision lacks replicas
         if outcome.result is ReleaseResult.RELEASED:
             return self._released(outcome)
-        outcome = evolve(outcome, why=without_false_outage(outcome.why, observation.snapshot))
+        outcome = evolve(outcome, why=with_unknown_replicas(outcome.why, observation.snapshot))
         if outcome.reason != "aborted":
             return outcome
         if self._check_failure or self.stalled:
@@ -158,7 +158,7 @@ class JobEvidence:
             status = "nothing was applied"
         elif observation is not None and record is not None:
             traffic = traffic_text(observation.snapshot)
-            message = without_false_outage(record.phase.message, observation.snapshot)
+            message = with_unknown_replicas(record.phase.message, observation.snapshot)
             if is_rolling_back(self.revision, record):
                 why = f"the rollback has not finished: {traffic}; {message}"
                 return rollback_incomplete(why, self.stopped)

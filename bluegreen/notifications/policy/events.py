@@ -16,11 +16,11 @@ from bluegreen.core.decide.decision import Plan
 from bluegreen.core.decide.restrictions import restrictions
 from bluegreen.core.gates import PROMOTION
 from bluegreen.core.json_values import printable
-from bluegreen.core.notes.retirement import failed_hook
 from bluegreen.core.outages import reports_outage, unserved_routers, with_unready_reasons
 from bluegreen.core.record import RECOVERING, Degraded, Entry, Healthy, Paused, PauseReason, Promoting, Reason, Record
 from bluegreen.core.release_variables import container_images, main_image
 from bluegreen.core.restrictions.windows import WindowGate
+from bluegreen.core.retirement import failed_hook
 from bluegreen.core.snapshot import Observed, RevisionState, Snapshot
 from bluegreen.core.spec import JSON, RevisionId, Rollout
 from bluegreen.views.outcomes import AttemptOutcome, completes_undo, had_live_traffic, outcomes

@@ -8,11 +8,13 @@ from typing import Any
 import attrs
 from attrs import evolve
 
-from bluegreen.core.decide.gates import gates_of
+from bluegreen.core.gate_order import gates_of
 from bluegreen.core.gates import LAST_RETRY_S, ClockGate, Gate, HookGate, ManualGate, Stage
 from bluegreen.core.record import (
     RECOVERING,
+    SCHEMA,
     Degraded,
+    Findings,
     Healthy,
     LayerMemory,
     Paused,
@@ -114,6 +116,9 @@ class RecordTable:
                 for kept in record.retained
             ),
             layers=tuple(self._canonical_layer(layer) for layer in record.layers),
+            freed=record.freed and evolve(record.freed, since=_cap_age(record.freed.since, self._off_s)),
+            findings=Findings(suspended=record.findings.suspended, needs_operator=record.findings.needs_operator),
+            schema=SCHEMA,
             dead_since=_cap_age(record.dead_since, HOLD_S),
             history=(),
             saved_at=None,

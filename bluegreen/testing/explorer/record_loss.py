@@ -8,10 +8,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from bluegreen.core import stored_text
-from bluegreen.core.decide.gates import gates_of
+from bluegreen.core.gate_order import gates_of
 from bluegreen.core.gates import Stage
-from bluegreen.core.record import Promoting, Record
+from bluegreen.core.record import Promoting, Record, WaiverKind
 from bluegreen.core.spec import RevisionId
 from bluegreen.testing.explorer.bounds import Scope
 from bluegreen.testing.explorer.replica_model import scaled_up, with_available
@@ -70,7 +69,7 @@ def with_gates_tracked(world: WorldState, record: Record, names: tuple[RevisionI
     if not world.ungated or not isinstance(record.phase, Promoting):
         return world
     waiver = record.waived()
-    if waiver is not None and waiver.why == stored_text.FIRST_DEPLOYMENT:
+    if waiver is not None and waiver.kind is WaiverKind.FIRST_DEPLOYMENT:
         return world
     return world._replace(ungated=world.ungated & ~(1 << names.index(record.phase.revision)))
 

@@ -8,8 +8,8 @@ from attrs import evolve
 
 from bluegreen.backends.memory import World as MemoryWorld
 from bluegreen.core.actions import Forget, Point, Retire
-from bluegreen.core.notes.retirement import unfit_reason
 from bluegreen.core.record import Record
+from bluegreen.core.retirement import unfit_reason
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.testing.explorer.states import PendingAction, WorldState
 from bluegreen.testing.invariants import INVARIANTS, Broken

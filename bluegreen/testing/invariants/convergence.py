@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from bluegreen.core import stored_text
 from bluegreen.core.record import Degraded, Healthy, Progressing, Promoting, Reason, Record
 from bluegreen.core.snapshot import Observed, RouterState
 from bluegreen.core.spec import RevisionId
@@ -231,11 +230,7 @@ def _unsettled_reason(turn: Turn, truth: Truth, record: Record) -> str:
 def _reports_stable_unavailable(truth: Truth, record: Record) -> bool:
     """Return True if the stable revision has no available replica and the phase's message reports that."""
     message = record.phase.message
-    return (
-        not truth.available(record.stable)
-        and f"{record.stable}" in message
-        and stored_text.NOTHING_AVAILABLE in message
-    )
+    return not truth.available(record.stable) and f"{record.stable}" in message and "has nothing available" in message
 
 
 def _final_state(facts: Facts) -> tuple[Truth, Record] | None:

@@ -9,6 +9,7 @@ from typing import Any
 from attrs import evolve, fields
 
 from bluegreen.core.decide import Decision, decide
+from bluegreen.core.gates import must_hold
 from bluegreen.core.record import Record
 from bluegreen.core.snapshot import Observed, Unobserved
 from bluegreen.testing.invariants.trace_queries import Broken, Facts
@@ -71,7 +72,7 @@ def _check_stays_settled(turn: Turn) -> Iterator[Broken]:
     """
     inputs = turn.look
     wake_at = turn.decision.wake_at
-    if any(getattr(gate, "must_hold", False) for gate in inputs.rollout.gates):
+    if any(must_hold(gate) for gate in inputs.rollout.gates):
         return
     until = wake_at if wake_at is not None else inputs.at + DEFAULT_HORIZON
     for at in (inputs.at + (until - inputs.at) / 2, until - timedelta(microseconds=1)):

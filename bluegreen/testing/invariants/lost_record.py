@@ -4,9 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from bluegreen.core import stored_text
-from bluegreen.core.decide.gates import gates_of
-from bluegreen.core.record import Promoting
+from bluegreen.core.gate_order import gates_of
+from bluegreen.core.record import Promoting, WaiverKind
 from bluegreen.core.spec import RevisionId
 from bluegreen.testing.invariants.promotion import BEFORE_STABLE
 from bluegreen.testing.invariants.trace_queries import Broken, Facts
@@ -50,6 +49,6 @@ def _skipped_gates(turn: Turn, lost: RevisionId, ever_stable: set[RevisionId]) -
             return f"adopted {record.stable} as stable without its gates"
     waiver = record.waived()
     starts = isinstance(record.phase, Promoting) and not (before and isinstance(before.phase, Promoting))
-    if starts and waiver and waiver.why == stored_text.FIRST_DEPLOYMENT and waiver.revision not in ever_stable:
+    if starts and waiver and waiver.kind is WaiverKind.FIRST_DEPLOYMENT and waiver.revision not in ever_stable:
         return f"promotes {waiver.revision} as a first deployment"
     return ""

@@ -4,12 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from bluegreen.core import stored_text
 from bluegreen.core.actions import Point
-from bluegreen.core.decide.gates import gates_of
-from bluegreen.core.decide.restrictions import declared_restrictions
+from bluegreen.core.gate_order import declared_restrictions, gates_of
 from bluegreen.core.gates import OnDeadline, Release, Stage, Yes
-from bluegreen.core.record import Healthy, Record
+from bluegreen.core.record import Healthy, Record, WaiverKind
 from bluegreen.core.snapshot import Nothing
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.testing.invariants.restrictions import broken_restrictions
@@ -167,14 +165,14 @@ def _check_waivers(facts: Facts) -> Iterator[Broken]:
             proven.add(record.phase.revision)
         waiver = record.waived()
         previous = before.waived() if before else None
-        if waiver is None or (previous and (previous.attempt, previous.why) == (waiver.attempt, waiver.why)):
+        if waiver is None or (previous and (previous.attempt, previous.kind) == (waiver.attempt, waiver.kind)):
             continue
         event = f"{turn.who} {skipped_gates_text(waiver.revision)} {waiver.attempt} ({waiver.why})"
-        if waiver.why == stored_text.FIRST_DEPLOYMENT and before is not None and before.stable is not None:
+        if waiver.kind is WaiverKind.FIRST_DEPLOYMENT and before is not None and before.stable is not None:
             yield Broken(turn.number, f"{event}, but this is not the first deployment: {before.stable} is stable")
-        elif waiver.why.startswith(stored_text.FAST_TRACK) and waiver.revision not in proven:
+        elif waiver.kind is WaiverKind.FAST_TRACK and waiver.revision not in proven:
             yield Broken(turn.number, f"{event}, but {UNPROVEN_FAST_TRACK}")
-        elif waiver.why == stored_text.PROMOTE_FULL:
+        elif waiver.kind is WaiverKind.PROMOTE_FULL:
             request = before.request if before else None
-            if request is None or (request.what, request.revision) != (stored_text.PROMOTE_FULL, waiver.revision):
+            if request is None or (request.what, request.revision) != (WaiverKind.PROMOTE_FULL, waiver.revision):
                 yield Broken(turn.number, f"{event}, but no operator ran promote --full")

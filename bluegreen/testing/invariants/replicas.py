@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from bluegreen.core.actions import Ensure, Forget, Point, Retire
-from bluegreen.core.decide.connection_draining import UNSERVED
 from bluegreen.core.record import Record
 from bluegreen.core.snapshot import Everything
 from bluegreen.core.spec import RevisionId
@@ -90,7 +89,7 @@ def stable_has_enough(turn: Turn) -> bool:
 
 def is_marked_unserved(turn: Turn, revision: RevisionId) -> bool:
     """Return True if the record says that the revision has had no live traffic."""
-    return turn.decision.record.layer(f"{UNSERVED}{revision}").on == revision
+    return revision in turn.decision.record.unserved
 
 
 def _never_served(facts: Facts, landed: Landed, revision: RevisionId) -> bool:

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from bluegreen.core import stored_text
-from bluegreen.core.decide.restrictions import last_result, window_name
-from bluegreen.core.record import Record
+from bluegreen.core.gate_names import WINDOW_GATE
+from bluegreen.core.gate_order import window_name
+from bluegreen.core.history import last_result
+from bluegreen.core.record import EntryKind, Record, WaiverKind
 from bluegreen.core.restrictions.dependencies import dependency_gates
 from bluegreen.core.restrictions.windows import closure
 from bluegreen.core.snapshot import DependencyState, Observed, Unobserved
@@ -26,7 +27,7 @@ def broken_restrictions(turn: Turn) -> Iterator[str]:
     if not (policy.approvals or policy.after or policy.windows or turn.look.snapshot.calendars) or _is_exempt(record):
         return
     for rule in policy.approvals:
-        if rule.gate != stored_text.WINDOW_GATE and not _is_approved(turn, rule):
+        if rule.gate != WINDOW_GATE and not _is_approved(turn, rule):
             yield f"gate {rule.gate} lacks approvals"
     yield from _unready_dependencies(turn)
     if _is_closed(turn) and not _is_overridden(turn) and not _is_forced_in_outage(turn):
@@ -47,7 +48,7 @@ def _unready_dependencies(turn: Turn) -> Iterator[str]:
 
 def _is_exempt(record: Record) -> bool:
     """Return True for a rollback, and for a promotion that is repeating a switch after an outside edit."""
-    was_stable = last_result(record) in (stored_text.ADOPTED, stored_text.COMPLETED)
+    was_stable = last_result(record) in (EntryKind.ADOPTED, EntryKind.COMPLETED)
     return record.current in record.proven or was_stable or any(layer.heals for layer in record.layers)
 
 
@@ -71,7 +72,7 @@ def _is_closed(turn: Turn) -> bool:
 
 def _is_overridden(turn: Turn) -> bool:
     rollout = turn.look.rollout
-    rule = next((rule for rule in rollout.policy.approvals if rule.gate == stored_text.WINDOW_GATE), None)
+    rule = next((rule for rule in rollout.policy.approvals if rule.gate == WINDOW_GATE), None)
     return _is_approved(turn, rule) if rule else bool(turn.decision.record.approved(window_name(rollout)))
 
 
@@ -79,6 +80,6 @@ def _is_forced_in_outage(turn: Turn) -> bool:
     record = turn.decision.record
     waiver = record.waived()
     workloads = turn.look.snapshot.workloads
-    if not (waiver and waiver.why == stored_text.PROMOTE_FULL and record.stable and isinstance(workloads, Observed)):
+    if not (waiver and waiver.kind is WaiverKind.PROMOTE_FULL and record.stable and isinstance(workloads, Observed)):
         return False
     return not any(state.id == record.stable and state.available for state in workloads.value.revisions)

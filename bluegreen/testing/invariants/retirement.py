@@ -6,10 +6,9 @@ from collections.abc import Iterator
 
 from bluegreen.core.actions import RunHook
 from bluegreen.core.commands import fast_track_reason
-from bluegreen.core.notes.retirement import GATE_PREFIX, unfit_reason
-from bluegreen.core.record import Healthy
+from bluegreen.core.record import EntryKind, Healthy
+from bluegreen.core.retirement import GATE_PREFIX, unfit_reason
 from bluegreen.core.snapshot import Observed
-from bluegreen.core.stored_text import COMPLETED, STARTED
 from bluegreen.testing.invariants.trace_queries import Broken, Facts
 from bluegreen.testing.trace import Turn
 
@@ -44,8 +43,8 @@ def _obstacles(turn: Turn) -> Iterator[str]:
     yield from (
         f"router {name} routes to {to.active}" for name, to in turn.layers.items() if to.active != record.stable
     )
-    completed = {entry.revision for entry in record.history if entry.what == COMPLETED}
-    never_stable = {entry.revision for entry in record.history if entry.what == STARTED} - completed
+    completed = {entry.revision for entry in record.history if entry.kind is EntryKind.COMPLETED}
+    never_stable = {entry.revision for entry in record.history if entry.kind is EntryKind.STARTED} - completed
     own = max((state.ordinal for state in workloads.value.revisions if state.id == record.stable), default=0)
     for state in workloads.value.revisions:
         if state.id == record.stable:

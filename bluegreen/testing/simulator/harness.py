@@ -11,7 +11,8 @@ from attrs import evolve
 
 from bluegreen.backends.memory import World, backend_for
 from bluegreen.backends.memory.objects import MemoryRevision
-from bluegreen.core import commands, stored_text
+from bluegreen.core import commands
+from bluegreen.core.gate_names import APPROVAL_GATE_PREFIX
 from bluegreen.core.record import Healthy
 from bluegreen.core.snapshot import ApprovalDecision, DependencyState
 from bluegreen.core.spec import RevisionId, Rollout
@@ -163,7 +164,7 @@ class Harness:
 
     def _add_approvals(self, gate: str, revision: RevisionId) -> bool:
         """Let enough users approve a gate of the policy's `approvals`. Return False if `gate` is another gate."""
-        gate = gate.removeprefix(stored_text.APPROVAL_GATE_PREFIX)
+        gate = gate.removeprefix(APPROVAL_GATE_PREFIX)
         rules = (self.world.stored.rollout or self.rollout).policy.approvals
         users = [f"user {index + 1}" for rule in rules if rule.gate == gate for index in range(rule.min_approvals)]
         if not users or self.world.record is None:

@@ -8,7 +8,7 @@ from typing import TypeAlias
 from attrs import define, evolve, field
 
 from bluegreen.backends.memory import World
-from bluegreen.core.decide.restrictions import window_name
+from bluegreen.core.gate_order import window_name
 from bluegreen.core.gates import PROMOTION
 from bluegreen.core.record import Paused, PauseReason, Promoting, Record
 from bluegreen.core.spec import Analysis, Metric, Rollout

@@ -13,12 +13,12 @@ from typing import Any
 from attrs import evolve, frozen
 
 from bluegreen.backends.memory import NEVER
+from bluegreen.core.gate_names import UNFIT_GATE
 from bluegreen.core.gates import HookGate, Stage
-from bluegreen.core.notes.retirement import declared_hooks
 from bluegreen.core.record import PauseReason
+from bluegreen.core.retirement import declared_hooks
 from bluegreen.core.spec import Rollout
 from bluegreen.core.spec.check import POST_ANALYSIS, PRE_ANALYSIS
-from bluegreen.core.stored_text import UNFIT_GATE
 from bluegreen.testing.simulator import (
     Ask,
     Build,

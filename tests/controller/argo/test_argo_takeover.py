@@ -17,7 +17,7 @@ from bluegreen.controller.status.client_requests import apply_client_requests
 from bluegreen.controller.status.parser import format_time
 from bluegreen.core.actions import Point, Retire
 from bluegreen.core.decide import decide
-from bluegreen.core.decide.gates import gates_of
+from bluegreen.core.gate_order import gates_of
 from bluegreen.core.gates import PROMOTION, Stage
 from bluegreen.core.record import Degraded, PauseReason, Reason
 from bluegreen.core.snapshot import EVERYTHING, Slot

@@ -2,14 +2,14 @@
 
 import pytest
 from attrs import evolve
+from bluegreen.core.notes import UNFIT
 
 from bluegreen import Degraded, Healthy, Paused
 from bluegreen.codec import dump_record, load_record
 from bluegreen.core import commands
 from bluegreen.core.gates import No, Stage, Yes
-from bluegreen.core.notes import UNFIT
-from bluegreen.core.notes.retirement import failed_hook, has_pending_hooks, unfit_reason
 from bluegreen.core.record import LayerMemory
+from bluegreen.core.retirement import failed_hook, has_pending_hooks, unfit_reason
 from bluegreen.core.snapshot import Observed, Unobserved
 from bluegreen.core.spec import OnDeadline, OnHookFailure
 from bluegreen.errors import IllegalCommand, SpecError

@@ -14,8 +14,8 @@ from attrs import evolve
 
 from bluegreen.core.decide import release_lifecycle
 from bluegreen.core.decide.decision import Plan
-from bluegreen.core.notes.retirement import is_hook_running, unfit_reason
 from bluegreen.core.record import Healthy
+from bluegreen.core.retirement import is_hook_running, unfit_reason
 from bluegreen.core.snapshot import WorkloadsState
 from bluegreen.testing.explorer import Check, Scope, Search
 from tests.support.plants import plant

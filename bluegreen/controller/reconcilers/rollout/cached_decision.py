@@ -28,8 +28,8 @@ from bluegreen.controller.declaration.calendars import CalendarCache
 from bluegreen.controller.status.record_condition import needs_write
 from bluegreen.core.actions import Ensure, Point
 from bluegreen.core.decide import Decision, decide
-from bluegreen.core.notes.retirement import has_pending_hooks
 from bluegreen.core.record import Healthy, Progressing, Promoting
+from bluegreen.core.retirement import has_pending_hooks
 from bluegreen.core.snapshot import ApprovalDecision, DependencyState, LayerSeen, Observed, Snapshot, Unobserved
 from bluegreen.core.spec import Rollout
 from bluegreen.engine import Engine, Step

@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from bluegreen.core.decide.gates import gates_of
-from bluegreen.core.decide.restrictions import declared_restrictions
+from bluegreen.core.gate_order import declared_restrictions, gates_of
 from bluegreen.core.gates import HookGate, OnDeadline, Stage
 from bluegreen.core.spec import OnNoData
 from bluegreen.core.spec.check import POST_ANALYSIS, PRE_ANALYSIS

@@ -5,10 +5,10 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator
 
+from bluegreen.core.gate_names import WINDOW_GATE
 from bluegreen.core.gates import ManualGate, OnDeadline, Stage
 from bluegreen.core.record import PauseReason
 from bluegreen.core.spec import Hook, HookPoint, OnFailure
-from bluegreen.core.stored_text import WINDOW_GATE
 from bluegreen.metrics.load.plan import LoadPlan
 from bluegreen.testing.assumed_dependencies import assumption_text
 from bluegreen.testing.invariants import INVARIANTS

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from bluegreen.core.notes.retirement import declared_hooks
+from bluegreen.core.retirement import declared_hooks
 from bluegreen.core.spec.check import POST_ANALYSIS
 from bluegreen.testing.simulator import Ask
 from bluegreen.testing.verification.phrases import FOREVER, listed, span, with_verb

@@ -11,7 +11,7 @@ from bluegreen.controller.status.client_requests import argo_fields
 from bluegreen.controller.status.command_requests import CommandRequest
 from bluegreen.controller.status.parser import format_time
 from bluegreen.controller.status.record_condition import record_in
-from bluegreen.core.notes.retirement import unfit_reason
+from bluegreen.core.retirement import unfit_reason
 from tests.controller.simulated.play import NAME, Play, play
 
 pytestmark = pytest.mark.search

@@ -6,8 +6,7 @@ import hashlib
 import json
 from typing import Final
 
-from bluegreen.core.notes import DUE_HOOKS, UNFIT, read_note
-from bluegreen.core.record import GateMemory, Healthy, Record
+from bluegreen.core.record import DueHook, GateMemory, Healthy, Record, UnfitMark
 from bluegreen.core.spec import Hook, HookPoint, RevisionId, Rollout
 
 GATE_PREFIX: Final = f"{HookPoint.AFTER_RETIREMENT}/"
@@ -25,15 +24,16 @@ def digest(hook: Hook) -> str:
     return hashlib.sha256(text.encode()).hexdigest()[:12]
 
 
-def scheduled(record: Record) -> dict[str, str]:
-    """Return the digests of the hooks that were declared when the current release completed, by gate name."""
-    note = read_note(record, DUE_HOOKS) if isinstance(record.phase, Healthy) else {}
-    return note.get("digests", {}) if note.get("release") == release_of(record) else {}
-
-
-def release_of(record: Record) -> dict[str, str]:
-    """Return the value that ties the note of the due hooks to the record's current attempt."""
-    return {"revision": str(record.current), "attempt": str(record.attempt)}
+def scheduled(record: Record) -> dict[str, DueHook]:
+    """Return the hooks that were declared when the current release completed, by gate name."""
+    due = record.due_hooks
+    if due is None or not isinstance(record.phase, Healthy):
+        return {}
+    return (
+        {hook.gate: hook for hook in due.hooks}
+        if (due.revision, due.attempt) == (record.current, record.attempt)
+        else {}
+    )
 
 
 def due_hooks(rollout: Rollout, record: Record) -> dict[str, Hook]:
@@ -42,12 +42,12 @@ def due_hooks(rollout: Rollout, record: Record) -> dict[str, Hook]:
     A hook that was added or changed after the release completed is not due, unless it had already started. It may be
     meant for the next release, and would then remove something that the stable revision needs.
     """
-    digests = scheduled(record)
+    due = scheduled(record)
     started = {memory.gate for memory in record.gates}
     return {
         name: hook
         for name, hook in declared_hooks(rollout).items()
-        if name in digests and (name in started or digests[name] == digest(hook))
+        if name in due and (name in started or due[name].digest == digest(hook))
     }
 
 
@@ -75,12 +75,17 @@ def unfinished_hooks(record: Record) -> list[str]:
     return [memory.gate for memory in record.gates if memory.gate in hooks and not memory.answer]
 
 
+def unfit_mark(record: Record, revision: RevisionId | None) -> UnfitMark | None:
+    """Return the mark of a revision that served before an `afterRetirement` hook started, or None."""
+    return next((mark for mark in record.unfit if mark.revision == revision), None)
+
+
 def unfit_reason(record: Record, revision: RevisionId | None) -> str:
     """Return why the revision may no longer work, or "" if no `afterRetirement` hook has started since it served."""
-    cause = read_note(record, UNFIT).get(revision or "")
-    if not cause:
+    mark = unfit_mark(record, revision)
+    if mark is None:
         return ""
     return (
-        f"hook {cause.get('hook')} of the later revision {cause.get('revision')} "
+        f"hook {mark.hook} of the later revision {mark.later_revision} "
         f"may have removed something that revision {revision} needs"
     )

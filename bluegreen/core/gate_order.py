@@ -1,15 +1,14 @@
-"""Which gates a release has, in which order, and which of them an attempt skips."""
+"""Which gates a release has, and in which order. A new built-in gate gets its place in `in_order`."""
 
 from __future__ import annotations
 
-from bluegreen.core import stored_text
 from bluegreen.core.check_gate import CheckGate
-from bluegreen.core.decide.decision import Plan
-from bluegreen.core.decide.restrictions import declared_restrictions, restrictions, why_unfit
+from bluegreen.core.gate_names import WINDOW_GATE
 from bluegreen.core.gates import ClockGate, Gate, HookGate, ManualGate, Stage
-from bluegreen.core.python_gates import MissingGate
-from bluegreen.core.record import Waiver
-from bluegreen.core.restrictions.unfit import UnfitGate
+from bluegreen.core.python_gates import MissingGate, StandInGate
+from bluegreen.core.restrictions.approvals import ApprovalGate
+from bluegreen.core.restrictions.dependencies import dependency_gates
+from bluegreen.core.restrictions.windows import WindowGate
 from bluegreen.core.spec import Analysis, Rollout
 from bluegreen.core.spec.check import POST_ANALYSIS, PRE_ANALYSIS
 
@@ -25,18 +24,25 @@ def gates_of(rollout: Rollout, stage: Stage, *, with_missing: bool = False) -> t
     A gate whose code is missing is listed before promotion. Its real stage is unknown, so `with_missing` lists it at
     any stage.
     """
-    return _in_order(rollout, stage, declared_restrictions(rollout), with_missing=with_missing)
+    return in_order(rollout, stage, declared_restrictions(rollout), with_missing=with_missing)
 
 
-def required_gates(plan: Plan, stage: Stage) -> tuple[Gate, ...]:
-    """Return the gates of `stage` that the current attempt must pass, including those whose code is missing."""
-    restricting = restrictions(plan) if stage is Stage.PRE_PROMOTION else ()
-    gates = restricting if waiver_for(plan, stage) else _in_order(plan.rollout, stage, restricting, with_missing=True)
-    reason = why_unfit(plan) if stage is Stage.PRE_PREVIEW else ""
-    return (UnfitGate(reason), *gates) if reason else gates
+def declared_restrictions(rollout: Rollout) -> tuple[Gate, ...]:
+    """Return the restrictions that the rollout's policy declares, without their inputs."""
+    policy = rollout.policy
+    approvals = (ApprovalGate(rule) for rule in policy.approvals if rule.gate != WINDOW_GATE)
+    windows = [WindowGate(policy.windows, name=window_name(rollout))] if policy.windows else []
+    return (*approvals, *dependency_gates(rollout), *windows)
 
 
-def _in_order(rollout: Rollout, stage: Stage, restricting: tuple[Gate, ...], *, with_missing: bool) -> tuple[Gate, ...]:
+def window_name(rollout: Rollout) -> str:
+    """Return the name of the window gate. A custom gate that is named `window` keeps its name."""
+    is_taken = any(gate.name == WINDOW_GATE for gate in rollout.gates)
+    return "calendar/window" if is_taken else WINDOW_GATE
+
+
+def in_order(rollout: Rollout, stage: Stage, restricting: tuple[Gate, ...], *, with_missing: bool) -> tuple[Gate, ...]:
+    """Like `gates_of`, with `restricting` as the approvals, dependencies and window."""
     custom = tuple(
         gate
         for gate in rollout.gates
@@ -54,7 +60,7 @@ def _in_order(rollout: Rollout, stage: Stage, restricting: tuple[Gate, ...], *, 
 
 
 def _follows_analysis(gate: Gate) -> bool:
-    return isinstance(gate, CheckGate) or getattr(gate, "follows_analysis", False)
+    return isinstance(gate, CheckGate) or (isinstance(gate, StandInGate) and gate.follows_analysis)
 
 
 def _analysis_gate(name: str, stage: Stage, analysis: Analysis | None) -> tuple[Gate, ...]:
@@ -71,17 +77,3 @@ def _pause_gate(rollout: Rollout) -> tuple[Gate, ...]:
     if not strategy.auto_promotion_enabled:
         return (ManualGate(),)
     return (ClockGate(strategy.auto_promotion_seconds),) if strategy.auto_promotion_seconds else ()
-
-
-def waiver_for(plan: Plan, stage: Stage) -> Waiver | None:
-    """Return the reason to skip the gates at this point of the release (`stage`), or None if they must run.
-
-    Gates are skipped after `promote --full`, in a rollback to a recent revision, and in a first deployment. There are
-    two exceptions. Gates that run after an abort are never skipped. Gates that run before the revision gets replicas
-    are not skipped in a first deployment. See also `restrictions` and `retirement_hooks`, which have their own rules.
-    """
-    waiver = plan.record.waived()
-    needed = stage is Stage.ON_ABORT or (
-        stage is Stage.PRE_PREVIEW and waiver and waiver.why == stored_text.FIRST_DEPLOYMENT
-    )
-    return None if needed else waiver

@@ -1,0 +1,135 @@
+"""Adds to the status message where the traffic is, what is wrong, and what an operator can do about it.
+
+Each fact that code needs is also set in `Plan.findings`, so that nobody has to read the message.
+"""
+
+from __future__ import annotations
+
+from bluegreen.core.actions import reworded, router_names
+from bluegreen.core.commands import fast_track_reason
+from bluegreen.core.decide.decision import Plan
+from bluegreen.core.decide.traffic import stranded
+from bluegreen.core.outages import is_lost, lost_revision_text, unknown_live_revision, unserved_routers
+from bluegreen.core.record import Degraded, Healthy, Rollback
+from bluegreen.core.snapshot import Unobserved
+from bluegreen.core.spec import RevisionId
+
+FAILING_S = 2
+"""Seconds for which an action must have been failing before the status message names it."""
+_RETRY = "Use retry to start a new attempt, or apply a different pod template"
+
+
+def frozen_message(phase: Degraded) -> str:
+    """Return the message of a release that has failed and keeps the live traffic."""
+    return (
+        f"{phase.why}; the release is frozen: traffic is not rolled back, and both revisions are kept. "
+        "Use abort to roll back, or promote --full to accept the new revision"
+    )
+
+
+def report_rollback(plan: Plan, phase: Degraded) -> None:
+    """Set the message of a failed attempt: its cause, where the traffic is, and what to do next."""
+    stable = plan.record.stable
+    if stable is None:
+        plan.set_message(f"{phase.why}; there is no stable revision to roll back to{_way_forward(plan)}")
+        plan.found(rollback=None)
+        return
+    rollback, outage, text = _whereabouts(plan, stable)
+    plan.set_message(f"{phase.why}; {text}")
+    plan.found(rollback=rollback, outage=outage)
+
+
+def _way_forward(plan: Plan) -> str:
+    """Say what the operator can do after a failure without a stable revision. After a restore, that may be urgent."""
+    if plan.record.waived() or not unserved_routers(plan.rollout, plan.snapshot):
+        return f". {_RETRY}"
+    return (
+        ", so live traffic reaches no replica. Restore the stable revision, apply a different pod template, "
+        f"or use promote --full to send traffic to revision {plan.record.current}"
+    )
+
+
+def _whereabouts(plan: Plan, stable: RevisionId) -> tuple[Rollback, bool, str]:
+    """Return how far the rollback has come, whether to report an outage, and the words for that."""
+    current = plan.record.current
+    promote_full = f"Use promote --full to send traffic to revision {current}"
+    off = {name: state for name, state in plan.layers if state is None or state.active != stable}
+    routers = router_names(off)
+    is_down = plan.workloads is not None and not plan.available(stable)
+    if lost := lost_revision_text(plan.rollout, plan.record, plan.snapshot):
+        return Rollback.BLOCKED, True, lost
+    if is_down and unknown_live_revision(plan.snapshot):  # users are served, so nothing should be forced
+        return Rollback.BLOCKED, True, f"revision {stable} has nothing available, so traffic is not moved. {_RETRY}"
+    if not off and is_down and plan.rollout.replicas:
+        text = f"live traffic is routed to revision {stable}, which has nothing available. {promote_full}"
+        return Rollback.BLOCKED, True, text
+    if not off:
+        return Rollback.DONE, False, f"all traffic is on revision {stable}. {_RETRY}"
+    if plan.workloads is None:
+        text = f"cannot observe the workloads; the rollback to revision {stable} is not confirmed on {routers}"
+        return Rollback.BLOCKED, False, text
+    if not is_down:
+        return Rollback.SWITCHING, False, f"rolling traffic back to revision {stable} (waiting for {routers})"
+    active = {state.active for state in off.values() if state and isinstance(state.active, str)}
+    if running := ", ".join(sorted(f"revision {revision}" for revision in active if plan.available(revision))):
+        down = "was deleted and has" if is_lost(stable, plan.snapshot) else "has"
+        text = (
+            f"revision {stable} {down} nothing available, so traffic on {routers} stays on {running}. "
+            f"Use promote --full to send all traffic to revision {current}"
+        )
+        return Rollback.BLOCKED, True, text
+    neither = f"neither revision {stable} nor the revision that is active on {routers} has available replicas"
+    if plan.available(current):
+        return Rollback.BLOCKED, False, f"{neither}. {promote_full}"
+    return Rollback.BLOCKED, False, f"{neither}; holding still: traffic is not moved, and both revisions are kept"
+
+
+def report_stranded(plan: Plan, stable: RevisionId, advice: str = "") -> None:
+    """Add a note, followed by `advice`, if a rollback is blocked because the stable revision has nothing available."""
+    if why := stranded(plan, stable):
+        plan.add_message(why + advice)
+        plan.found(outage=True)
+
+
+def report_outage(plan: Plan) -> None:
+    """Add a note to the status message if live traffic is routed to a revision with no available replicas.
+
+    Do nothing after a failed attempt, whose message already says where the traffic is.
+    """
+    if plan.workloads is None or plan.rollout.replicas == 0 or plan.given_up:
+        return
+    down: dict[RevisionId, list[str]] = {}
+    for name, state in plan.layers:
+        if state and isinstance(state.active, str) and not plan.available(state.active):
+            down.setdefault(state.active, []).append(name)
+    if not down or unknown_live_revision(plan.snapshot):
+        return
+    notes = (f"revision {dead} (active on {router_names(names)}) has nothing available" for dead, names in down.items())
+    plan.add_message(lost_revision_text(plan.rollout, plan.record, plan.snapshot) or "; ".join(notes))
+    plan.found(outage=True)
+
+
+def report_fast_track(plan: Plan) -> None:
+    """Add a note to the status message if gates and hooks are being skipped for a rollback to a recent revision."""
+    if (why := fast_track_reason(plan.record)) and not isinstance(plan.record.phase, Healthy | Degraded):
+        plan.add_message(why)
+
+
+def report_mistakes(plan: Plan) -> None:
+    """Add the actions that keep failing, and any unexpected exceptions from adapters, to the status message.
+
+    An unexpected exception is probably a bug in the adapter, whose author will look at the status message first.
+    """
+    seen = plan.snapshot.workloads
+    errors = [plan.workloads.note] if plan.workloads and plan.workloads.note else []
+    if isinstance(seen, Unobserved) and seen.unexpected:
+        errors.append(f"unexpected error from the workloads: {seen.error}")
+    for layer in plan.snapshot.layers:
+        if isinstance(layer.seen, Unobserved) and layer.seen.unexpected:
+            errors.append(f"unexpected error from router {layer.name}: {layer.seen.error}")
+    for failure in plan.snapshot.troubles:
+        is_new = failure.error not in plan.record.phase.message
+        if failure.unexpected or (is_new and (failure.permanent or plan.passed(failure.since, FAILING_S))):
+            errors.append(f"{reworded(failure.what)}: {failure.error}")
+    for error in errors:
+        plan.add_message(error)

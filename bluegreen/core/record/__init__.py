@@ -1,0 +1,215 @@
+"""The record: the persistent state of a rollout. It holds only what cannot be observed; the rest is in the snapshot.
+
+The engine saves the record with compare-and-swap before it runs any action that it has decided on. The record stores
+wall-clock times, because monotonic clock readings mean nothing to another process. A stored time in the future is
+treated as the current time.
+
+Every fact has a typed field. A `message` or a `why` is written for people, and no code reads it. The one exception is
+`schema_1`, which derives the typed fields of an older record from its sentences.
+"""
+
+from __future__ import annotations
+
+from datetime import datetime, timedelta
+from enum import StrEnum as StrEnum  # `import *` of a released version provided it
+from typing import TYPE_CHECKING, Final, TypeAlias
+
+from attrs import evolve, field, frozen
+
+from bluegreen import deprecated_names
+from bluegreen.core.added_fields import SINCE_SCHEMA_2, opens_old_pickles
+from bluegreen.core.record import schema_1
+from bluegreen.core.record.notes import AttemptImages as AttemptImages
+from bluegreen.core.record.notes import ContainerImage as ContainerImage
+from bluegreen.core.record.notes import DeadlineTime as DeadlineTime
+from bluegreen.core.record.notes import DependencyNeed as DependencyNeed
+from bluegreen.core.record.notes import DueHook as DueHook
+from bluegreen.core.record.notes import DueHooks as DueHooks
+from bluegreen.core.record.notes import FreedCapacity as FreedCapacity
+from bluegreen.core.record.notes import TimerStart as TimerStart
+from bluegreen.core.record.notes import UnfitMark as UnfitMark
+from bluegreen.core.record.parts import NO_REVISION as NO_REVISION
+from bluegreen.core.record.parts import Approval as Approval
+from bluegreen.core.record.parts import ApprovalKind as ApprovalKind
+from bluegreen.core.record.parts import Entry as Entry
+from bluegreen.core.record.parts import EntryKind as EntryKind
+from bluegreen.core.record.parts import GateMemory as GateMemory
+from bluegreen.core.record.parts import IgnoredRequest as IgnoredRequest
+from bluegreen.core.record.parts import LayerMemory as LayerMemory
+from bluegreen.core.record.parts import Request as Request
+from bluegreen.core.record.parts import Retained as Retained
+from bluegreen.core.record.parts import Waiver as Waiver
+from bluegreen.core.record.parts import WaiverKind as WaiverKind
+from bluegreen.core.record.parts import Write as Write
+from bluegreen.core.record.phases import NO_FINDINGS as NO_FINDINGS
+from bluegreen.core.record.phases import RECOVERING as RECOVERING
+from bluegreen.core.record.phases import Degraded as Degraded
+from bluegreen.core.record.phases import Findings as Findings
+from bluegreen.core.record.phases import Healthy as Healthy
+from bluegreen.core.record.phases import Paused as Paused
+from bluegreen.core.record.phases import PauseReason as PauseReason
+from bluegreen.core.record.phases import Progressing as Progressing
+from bluegreen.core.record.phases import Promoting as Promoting
+from bluegreen.core.record.phases import Reason as Reason
+from bluegreen.core.record.phases import Rollback as Rollback
+from bluegreen.core.record.phases import UnmetNeed as UnmetNeed
+from bluegreen.core.runs import AnalysisRun
+from bluegreen.core.snapshot import Key, Outcome
+from bluegreen.core.spec import RevisionId
+
+SCHEMA: Final = 2
+"""The newest version of the stored format of a record."""
+HISTORY_LIMIT: Final = 20
+"""The number of newest history entries that a record always keeps in full."""
+
+Phase: TypeAlias = Progressing | Paused | Promoting | Healthy | Degraded
+"""The phase of a rollout."""
+
+
+@opens_old_pickles
+@frozen
+class Record:
+    """The persistent state of one rollout.
+
+    - `adopted`: False until the workloads and all routers have been observed together once.
+    - `stable`: the revision that was last promoted.
+    - `current`: the revision of the latest attempt, whether running or finished.
+    - `previous`: the revision that an abort after promotion rolls back to.
+    - `asked`: the keys of the measurements and hooks that gates requested and that have not finished.
+    - `runs`: the analysis runs of earlier attempts.
+    - `may_show`: the revisions that any router may route to, now or once a requested switch takes effect.
+    - `proven`: the revisions that were stable and were never aborted or undone.
+    - `layers`: what is known about each router's active and preview route.
+    - `findings`: the facts behind the phase's message.
+    - `interrupted`: the attempt was aborted only because the job that applied it was stopped.
+    - `unserved`: the revisions that no router has routed to since they last had zero replicas.
+    - `schema`: the stored format. Only `decide` raises it, and only with a change that has to be saved anyway, because
+      older versions refuse a newer format. While it is 1, the fields that follow it are derived from the others.
+    """
+
+    phase: Phase
+    adopted: bool = False
+    stable: RevisionId | None = None
+    current: RevisionId | None = None
+    previous: RevisionId | None = None
+    attempt: int = 0
+    waiver: Waiver | None = None
+    request: Request | None = None
+    gates: tuple[GateMemory, ...] = ()
+    approvals: tuple[Approval, ...] = ()
+    asked: tuple[Key, ...] = ()
+    outcomes: tuple[Outcome, ...] = ()
+    runs: tuple[AnalysisRun, ...] = ()
+    outstanding: tuple[Write, ...] = ()
+    may_show: tuple[RevisionId, ...] = ()
+    retained: tuple[Retained, ...] = ()
+    layers: tuple[LayerMemory, ...] = ()
+    proven: tuple[RevisionId, ...] = ()
+    dead_since: datetime | None = None
+    history: tuple[Entry, ...] = ()
+    saved_at: datetime | None = None
+    schema: int = 1
+    findings: Findings = field(default=NO_FINDINGS, metadata=SINCE_SCHEMA_2)
+    interrupted: bool = field(default=False, metadata=SINCE_SCHEMA_2)
+    unserved: tuple[RevisionId, ...] = field(default=(), metadata=SINCE_SCHEMA_2)
+    freed: FreedCapacity | None = field(default=None, metadata=SINCE_SCHEMA_2)
+    deadline_time: DeadlineTime | None = field(default=None, metadata=SINCE_SCHEMA_2)
+    timer_starts: tuple[TimerStart, ...] = field(default=(), metadata=SINCE_SCHEMA_2)
+    images: AttemptImages | None = field(default=None, metadata=SINCE_SCHEMA_2)
+    due_hooks: DueHooks | None = field(default=None, metadata=SINCE_SCHEMA_2)
+    unfit: tuple[UnfitMark, ...] = field(default=(), metadata=SINCE_SCHEMA_2)
+    needs: tuple[DependencyNeed, ...] = field(default=(), metadata=SINCE_SCHEMA_2)
+
+    def __attrs_post_init__(self) -> None:
+        # Here, so that it covers every way to get a record: the codec, a pickle, a command, and a program's own store.
+        if self.schema == 1:
+            for name, value in schema_1.derived_fields(self).items():
+                object.__setattr__(self, name, value)
+
+    @staticmethod
+    def new(now: datetime) -> Record:
+        """Return the initial record for a rollout that has no saved state."""
+        return Record(Progressing(None, now, "observing the current state"))
+
+    def layer(self, name: str) -> LayerMemory:
+        """Return what the record stores about one router's active or preview route, such as when it last switched.
+
+        `name` is the router's name for the active route, or `NAME/preview` for the preview route. If nothing is stored
+        for the route yet, return a blank entry.
+        """
+        for memory in self.layers:
+            if memory.name == name:
+                return memory
+        return LayerMemory(name)
+
+    def approved(self, gate: str) -> Approval | None:
+        """Return the approval of this gate for the current revision and attempt, or None."""
+        for entry in self.approvals:
+            if (entry.gate, entry.revision, entry.attempt) == (gate, self.current, self.attempt) and not entry.again:
+                return entry
+        return None
+
+    def ended_runs(self, now: datetime, why: str) -> Record:
+        """Return a copy of the record in which every unfinished analysis run has ended as inconclusive.
+
+        `now` is stored as the end time, and `why` as the reason.
+        """
+        if not any(memory.run and not memory.run.phase.is_terminal for memory in self.gates):
+            return self
+        gates = (evolve(memory, run=memory.run.ended(now, why)) if memory.run else memory for memory in self.gates)
+        return evolve(self, gates=tuple(gates))
+
+    def asked_again(self, gate: str) -> int:
+        """Return how many times an operator has requested a rerun of this gate in the current attempt."""
+        key = (gate, self.current, self.attempt)
+        return sum((entry.gate, entry.revision, entry.attempt) == key and entry.again for entry in self.approvals)
+
+    def waived(self) -> Waiver | None:
+        """Return the reason why the current attempt skips its gates (such as promote-full), or None if it does not."""
+        waiver = self.waiver
+        return waiver if waiver and (waiver.revision, waiver.attempt) == (self.current, self.attempt) else None
+
+
+def has_failed(record: Record) -> bool:
+    """Return True if the current attempt has failed and cannot recover. This includes a frozen one."""
+    return isinstance(record.phase, Degraded) and record.phase.reason not in RECOVERING
+
+
+def is_frozen(record: Record) -> bool:
+    """Return True if the current attempt has failed, and keeps the live traffic (`onFailure: freeze`)."""
+    return isinstance(record.phase, Degraded) and record.phase.reason is Reason.FROZEN
+
+
+def is_given_up(record: Record) -> bool:
+    """Return True if the current attempt has failed in a way that rolls traffic back."""
+    return has_failed(record) and not is_frozen(record)
+
+
+def has_ended(record: Record) -> bool:
+    """Return True if the current attempt has completed or failed."""
+    return isinstance(record.phase, Healthy) or has_failed(record)
+
+
+def is_switching(record: Record) -> bool:
+    """Return True if a traffic switch that was requested may still take effect on any router."""
+    return any(write.object.startswith("layer:") for write in record.outstanding)
+
+
+def waiver_kind(record: Record) -> WaiverKind | None:
+    """Return why the current attempt skips gates, or None if it does not."""
+    waiver = record.waived()
+    return waiver.kind if waiver else None
+
+
+def requests_full_promotion(record: Record) -> bool:
+    """Return True if an operator has requested a new attempt that skips its gates."""
+    return record.request is not None and record.request.what == WaiverKind.PROMOTE_FULL
+
+
+def elapsed(since: datetime, now: datetime) -> timedelta:
+    """Return the time from `since` to `now`. The result is never negative, even if the clock was set back."""
+    return max(now - since, timedelta(0))
+
+
+if not TYPE_CHECKING:
+    __getattr__ = deprecated_names.attributes(__name__)

@@ -1,0 +1,106 @@
+"""Notes: what one part of the state machine has to remember from one decision to the next."""
+
+from __future__ import annotations
+
+from datetime import datetime
+
+from attrs import frozen
+
+from bluegreen.core.spec import RevisionId
+
+
+@frozen
+class FreedCapacity:
+    """An old revision was scaled down to make room for the rejected replicas of the stable `revision`.
+
+    `retried` is True once the backend was prompted to retry them. `since` is the start of the current wait.
+    """
+
+    revision: RevisionId
+    since: datetime | None = None
+    retried: bool = False
+
+
+@frozen
+class DeadlineTime:
+    """For how long engines have observed the deadline that began at `since`, and until when, counted from `since`.
+
+    Both are microseconds. A timestamp would be clamped if it lay in the future, and two engines with different clocks
+    would then count the same interval again and again.
+    """
+
+    since: datetime
+    observed_us: int
+    until_us: int
+
+
+@frozen
+class TimerStart:
+    """The backend's own clock, in microseconds, when the scale-down timer that began at `since` was already running."""
+
+    revision: RevisionId
+    since: datetime
+    clock_us: int
+
+
+@frozen
+class ContainerImage:
+    """The image of one container of a revision."""
+
+    revision: RevisionId
+    container: str
+    image: str
+
+
+@frozen
+class AttemptImages:
+    """The images of the revisions that the hooks of an attempt are told about, in the order of their pod templates.
+
+    `inherited` names the gates that were already pending when the images were first stored. A version of bluegreen
+    that passed no images started them.
+    """
+
+    attempt: int
+    containers: tuple[ContainerImage, ...] = ()
+    inherited: tuple[str, ...] = ()
+
+
+@frozen
+class DueHook:
+    """An `afterRetirement` hook as it was declared when the release completed. `digest` is a hash of what it runs."""
+
+    gate: str
+    digest: str
+    deadline_seconds: int
+
+
+@frozen
+class DueHooks:
+    """The `afterRetirement` hooks that belong to the completed release of `revision` in `attempt`."""
+
+    revision: RevisionId
+    attempt: int
+    hooks: tuple[DueHook, ...]
+
+
+@frozen
+class UnfitMark:
+    """A revision that may no longer work, because the `afterRetirement` hook of a later revision has started."""
+
+    revision: RevisionId
+    hook: str
+    later_revision: RevisionId
+
+
+@frozen
+class DependencyNeed:
+    """What a revision needs from the dependency of the gate `gate`.
+
+    `version` is the one that was declared when the revision was promoted, and `served` is the revision that the
+    dependency had then. Either may be empty.
+    """
+
+    revision: RevisionId
+    gate: str
+    served: str = ""
+    version: str = ""

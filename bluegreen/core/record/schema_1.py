@@ -1,0 +1,357 @@
+"""Record schema 1. This is the only module that looks inside a stored sentence.
+
+Schema 1 has no fields for many facts. It has them as words in a `message`, `why` or `what`, and as entries of
+`Record.layers` that are not routes. `derived_fields` turns those into the typed fields, and `layers_with_notes` writes
+the notes back for as long as a record keeps schema 1.
+
+The text in this module is what released versions wrote, so it never changes. A command can run on a record of
+schema 1, and older versions then read the result. So commands must keep writing these words too.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import suppress
+from typing import TYPE_CHECKING, Any, Final
+
+from attrs import evolve
+
+from bluegreen.core.gate_names import AFTER_GATE_PREFIX, APPROVER_PREFIX
+from bluegreen.core.record.notes import (
+    AttemptImages,
+    ContainerImage,
+    DeadlineTime,
+    DependencyNeed,
+    DueHook,
+    DueHooks,
+    FreedCapacity,
+    TimerStart,
+    UnfitMark,
+)
+from bluegreen.core.record.parts import (
+    Approval,
+    ApprovalKind,
+    Entry,
+    EntryKind,
+    GateMemory,
+    IgnoredRequest,
+    LayerMemory,
+    Waiver,
+    WaiverKind,
+)
+from bluegreen.core.record.phases import (
+    RECOVERING,
+    Degraded,
+    Findings,
+    Paused,
+    Promoting,
+    Reason,
+    Rollback,
+    UnmetNeed,
+)
+from bluegreen.core.runs import AnalysisRun
+from bluegreen.core.spec import RevisionId
+
+if TYPE_CHECKING:
+    from bluegreen.core.record import Record
+
+FIRST_DEPLOYMENT: Final = "first deployment"
+"""The `Waiver.why` of a first deployment."""
+FAST_TRACK: Final = "fast track"
+"""The start of the `Waiver.why` of a rollback that skips all gates."""
+_SUSPENDED: Final = "suspended because spec.replicas was set to 0"
+_STOPPED_JOB: Final = re.compile(r"the job that applied the revision (timed out|was cancelled|was terminated)\Z")
+_UNMET_NEED: Final = re.compile(
+    r"revision (\S+) (?:depends on (\S+), which does not exist"
+    r"|runs against an older (\S+): it needs [^;]*, but \S+ serves revision ([^\s;]+))"
+)
+_GATE_RESULT: Final = re.compile(r"Gate (.*) said (yes|no)", re.DOTALL)
+_HOOK_SUCCEEDED: Final = re.compile(r'hook succeeded\Z|[^:]*: \{"(exitCode|job)": ')
+"""The reason of a hook that succeeded. The first release quoted the hook's result instead."""
+_REQUEST_ID: Final = re.compile(r" \(request ([^()]+)\)\Z")
+_KINDS: Final = {kind.value: kind for kind in EntryKind}
+
+_FREED: Final = "capacity/freed"
+_IMAGES: Final = "images/attempt"
+_DEADLINE: Final = "time/deadline"
+_TIMER: Final = "time/retained/"
+_UNSERVED: Final = "unserved/"
+_DUE_HOOKS: Final = "retirement/due"
+_UNFIT: Final = "retirement/unfit"
+_SERVED: Final = "after/revisions"
+_VERSIONS: Final = "after/versions"
+_DIGITS_MAX: Final = 18
+
+
+def derived_fields(record: Record) -> dict[str, Any]:
+    """Return the fields of `record`, by name, with the facts that schema 1 keeps in sentences and notes."""
+    phase = record.phase
+    return {
+        "findings": _findings(record),
+        "interrupted": isinstance(phase, Degraded) and _STOPPED_JOB.search(phase.why) is not None,
+        "waiver": record.waiver and _waiver(record.waiver),
+        "gates": tuple(map(_gate, record.gates)),
+        "approvals": tuple(map(_approval, record.approvals)),
+        "runs": tuple(map(_run, record.runs)),
+        "history": tuple(map(with_facts, record.history)),
+        **_notes(record.layers),
+    }
+
+
+# Facts in sentences.
+
+
+def _findings(record: Record) -> Findings:
+    phase = record.phase
+    why = phase.why if isinstance(phase, Degraded) else ""
+    status = phase.message.removeprefix(why)  # the cause of a failure is about the past
+    is_stalled = isinstance(phase, Degraded) and phase.reason in RECOVERING and phase.message.startswith(why)
+    unmet_needs = (
+        UnmetNeed(revision, AFTER_GATE_PREFIX + (missing or older), serves or None)
+        for revision, missing, older, serves in _UNMET_NEED.findall(status)
+    )
+    return Findings(
+        outage="has nothing available" in status,
+        rollback=_rollback(record, status),
+        suspended=isinstance(phase, Promoting) and _SUSPENDED in status,
+        needs_operator=is_stalled and why.startswith(("cannot roll ", "cannot start revision ")),
+        approvals_unknown=isinstance(phase, Paused) and "cannot count approvals: " in status,
+        window_opens=isinstance(phase, Paused) and "; the window opens " in status,
+        unmet_needs=tuple(unmet_needs),
+    )
+
+
+def _rollback(record: Record, status: str) -> Rollback | None:
+    phase = record.phase
+    if not isinstance(phase, Degraded) or phase.reason in RECOVERING or phase.reason is Reason.FROZEN:
+        return None
+    if phase.message == phase.why:  # every decision adds to the message
+        return Rollback.REQUESTED
+    if record.stable is None:
+        return None
+    if "all traffic is on" in status:
+        return Rollback.DONE
+    return Rollback.SWITCHING if "rolling traffic back to" in status else Rollback.BLOCKED
+
+
+def _waiver(waiver: Waiver) -> Waiver:
+    return evolve(waiver, kind=waiver.kind or _waiver_kind(waiver.why))
+
+
+def _waiver_kind(why: str) -> WaiverKind | None:
+    if why.startswith(FAST_TRACK):
+        return WaiverKind.FAST_TRACK
+    return {FIRST_DEPLOYMENT: WaiverKind.FIRST_DEPLOYMENT, "promote-full": WaiverKind.PROMOTE_FULL}.get(why)
+
+
+def _gate(memory: GateMemory) -> GateMemory:
+    return evolve(
+        memory,
+        run=memory.run and _run(memory.run),
+        late=memory.why.startswith("no answer within "),
+        must_hold=memory.why.endswith(" (must hold until promotion)"),
+        suspended=memory.why == _SUSPENDED,
+    )
+
+
+def _run(run: AnalysisRun) -> AnalysisRun:
+    stopped = f": stopped because the analysis run ended as {run.phase}"
+    metrics = (evolve(metric, cut_short=metric.message.endswith(stopped)) for metric in run.metrics)
+    return evolve(run, metrics=tuple(metrics), suspended=run.message.endswith(_SUSPENDED))
+
+
+def _approval(approval: Approval) -> Approval:
+    if approval.gate.startswith(APPROVER_PREFIX):
+        return evolve(approval, kind=ApprovalKind.WITHDRAWN if approval.again else ApprovalKind.VERIFIED)
+    return evolve(approval, kind=ApprovalKind.RERUN if approval.again else ApprovalKind.COMMAND)
+
+
+def with_facts(entry: Entry) -> Entry:
+    """Return a history entry with the typed fields that its words stand for, unless it has them already."""
+    if entry.kind is not None:
+        return entry
+    if result := _GATE_RESULT.fullmatch(entry.what):
+        if result[2] == "no":
+            return evolve(entry, kind=EntryKind.GATE_FAILED, gate=result[1])
+        succeeded = _HOOK_SUCCEEDED.match(entry.why) is not None
+        return evolve(entry, kind=EntryKind.GATE_PASSED, gate=result[1], hook_succeeded=succeeded)
+    verb, _, subject = entry.what.partition(" ")
+    kind = _KINDS.get(verb)
+    if kind in (EntryKind.APPROVED, EntryKind.REJECTED, EntryKind.WITHDRAWN):
+        return evolve(entry, kind=kind, gate=subject)
+    if kind is None or (subject and kind is not EntryKind.SKIPPED):  # a program's own words
+        return entry
+    return evolve(entry, kind=kind, **_facts_in_reason(kind, entry))
+
+
+def _facts_in_reason(kind: EntryKind, entry: Entry) -> dict[str, Any]:
+    why = entry.why
+    match kind, why.split():
+        case EntryKind.STARTED, _:
+            return {"waiver": _waiver_kind(why.removeprefix("gates skipped: "))}
+        case EntryKind.ADOPTED, ["revision", revision, *_]:
+            return {"stable": revision}
+        case EntryKind.ADOPTED, _:
+            return {"argo_phase": why.partition("where the phase was ")[2].replace("not set", "")}
+        case EntryKind.PROMOTING, [*_, revision]:  # "moving traffic from revision ID"
+            return {"stable": revision}
+        case EntryKind.COMPLETED, [_, *_]:  # "the declared template is the stable revision"
+            return {"stable": entry.revision}
+        case EntryKind.IGNORED, _:
+            mark = _REQUEST_ID.search(why)
+            refused = not _REQUEST_ID.sub("", why).endswith("the request has no effect")
+            return {"request": IgnoredRequest(why.partition(":")[0], mark[1] if mark else "", refused)}
+        case _:
+            return {}
+
+
+# Notes in `Record.layers`. Most have their content in `on`.
+
+
+def _notes(layers: tuple[LayerMemory, ...]) -> dict[str, Any]:
+    """Return the fields for the notes among `layers`, and `layers` without them.
+
+    A note that cannot be read counts as missing, as it did in the versions that wrote it.
+    """
+    notes = {memory.name: memory for memory in layers if _is_note(memory)}
+    if not notes:
+        return {}
+    readers: dict[str, Callable[[Mapping[str, LayerMemory]], Any]] = {
+        "unserved": _unserved,
+        "freed": _freed,
+        "deadline_time": _deadline_time,
+        "timer_starts": _timer_starts,
+        "images": _images,
+        "due_hooks": _due_hooks,
+        "unfit": _unfit,
+        "needs": _needs,
+    }
+    fields = {"layers": tuple(memory for memory in layers if memory.name not in notes)}
+    for name, read in readers.items():
+        with suppress(LookupError, ValueError, TypeError, AttributeError, RecursionError):
+            if value := read(notes):
+                fields[name] = value
+    return fields
+
+
+def _is_note(memory: LayerMemory) -> bool:
+    """Return True unless this is a route. A router may be named `time` or `unserved`, and have a `/preview` route."""
+    has_fixed_name = memory.name in (_FREED, _IMAGES, _DEADLINE, _DUE_HOOKS, _UNFIT, _SERVED, _VERSIONS)
+    return has_fixed_name or memory.name.startswith(_TIMER) or memory.name == f"{_UNSERVED}{memory.on}"
+
+
+def _content(notes: Mapping[str, LayerMemory], name: str) -> Any:
+    return json.loads(notes[name].on or "{}") if name in notes else {}
+
+
+def _microseconds(note: LayerMemory) -> list[int]:
+    words = (note.on or "").split()
+    is_valid = all(word.isdecimal() and len(word) <= _DIGITS_MAX for word in words)
+    return [int(word) for word in words] if is_valid else []
+
+
+def _unserved(notes: Mapping[str, LayerMemory]) -> tuple[RevisionId, ...]:
+    return tuple(note.on for name, note in notes.items() if name.startswith(_UNSERVED) and note.on)
+
+
+def _freed(notes: Mapping[str, LayerMemory]) -> FreedCapacity | None:
+    note = notes[_FREED]
+    return FreedCapacity(note.on, note.off_since, retried=note.heals > 0) if note.on else None
+
+
+def _deadline_time(notes: Mapping[str, LayerMemory]) -> DeadlineTime | None:
+    note = notes[_DEADLINE]
+    observed_us, until_us = _microseconds(note)
+    return DeadlineTime(note.converged_at, observed_us, until_us) if note.converged_at else None
+
+
+def _timer_starts(notes: Mapping[str, LayerMemory]) -> tuple[TimerStart, ...]:
+    return tuple(
+        TimerStart(RevisionId(name.removeprefix(_TIMER)), note.converged_at, numbers[0])
+        for name, note in notes.items()
+        if name.startswith(_TIMER) and note.converged_at and len(numbers := _microseconds(note)) == 1
+    )
+
+
+def _images(notes: Mapping[str, LayerMemory]) -> AttemptImages:
+    attempt, images, inherited = _content(notes, _IMAGES)
+    containers = (
+        ContainerImage(revision, str(container), str(image))
+        for revision, pairs in images.items()
+        for container, image in pairs
+    )
+    return AttemptImages(int(attempt), tuple(containers), tuple(map(str, inherited)))
+
+
+def _due_hooks(notes: Mapping[str, LayerMemory]) -> DueHooks:
+    content = _content(notes, _DUE_HOOKS)
+    release = content["release"]
+    hooks = (DueHook(gate, str(digest), int(content["deadlines"][gate])) for gate, digest in content["digests"].items())
+    return DueHooks(RevisionId(str(release["revision"])), int(release["attempt"]), tuple(hooks))
+
+
+def _unfit(notes: Mapping[str, LayerMemory]) -> tuple[UnfitMark, ...]:
+    return tuple(
+        UnfitMark(revision, str(cause.get("hook")), RevisionId(str(cause.get("revision"))))
+        for revision, cause in _content(notes, _UNFIT).items()
+    )
+
+
+def _needs(notes: Mapping[str, LayerMemory]) -> tuple[DependencyNeed, ...]:
+    served, versions = (
+        {
+            (revision, gate): str(value)
+            for revision, needs in _content(notes, name).items()
+            for gate, value in needs.items()
+        }
+        for name in (_SERVED, _VERSIONS)
+    )
+    return tuple(DependencyNeed(*key, served.get(key, ""), versions.get(key, "")) for key in sorted(served | versions))
+
+
+def layers_with_notes(record: Record) -> tuple[LayerMemory, ...]:
+    """Return `Record.layers` as schema 1 stores it, with an entry for each note."""
+    notes = tuple(_encoded_notes(record))
+    return tuple(sorted((*record.layers, *notes), key=lambda memory: memory.name)) if notes else record.layers
+
+
+def _encoded_notes(record: Record) -> Iterator[LayerMemory]:
+    for revision in record.unserved:
+        yield LayerMemory(_UNSERVED + revision, revision)
+    if freed := record.freed:
+        yield LayerMemory(_FREED, freed.revision, off_since=freed.since, heals=int(freed.retried))
+    if time := record.deadline_time:
+        yield LayerMemory(_DEADLINE, RevisionId(f"{time.observed_us} {time.until_us}"), time.since)
+    for start in record.timer_starts:
+        yield LayerMemory(_TIMER + start.revision, RevisionId(str(start.clock_us)), start.since)
+    for name, content in _json_notes(record).items():
+        if content:
+            yield LayerMemory(name, RevisionId(json.dumps(content, separators=(",", ":"))))
+
+
+def _json_notes(record: Record) -> dict[str, Any]:
+    """Return the content of the notes that are JSON, by name. Keys are in the order in which schema 1 has them."""
+    notes: dict[str, Any] = {
+        _UNFIT: {mark.revision: {"hook": mark.hook, "revision": mark.later_revision} for mark in record.unfit},
+        _SERVED: {},
+        _VERSIONS: {},
+    }
+    for need in record.needs:
+        if need.served or not need.version:
+            notes[_SERVED].setdefault(need.revision, {})[need.gate] = need.served
+        if need.version:
+            notes[_VERSIONS].setdefault(need.revision, {})[need.gate] = need.version
+    if due := record.due_hooks:
+        notes[_DUE_HOOKS] = {
+            "deadlines": {hook.gate: str(hook.deadline_seconds) for hook in due.hooks},
+            "digests": {hook.gate: hook.digest for hook in due.hooks},
+            "release": {"attempt": str(due.attempt), "revision": due.revision},
+        }
+    if record.images:
+        images = dict[str, list[tuple[str, str]]]()
+        for item in record.images.containers:
+            images.setdefault(item.revision, []).append((item.container, item.image))
+        notes[_IMAGES] = [record.images.attempt, images, record.images.inherited]
+    return notes
