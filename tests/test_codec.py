@@ -13,7 +13,7 @@ from bluegreen.core import commands
 from bluegreen.core.gates import Stage, Yes
 from bluegreen.core.json_values import encoded
 from bluegreen.core.python_gates import MissingGate
-from bluegreen.core.record import Phase, Request, Waiver, Write
+from bluegreen.core.record import SCHEMA, DependencyNeed, FreedCapacity, Phase, Request, Waiver, Write
 from bluegreen.core.snapshot import Key
 from bluegreen.core.spec import (
     Analysis,
@@ -27,6 +27,7 @@ from bluegreen.core.spec import (
     ServicePort,
 )
 from bluegreen.errors import RecordDamaged, RecordFromTheFuture
+from tests.core.decide.test_retirement_hooks import started
 from tests.support.worlds import START, V1, V2, Does, Play, Says, healthy, measuring, released, rollout
 
 
@@ -34,6 +35,7 @@ from tests.support.worlds import START, V1, V2, Does, Play, Says, healthy, measu
 def new_converter() -> None:
     """Make the converter be built in these tests, so that its coverage does not depend on the tests' order."""
     codec._converter.cache_clear()
+    codec._schema_1_converter.cache_clear()
 
 
 def lived() -> list[Record]:
@@ -59,7 +61,9 @@ def lived() -> list[Record]:
     late.go(3)
     waived = evolve(late.memory, waiver=Waiver(V2, 1, "promote-full", "ann", START), dead_since=START)
     records += [late.memory, evolve(waived, request=Request("retry", V2, "ann", START))]
-    return records
+    needs = (DependencyNeed(V2, "after/api", "a1", "2.0"),)
+    records.append(evolve(late.memory, interrupted=True, freed=FreedCapacity(V1, START, retried=True), needs=needs))
+    return [*records, started().memory]
 
 
 def analysed() -> list[Record]:
@@ -123,7 +127,7 @@ def test_defaults_are_left_out() -> None:
 def test_a_record_from_a_newer_version_is_not_touched() -> None:
     data = json.loads(dump_record(healthy().memory))
     with pytest.raises(RecordFromTheFuture, match="upgrade bluegreen"):
-        load_record(json.dumps({**data, "schema": 2, "novelty": 1}))
+        load_record(json.dumps({**data, "schema": SCHEMA + 1, "novelty": 1}))
 
 
 @pytest.mark.parametrize("schema", ["2", None, [1]])
@@ -229,7 +233,7 @@ def test_writes_and_retained_revisions_survive_by_name() -> None:
 
 
 def test_a_later_schema_is_written_down_so_that_this_version_notices() -> None:
-    record = evolve(Record.new(START), schema=2)
-    assert json.loads(dump_record(record))["schema"] == 2
+    record = evolve(Record.new(START), schema=SCHEMA + 1)
+    assert json.loads(dump_record(record))["schema"] == SCHEMA + 1
     with pytest.raises(RecordFromTheFuture):
         load_record(dump_record(record))

@@ -4,12 +4,12 @@ from types import SimpleNamespace
 
 import pytest
 from attrs import evolve
-from bluegreen.core.notes import DUE_HOOKS, NEEDED_VERSIONS, as_note, read_note
 
 from bluegreen.codec import dump_record
 from bluegreen.controller.argo.takeover import latest_record
 from bluegreen.controller.observability.rollout_events import RolloutTracker
 from bluegreen.controller.status.record_condition import condition_of, needs_write
+from bluegreen.core.record import DependencyNeed
 from bluegreen.core.retirement import unfit_reason
 from bluegreen.deployment.controlled.follow import Follower
 from bluegreen.deployment.progress import LoggedProgress
@@ -52,10 +52,10 @@ def test_a_revision_stays_unfit_and_keeps_its_needs_after_argo_has_managed_the_r
     play = contracted()
     conditions = [{"type": "Progressing", "status": "True", "lastUpdateTime": "2030-01-01T00:00:00Z"}]
     status = {"currentPodHash": V2, "stableRS": V2, "blueGreen": {"activeSelector": V2}, "conditions": conditions}
-    needs = {V2: {"after/api": "2"}}
-    before = evolve(play.memory, layers=(*play.memory.layers, as_note(NEEDED_VERSIONS, needs)))
+    needs = (DependencyNeed(V2, "after/api", version="2"),)
+    before = evolve(play.memory, needs=needs)
     record = latest_record(declared(play.rollout, status), play.rollout, before, play.now)
-    assert (read_note(record, NEEDED_VERSIONS), read_note(record, DUE_HOOKS)) == (needs, {})
+    assert (record.needs, record.due_hooks, record.schema) == (needs, None, before.schema)
     assert record.attempt > play.memory.attempt
     assert GATE in unfit_reason(record, V1)
 

@@ -27,7 +27,7 @@ def test_a_layer_that_was_never_seen_has_a_blank_memory() -> None:
 def test_an_approval_is_for_its_gate_its_revision_and_its_attempt() -> None:
     approval = Approval("check", V2, 3, "ann", START)
     record = evolve(Record.new(START), current=V2, attempt=3, approvals=(approval,))
-    assert record.approved("check") is approval
+    assert record.approved("check") == approval
     assert record.approved("other") is None
     assert evolve(record, current=V1).approved("check") is None
     assert evolve(record, attempt=4).approved("check") is None
@@ -36,7 +36,7 @@ def test_an_approval_is_for_its_gate_its_revision_and_its_attempt() -> None:
 def test_a_waiver_is_for_its_revision_and_its_attempt() -> None:
     waiver = Waiver(V2, 3, "promote-full", "ann", START)
     record = evolve(Record.new(START), current=V2, attempt=3, waiver=waiver)
-    assert record.waived() is waiver
+    assert record.waived() == waiver
     assert evolve(record, current=V1).waived() is None
     assert evolve(record, attempt=4).waived() is None
     assert evolve(record, waiver=None).waived() is None

@@ -9,8 +9,7 @@ from attrs import evolve
 from bluegreen.backends.kubernetes.client.errors import NotInstalled
 from bluegreen.backends.kubernetes.client.kinds import OWN_ROLLOUT, ROLLOUT
 from bluegreen.cli.lookup import _kubectl_advice
-from bluegreen.core.record import Waiver
-from bluegreen.core.stored_text import FIRST_DEPLOYMENT
+from bluegreen.core.record import Waiver, WaiverKind
 from bluegreen.deployment.commands import OperatorCommand
 from bluegreen.deployment.controlled import send
 from bluegreen.deployment.controlled.rollout_object import RolloutObject
@@ -36,7 +35,9 @@ def test_a_request_has_the_local_user_name_if_the_api_server_provides_none(hangs
 
 async def test_a_full_promotion_of_a_first_deployment_is_reported_to_have_no_effect():
     play = waiting()
-    waiver = Waiver(play.memory.current, play.memory.attempt, FIRST_DEPLOYMENT, "", play.now)
+    waiver = Waiver(
+        play.memory.current, play.memory.attempt, "first deployment", "", play.now, kind=WaiverKind.FIRST_DEPLOYMENT
+    )
     play.record = evolve(play.memory, waiver=waiver)
     current = RolloutObject(None, ROLLOUT, declared(play.rollout, status_now(play)), play.memory)
     receipt = await send._leave_request(current, OperatorCommand("promote-full", play.memory.current), None, "ann")

@@ -61,7 +61,7 @@ def test_a_release_beside_a_stable_revision_that_cannot_start_is_not_told_to_ski
     record = evolve(PAUSED, phase=Progressing(NEW, NOW))
     for seconds in (0, 60):
         record = decide(ROLLOUT, record, serving, NOW + timedelta(seconds=seconds)).record
-    assert "promote --full" in record.phase.message
+    assert "promote --full" not in record.phase.message
     assert view(record, serving).message.endswith(f"cannot be rolled back to it; {UNSUPERVISED}")
 
 

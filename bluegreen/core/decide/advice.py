@@ -32,7 +32,6 @@ def report_rollback(plan: Plan, phase: Degraded) -> None:
     stable = plan.record.stable
     if stable is None:
         plan.set_message(f"{phase.why}; there is no stable revision to roll back to{_way_forward(plan)}")
-        plan.found(rollback=None)
         return
     rollback, outage, text = _whereabouts(plan, stable)
     plan.set_message(f"{phase.why}; {text}")
@@ -59,7 +58,8 @@ def _whereabouts(plan: Plan, stable: RevisionId) -> tuple[Rollback, bool, str]:
     if lost := lost_revision_text(plan.rollout, plan.record, plan.snapshot):
         return Rollback.BLOCKED, True, lost
     if is_down and unknown_live_revision(plan.snapshot):  # users are served, so nothing should be forced
-        return Rollback.BLOCKED, True, f"revision {stable} has nothing available, so traffic is not moved. {_RETRY}"
+        text = f"revision {stable} has nothing available, so traffic is not rolled back to it. {_RETRY}"
+        return Rollback.BLOCKED, True, text
     if not off and is_down and plan.rollout.replicas:
         text = f"live traffic is routed to revision {stable}, which has nothing available. {promote_full}"
         return Rollback.BLOCKED, True, text

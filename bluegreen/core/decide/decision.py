@@ -72,7 +72,7 @@ class Plan:
     deadline_since: datetime | None = None
     """The start of the progress or router deadline that this decision found running, if any."""
     findings: Findings = NO_FINDINGS
-    """What this decision has found so far. Until it ends, the record has the findings of the decision before."""
+    """The facts behind the message so far. Until this decision ends, the record has those of the one before."""
 
     @staticmethod
     def of(rollout: Rollout, record: Record, snapshot: Snapshot, now: datetime) -> Plan:
@@ -147,11 +147,13 @@ class Plan:
 
     def enter(self, phase: Phase) -> None:
         """Store `phase`, such as Paused with its reason and message, as the rollout's phase in the record."""
+        self.findings = NO_FINDINGS
         if phase != self.record.phase:
             self.remember(phase=phase)
 
     def set_message(self, message: str) -> None:
-        """Set the message of the current phase."""
+        """Replace the message of the current phase. The findings that went with the old one are dropped."""
+        self.findings = NO_FINDINGS
         if self.record.phase.message != message:
             self.remember(phase=evolve(self.record.phase, message=message))
 
@@ -159,7 +161,7 @@ class Plan:
         """Append text to the message of the current phase, unless the message already contains it."""
         message = self.record.phase.message
         if text not in message:
-            self.set_message(f"{message}; {text}" if message else text)
+            self.remember(phase=evolve(self.record.phase, message=f"{message}; {text}" if message else text))
 
     def found(self, **findings: Any) -> None:
         """Set fields of `Findings`, for the facts that the message reports."""

@@ -53,14 +53,13 @@ def progressing(plan: Plan) -> None:
     _advance(plan)
     phase = plan.record.phase
     if isinstance(phase, Degraded) and phase.reason in RECOVERING:
-        plan.found(needs_operator=plan.record.findings.needs_operator)  # it lasts as long as the phase's `why`
-        plan.set_message(phase.why + _recovery_advice(plan))
+        needs_operator = plan.record.findings.needs_operator  # it lasts as long as `why`, which then has the advice
+        plan.set_message(phase.why if needs_operator else phase.why + _recovery_advice(plan))
+        plan.found(needs_operator=needs_operator)
 
 
 def _recovery_advice(plan: Plan) -> str:
     """Return the text that follows the cause in the message of a stalled release."""
-    if plan.findings.needs_operator:  # the cause already ends with advice
-        return ""
     if plan.record.current == plan.record.stable:
         return "; the rollout continues automatically once this is resolved"
     if plan.record.stable is not None and unserved_routers(plan.rollout, plan.snapshot):

@@ -252,7 +252,7 @@ def fail(plan: Plan, reason: Reason, why: str, *, may_freeze: bool = False) -> N
         plan.note(EntryKind.FROZEN, why=why)
         return
     plan.record = failed(plan.record, reason, why, plan.now)
-    plan.found(rollback=Rollback.REQUESTED)
+    plan.findings = plan.record.findings
     plan.note(EntryKind.ABORTED, why=why)
 
 

@@ -95,7 +95,7 @@ def derived_fields(record: Record) -> dict[str, Any]:
         "gates": tuple(map(_gate, record.gates)),
         "approvals": tuple(map(_approval, record.approvals)),
         "runs": tuple(map(_run, record.runs)),
-        "history": tuple(map(with_facts, record.history)),
+        "history": tuple(entry if entry.kind else _entry(entry, record) for entry in record.history),
         **_notes(record.layers),
     }
 
@@ -168,10 +168,18 @@ def _approval(approval: Approval) -> Approval:
     return evolve(approval, kind=ApprovalKind.RERUN if approval.again else ApprovalKind.COMMAND)
 
 
+def _entry(entry: Entry, record: Record) -> Entry:
+    """Like `with_facts`. A hook of the current attempt still has its result, which is better evidence than words."""
+    entry = with_facts(entry)
+    results = [outcome for outcome in record.outcomes if outcome.key.run == entry.gate]
+    is_current = any(memory.gate == entry.gate and memory.asked_at <= entry.at for memory in record.gates)
+    if entry.kind is EntryKind.GATE_PASSED and results and is_current and "/" in entry.gate:
+        return evolve(entry, hook_succeeded=not results[-1].error)
+    return entry
+
+
 def with_facts(entry: Entry) -> Entry:
-    """Return a history entry with the typed fields that its words stand for, unless it has them already."""
-    if entry.kind is not None:
-        return entry
+    """Return a history entry with the typed fields that its words stand for."""
     if result := _GATE_RESULT.fullmatch(entry.what):
         if result[2] == "no":
             return evolve(entry, kind=EntryKind.GATE_FAILED, gate=result[1])

@@ -9,7 +9,6 @@ from bluegreen import Degraded, Healthy, Promoting, Snapshot
 from bluegreen.backends.memory import NEVER
 from bluegreen.core import commands
 from bluegreen.core.actions import Ensure, Point, Retire
-from bluegreen.core.decide.capacity import FREED
 from bluegreen.core.gates import Stage
 from bluegreen.core.snapshot import Observed
 from tests.support.backend_clock import shift_backend_clock
@@ -95,7 +94,7 @@ def test_the_stable_revision_gets_all_its_replicas_after_the_delay(before: int, 
     assert running(play) == {V1: before, V2: capacity - before}
     play.go(1)
     assert running(play) == {V2: after}
-    assert play.memory.layer(FREED).on is None
+    assert play.memory.freed is None
     assert message(play) == ""
 
 

@@ -202,7 +202,7 @@ def test_a_new_process_gives_the_shortest_drain_again() -> None:
 def test_what_is_remembered_of_a_revision_without_traffic_goes_with_it() -> None:
     play = just_released()
     play.command(commands.abort)
-    assert [one.on for one in play.memory.layers if one.name.startswith("unserved/")] == [V3]
+    assert play.memory.unserved == (V3,)
     play.apply("v4")
     play.go(60)
     play.command(commands.promote)

@@ -244,7 +244,8 @@ def test_a_failed_first_deployment_keeps_its_traffic_and_so_warns_of_an_older_ap
     pair.message()
     pair.release_api("1.0", 60)
     failed = evolve(pair.web.memory, stable=None, phase=Degraded(V1, START, Reason.LAYER_DEADLINE, "too slow"))
-    (warning,) = older_dependencies(pair.web.rollout, failed, evolve(pair.web.look(), dependencies=(pair.state(),)))
+    snapshot = evolve(pair.web.look(), dependencies=(pair.state(),))
+    (warning,) = older_dependencies(pair.web.rollout, failed, snapshot).values()
     assert warning.startswith(f"revision {V1} runs against an older api")
 
 

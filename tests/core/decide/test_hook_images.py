@@ -9,7 +9,6 @@ from bluegreen import Degraded, Healthy
 from bluegreen.core import commands
 from bluegreen.core.actions import RunHook
 from bluegreen.core.decide import _decide, decide
-from bluegreen.core.decide.images import IMAGES_NOTE
 from bluegreen.core.record import LayerMemory
 from bluegreen.core.release_variables import container_images, expand_variables, hook_variables, image_variables
 from bluegreen.core.snapshot import Unobserved
@@ -97,8 +96,7 @@ def test_the_images_of_a_referenced_workload_come_from_the_backend() -> None:
 
 def as_an_earlier_version_left_it(play: Play) -> None:
     """Remove the note about images from the record, and start another engine."""
-    layers = tuple(layer for layer in play.memory.layers if layer.name != IMAGES_NOTE)
-    play.record = evolve(play.memory, layers=layers)
+    play.record = evolve(play.memory, schema=1, images=None)
     play.restart()
 
 
@@ -128,12 +126,12 @@ def test_a_webhook_that_an_earlier_version_sent_keeps_its_body_until_the_next_at
 def test_an_unreadable_note_is_replaced(text: str) -> None:
     play = releasing(hook(BEFORE_PREVIEW))
     as_an_earlier_version_left_it(play)
-    play.record = evolve(play.memory, layers=(*play.memory.layers, LayerMemory(IMAGES_NOTE, on=RevisionId(text))))
+    play.record = evolve(play.memory, layers=(*play.memory.layers, LayerMemory("images/attempt", on=RevisionId(text))))
     assert images(next_hook(play)) == ("v2", "v1")
 
 
 def test_a_rollout_without_hooks_stores_no_images() -> None:
-    assert healthy().memory.layer(IMAGES_NOTE).on is None
+    assert healthy().memory.images is None
 
 
 def test_the_first_container_comes_before_the_init_containers() -> None:
@@ -158,4 +156,4 @@ def test_a_variable_without_a_value_is_empty() -> None:
 def test_the_images_are_stored_except_for_the_model_checker(keeps_time: bool) -> None:
     play = Play(hooks=(hook(BEFORE_PREVIEW),))
     record = _decide(play.rollout, None, play.look(), play.now, keeps_time=keeps_time).record
-    assert bool(record.layer(IMAGES_NOTE).on) == keeps_time
+    assert bool(record.images) == keeps_time

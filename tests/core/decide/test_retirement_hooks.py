@@ -2,7 +2,6 @@
 
 import pytest
 from attrs import evolve
-from bluegreen.core.notes import UNFIT
 
 from bluegreen import Degraded, Healthy, Paused
 from bluegreen.codec import dump_record, load_record
@@ -367,7 +366,7 @@ def test_a_custom_gate_runs_before_the_hooks(answer, expected):
 
 @pytest.mark.parametrize("text", ["{", "[1]", '{"a": 1}'])
 def test_an_unreadable_note_counts_as_empty(text):
-    assert unfit_reason(evolve(healthy().memory, layers=(LayerMemory(UNFIT, text),)), V1) == ""
+    assert unfit_reason(evolve(healthy().memory, schema=1, layers=(LayerMemory("retirement/unfit", text),)), V1) == ""
 
 
 def test_the_hook_cannot_hold_for_ever():

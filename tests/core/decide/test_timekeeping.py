@@ -9,6 +9,7 @@ from bluegreen import Degraded, Healthy, Progressing, Promoting, Snapshot
 from bluegreen.backends.memory import NEVER
 from bluegreen.codec import dump_record, load_record
 from bluegreen.core import commands
+from bluegreen.core.record import LayerMemory
 from bluegreen.core.snapshot import LayerSeen, Observed
 from tests.support.backend_clock import shift_backend_clock
 from tests.support.worlds import V1, V2, V3, Play, healthy, released
@@ -28,8 +29,8 @@ def stuck() -> Play:
     return play
 
 
-def notes(play: Play) -> list[str]:
-    return [memory.name for memory in play.memory.layers if memory.name.startswith("time/")]
+def notes(play: Play) -> list[object]:
+    return list(filter(None, (play.memory.deadline_time, *play.memory.timer_starts)))
 
 
 @pytest.mark.parametrize("life_s", [0.9, 3.9, 17, 59])
@@ -120,8 +121,9 @@ def test_without_a_usable_backend_clock_a_new_engine_waits(shift_s: float | None
 @pytest.mark.parametrize("text", ["", "soon", "1 2", "-1", "9" * 5000], ids=lambda text: text[:5])
 def test_a_damaged_note_confirms_nothing(text: str) -> None:
     play = released()
-    layers = (evolve(memory, on=text) if memory.name in notes(play) else memory for memory in play.memory.layers)
-    play.record = evolve(play.memory, layers=tuple(layers))
+    (start,) = play.memory.timer_starts
+    damaged = LayerMemory(f"time/retained/{V1}", text, start.since)
+    play.record = evolve(play.memory, schema=1, timer_starts=(), layers=(*play.memory.layers, damaged))
     restart_after(play, 1000)
     play.go(29)
     assert play.wanted() == {V1: 2, V2: 2}
