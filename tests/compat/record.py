@@ -10,6 +10,7 @@ package has changed already, run it in a worktree of COMMIT and copy the folder.
     commands.json       commands and their options
     records.json.gz     stored records, and the values that they load as
     manifests.json.gz   manifests, their stored rollouts, and the values that both load as
+    decisions.pickle.gz the arguments and the result of `decide`, for one decision of each kind in random releases
     machine.tar.gz      the state directory of one machine in mid-release (see `scenario.py`)
     cluster.json        the objects of the controller and of the command in mid-release
     situations.json     releases stopped in many situations (see `situations.py`): what each means, and how it continues
@@ -36,7 +37,7 @@ from bluegreen.manifests import load
 from bluegreen.testing import soak
 from bluegreen.testing.strategies import manifests
 from tests.cluster import programs
-from tests.compat import record_situations, record_state, surface
+from tests.compat import record_decisions, record_situations, record_state, surface
 from tests.compat.releases import RELEASED
 
 CHECKOUT = Path(bluegreen.__file__).parents[1]
@@ -50,6 +51,7 @@ def main():
         "commands.json": surface.commands,
         "records.json.gz": _records,
         "manifests.json.gz": _manifests,
+        "decisions.pickle.gz": record_decisions.sample,
         "machine.tar.gz": record_state.machine,
         "cluster.json": record_state.cluster,
         "situations.json": record_situations.descriptions,

@@ -34,7 +34,5 @@ def sample():
 
 
 def _kind(before, decision):
-    phases = [
-        record and (type(record.phase), getattr(record.phase, "reason", None)) for record in (before, decision.record)
-    ]
+    phases = [(type(one.phase), getattr(one.phase, "reason", None)) for one in (before, decision.record) if one]
     return *phases, frozenset(map(type, decision.actions)), decision.record is before

@@ -14,6 +14,7 @@ from attrs import Factory, asdict, define, evolve
 from bluegreen import Engine, codec
 from bluegreen.backends import memory
 from bluegreen.backends.memory.objects import MemoryRevision, Replica
+from bluegreen.core.record import EntryKind
 from bluegreen.core.snapshot import NOTHING, ApprovalDecision, DependencyState, Outcome
 from bluegreen.engine.clock import Clock
 from bluegreen.engine.events import SnapshotTaken
@@ -145,11 +146,12 @@ class Simulation:
         async with self._engine():
             await asyncio.sleep(float(seconds))
         self.world.mend()
-        added = [entry for entry in self.world.record.history if entry not in history]
+        known = {(entry.at, entry.kind, entry.by) for entry in history}
+        added = [entry for entry in self.world.record.history if (entry.at, entry.kind, entry.by) not in known]
         return self.standing() | {
             "hooks_started": self.hooks.started,
             "measurements": self.measurements,
-            "approvers_counted": [entry.by for entry in added if entry.what.startswith("Approved")],
+            "approvers_counted": [entry.by for entry in added if entry.kind is EntryKind.APPROVED],
         }
 
     def standing(self):
@@ -165,7 +167,7 @@ class Simulation:
             "stable": images.get(record.stable),
             "live": [images.get(revision) for revision in self.world.live().values()],
             "replicas": {images[name]: revision.wanted for name, revision in revisions.items() if revision.wanted},
-            "warns_of_dependency": record.current == record.stable and DEPENDENCY in record.phase.message,
+            "warns_of_dependency": record.current == record.stable and bool(record.findings.unmet_needs),
         }
 
     async def step_sleep(self, seconds):

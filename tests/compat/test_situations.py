@@ -5,14 +5,16 @@
 
 import copy
 import json
-import tarfile
 
 import pytest
+from attrs import evolve
 
+from bluegreen.core.record import SCHEMA
 from bluegreen.testing import virtual_time
 from tests.compat import stores, surface
 from tests.compat.releases import RELEASED, read_json
 from tests.compat.simulation import Simulation
+from tests.support.sentences import deciding, scrambled
 
 RECORDINGS = {
     path.parent.name: read_json(path.parent.name, path.name) for path in sorted(RELEASED.glob("*/situations.json"))
@@ -23,17 +25,6 @@ STATES = [
     for name, situation in recording["situations"].items()
     for place in situation["places"]
 ]
-
-
-@pytest.fixture(scope="module")
-def unpacked(tmp_path_factory):
-    """A folder with the stored states, by release and then by situation."""
-    folder = tmp_path_factory.mktemp("situations")
-    for release in RECORDINGS:
-        with tarfile.open(RELEASED / release / "situations.tar.gz") as archive:
-            archive.extraction_filter = lambda member, _: member.replace(uid=None, gid=None, deep=False)
-            archive.extractall(folder / release)
-    return folder
 
 
 def note_kind(entry):
@@ -78,3 +69,19 @@ def test_a_stopped_release_opens_and_continues(release, name, place, unpacked):
             assert result == part["result"], f"{situation['meaning']} Steps: {part['steps']}"
 
     virtual_time.run(open_and_continue())
+
+
+@pytest.mark.parametrize(("release", "name", "place"), {state[:2]: state for state in STATES}.values())
+def test_a_stopped_release_continues_without_its_sentences(release, name, place, unpacked):
+    """So the upgrade has turned every fact into a field."""
+    situation = RECORDINGS[release]["situations"][name]
+
+    async def open_and_continue():
+        stored = await stores.load(unpacked / release / name, place)
+        record = scrambled(evolve(stored.record, schema=SCHEMA))
+        simulation = await Simulation.restore(stored.rollout, record, copy.deepcopy(situation["environment"]))
+        for part in situation["continuation"]:
+            assert await simulation.play(part["steps"]) == part["result"], part["steps"]
+
+    with deciding(scramble=True):
+        virtual_time.run(open_and_continue())

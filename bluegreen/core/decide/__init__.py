@@ -157,9 +157,14 @@ def _decide(
     if plan.findings != plan.record.findings:
         plan.remember(findings=plan.findings)
     if keeps_time and _all_live(snapshot):  # after all other changes, because the notes ride along with those
-        update_time_notes(plan, saving=plan.record is not before and plan.record != before)
+        update_time_notes(plan, saving=_has_new_facts(before, plan.record))
     changed = record is None or (plan.record is not before and plan.record != before)
     return _decision(plan, stored, changed=changed)
+
+
+def _has_new_facts(before: Record, after: Record) -> bool:
+    """Return True if the record has changed in more than the words of its message, on which nothing may depend."""
+    return after is not before and evolve(after, phase=evolve(after.phase, message=before.phase.message)) != before
 
 
 def _catch_up(plan: Plan) -> None:
