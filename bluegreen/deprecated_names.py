@@ -19,6 +19,7 @@ from collections.abc import Callable, Sequence
 from functools import wraps
 from importlib import import_module
 from importlib.machinery import ModuleSpec
+from operator import attrgetter
 from types import FrameType, ModuleType
 from typing import TYPE_CHECKING, Any, Final, TypeVar, cast
 from warnings import warn_explicit
@@ -72,8 +73,8 @@ RENAMED: Final = {
     "bluegreen.controller.workqueue": "bluegreen.controller.runtime.workqueue",
     "bluegreen.core.analysis:About": "bluegreen.core.analysis:RunContext",
     "bluegreen.core.analysis:known_of": "bluegreen.core.analysis:resolve_args",
-    "bluegreen.core.record:FAST_TRACK": "bluegreen.core.record.schema_1:FAST_TRACK",
-    "bluegreen.core.record:FIRST_DEPLOYMENT": "bluegreen.core.record.schema_1:FIRST_DEPLOYMENT",
+    "bluegreen.core.record:FAST_TRACK": "bluegreen.core.record:WaiverKind.FAST_TRACK",
+    "bluegreen.core.record:FIRST_DEPLOYMENT": "bluegreen.core.record:WaiverKind.FIRST_DEPLOYMENT",
     "bluegreen.core.runs:Came": "bluegreen.core.runs:ResultKind",
     "bluegreen.core.snapshot:Trouble": "bluegreen.core.snapshot:ActionFailure",
     "bluegreen.decide": "bluegreen.core.decide",
@@ -121,7 +122,7 @@ RENAMED: Final = {
     "bluegreen.values": "bluegreen.core.json_values",
     "bluegreen.values:kept": "bluegreen.core.json_values:truncated",
 }
-"""Maps an old location to the new one. A location is a module or a `module:name`."""
+"""Maps an old location to the new one. A location is a module or a `module:name`, where a new name may be dotted."""
 
 
 def attributes(module: str) -> Callable[[str], Any]:
@@ -145,7 +146,7 @@ def attributes(module: str) -> Callable[[str], Any]:
         if name.startswith("__") or place == f"{module}:{name}":
             raise AttributeError(f"module {module!r} has no attribute {name!r}")
         new_module, _, new_name = place.partition(":")
-        value = getattr(import_module(new_module), new_name)
+        value = attrgetter(new_name)(import_module(new_module))
         _warn(f"{module}.{name}", f"{new_module}.{new_name}")
         return value
 

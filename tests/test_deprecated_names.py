@@ -27,7 +27,7 @@ def run(program, cwd=None):
 @pytest.mark.parametrize("successor", sorted(set(deprecated_names.RENAMED.values())))
 def test_every_successor_exists(successor):
     module, _, name = successor.partition(":")
-    assert not name or name in vars(import_module(module))
+    assert not name or name.partition(".")[0] in vars(import_module(module))
     assert import_module(module).__name__ == module
 
 

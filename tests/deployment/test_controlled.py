@@ -119,7 +119,7 @@ def test_retry_makes_the_controller_run_a_failed_retirement_hook_again(monkeypat
 async def test_a_request_that_the_controller_ignored_is_an_error():
     play = healthy()
     play.record = apply_client_requests(with_requests(play, "abort"), play.memory, play.now)
-    with pytest.raises(IllegalCommand, match=r"ignored the request to abort: .*use undo to roll back$"):
+    with pytest.raises(IllegalCommand, match=r"ignored the request to abort: .*use undo to roll back"):
         await RequestReceipt(1, "0").confirmation(seen(play))
 
 

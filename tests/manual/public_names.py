@@ -35,6 +35,7 @@ def public_names() -> set[Name]:
     released = {place for release in RELEASES for place in read_json(release, "names.json")}
     places = released | {place for place in RENAMED.values() if ":" in place}
     names = {current(place) for place in places if "." not in place.partition(":")[2]}
+    names = {Name(module, name.partition(".")[0]) for module, name in names}  # a successor may be a member of an enum
     return {name for name in names if name.name not in _private_imports(name.module)} | set(_exported())
 
 

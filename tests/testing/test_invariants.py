@@ -17,7 +17,7 @@ from bluegreen.backends.memory import NEVER
 from bluegreen.core.actions import Ensure
 from bluegreen.core.decide.decision import Plan
 from bluegreen.core.gates import Yes
-from bluegreen.core.record import Approval, Record, Waiver
+from bluegreen.core.record import Approval, Record, Rollback, Waiver
 from bluegreen.core.snapshot import NOTHING
 from bluegreen.testing import invariants, virtual_time
 from bluegreen.testing.trace import Trace
@@ -195,6 +195,10 @@ def always(*_: Any, **__: Any) -> bool:
     return True
 
 
+def no_advice(*_: Any) -> tuple[Rollback, bool, str]:
+    return Rollback.BLOCKED, False, "the rollback is blocked"
+
+
 def nothing(*_: Any, **__: Any) -> None:
     """What a step that was forgotten does."""
 
@@ -334,7 +338,7 @@ PLANTED: list[tuple[int, Callable[[], Awaitable[Trace]], Bug, str]] = [
     ),
     (5, an_abort_in_mid_promotion, rule("traffic.bring_back", nothing), "left router edge routing to"),
     (5, an_abort_after_all, rule("commands.failed", the_aborted_one_stays_stable), "is still recorded as stable"),
-    (5, an_abort_while_the_stable_one_is_dead, rule("phases._whereabouts", always), "suggests no remedy"),
+    (5, an_abort_while_the_stable_one_is_dead, rule("advice._whereabouts", no_advice), "suggests no remedy"),
     (
         6,
         an_outsider_points_back,

@@ -11,7 +11,7 @@ from attrs import evolve, frozen
 from bluegreen.backends.local.gateways import SERVICE, make_gateways, uses_proxy
 from bluegreen.backends.local.proxy.protocols import protocol_warnings
 from bluegreen.backends.local.runtime.pod import LocalPod, container_port, read_pod
-from bluegreen.backends.local.runtime.pod_support import CLUSTER_ONLY, USE_A_CLUSTER, FieldPath, Findings
+from bluegreen.backends.local.runtime.pod_support import CLUSTER_ONLY, USE_A_CLUSTER, FieldPath, PodFindings
 from bluegreen.backends.local.runtime.program_check import program_warnings
 from bluegreen.backends.local.runtime.user import read_user
 from bluegreen.backends.local.state.state_dir import place
@@ -47,7 +47,7 @@ def check(rollout: Rollout, *, lowest_port: int | None = None) -> tuple[list[Pro
         limit = len(rollout.name) - excess
         message = f"the name has {len(rollout.name)} characters; the local backend allows {limit} in this namespace"
         findings.refuse(("metadata", "name"), message, "use a shorter name, because it becomes part of a folder name")
-    user_findings = read_user(rollout.template)[1] if local_plan else Findings()
+    user_findings = read_user(rollout.template)[1] if local_plan else PodFindings()
     ignored = [evolve(warning, rule="ignored") for warning in (*findings.warnings, *user_findings.warnings)]
     # Another user may release the rollout, and an existing revision keeps its user. So these are not errors here.
     start_warnings = (*program_warnings(rollout, local_plan.pod), *user_findings.problems) if local_plan else ()
@@ -55,12 +55,12 @@ def check(rollout: Rollout, *, lowest_port: int | None = None) -> tuple[list[Pro
     return findings.problems, [*ignored, *broken]
 
 
-def plan(rollout: Rollout, *, lowest_port: int | None = None) -> tuple[LocalPlan | None, Findings]:
+def plan(rollout: Rollout, *, lowest_port: int | None = None) -> tuple[LocalPlan | None, PodFindings]:
     """Return `(settings, findings)` for running the rollout on this machine.
 
     `findings` holds the errors and warnings. `settings` is None if there are errors.
     """
-    findings = Findings()
+    findings = PodFindings()
     findings.problems.extend(unverifiable_approvals(rollout))
     if rollout.workload_ref is not None:
         message = f"the local backend cannot read a pod template from a {rollout.workload_ref.kind}"
@@ -122,7 +122,7 @@ def _service(rollout: Rollout, name: str) -> Service | None:
     return next((service for service in rollout.services if service.name == name), None)
 
 
-def _main_port(rollout: Rollout, findings: Findings) -> int | None:
+def _main_port(rollout: Rollout, findings: PodFindings) -> int | None:
     """Return the container port that the rollout's Services target, or None. Errors are added to `findings`.
 
     Local replicas share one machine, so the backend later replaces this port with a unique one for each replica.
@@ -155,7 +155,7 @@ def _main_port(rollout: Rollout, findings: Findings) -> int | None:
     return main
 
 
-def _listen_addresses(rollout: Rollout, findings: Findings, lowest: int) -> dict[str, str]:
+def _listen_addresses(rollout: Rollout, findings: PodFindings, lowest: int) -> dict[str, str]:
     configured = rollout.policy.local.listen
     addresses = dict[str, str]()
     errors: list[tuple[FieldPath, str]] = []
@@ -197,7 +197,7 @@ def _listen_remedy(rollout: Rollout) -> str:
     return f"add to the RolloutPolicy's spec: local: {{listen: {{{lines}}}}}"
 
 
-def _check_routers(rollout: Rollout, findings: Findings) -> ProbeSpec | None:
+def _check_routers(rollout: Rollout, findings: PodFindings) -> ProbeSpec | None:
     """Add the routers' problems to `findings`, and return the probe of the `service` router."""
     findings.problems.extend(make_gateways(rollout)[1])
     services = [(index, router) for index, router in enumerate(rollout.policy.routers) if router.kind == SERVICE]

@@ -11,7 +11,7 @@ Every fact has a typed field. A `message` or a `why` is written for people, and 
 from __future__ import annotations
 
 from datetime import datetime, timedelta
-from enum import StrEnum as StrEnum  # `import *` of a released version provided it
+from enum import StrEnum  # noqa: F401 - `import *` of a released version provided it
 from typing import TYPE_CHECKING, Final, TypeAlias
 
 from attrs import evolve, field, frozen

@@ -57,10 +57,6 @@ from bluegreen.core.spec import RevisionId
 if TYPE_CHECKING:
     from bluegreen.core.record import Record
 
-FIRST_DEPLOYMENT: Final = "first deployment"
-"""The `Waiver.why` of a first deployment."""
-FAST_TRACK: Final = "fast track"
-"""The start of the `Waiver.why` of a rollback that skips all gates."""
 _SUSPENDED: Final = "suspended because spec.replicas was set to 0"
 _STOPPED_JOB: Final = re.compile(r"the job that applied the revision (timed out|was cancelled|was terminated)\Z")
 _UNMET_NEED: Final = re.compile(
@@ -141,9 +137,9 @@ def _waiver(waiver: Waiver) -> Waiver:
 
 
 def _waiver_kind(why: str) -> WaiverKind | None:
-    if why.startswith(FAST_TRACK):
+    if why.startswith("fast track"):
         return WaiverKind.FAST_TRACK
-    return {FIRST_DEPLOYMENT: WaiverKind.FIRST_DEPLOYMENT, "promote-full": WaiverKind.PROMOTE_FULL}.get(why)
+    return {"first deployment": WaiverKind.FIRST_DEPLOYMENT, "promote-full": WaiverKind.PROMOTE_FULL}.get(why)
 
 
 def _gate(memory: GateMemory) -> GateMemory:

@@ -8,7 +8,7 @@ from typing import Final, TypeAlias
 
 from attrs import field, frozen
 
-from bluegreen.backends.local.runtime.pod_support import USE_A_CLUSTER, FieldPath, FieldSupport, Findings
+from bluegreen.backends.local.runtime.pod_support import USE_A_CLUSTER, FieldPath, FieldSupport, PodFindings
 from bluegreen.core.spec import JSON
 
 SECRET: Final = "Secret"
@@ -75,7 +75,7 @@ def _escaped(value: str) -> str:
 class SourceReader:
     """Parses `valueFrom` and `envFrom`, and adds anything invalid to `findings`. `metadata` is the pod template's."""
 
-    findings: Findings
+    findings: PodFindings
     metadata: JSON
 
     def env_from(self, entry: Mapping[str, JSON], path: FieldPath) -> Variable:

@@ -14,7 +14,7 @@ from bluegreen.backends.local.runtime.pod_support import (
     USE_A_CLUSTER,
     FieldPath,
     FieldSupport,
-    Findings,
+    PodFindings,
 )
 from bluegreen.core.spec import JSON
 from bluegreen.errors import Problem
@@ -98,7 +98,7 @@ class LocalPod:
 
 def read_pod(
     template: Mapping[str, JSON], *, command: tuple[str, ...] = (), port: int | None = None
-) -> tuple[LocalPod | None, Findings]:
+) -> tuple[LocalPod | None, PodFindings]:
     """Parse a pod template, and return `(pod, findings)`. Never raises.
 
     `findings` holds the errors and warnings. `pod` is None if there are errors.
@@ -106,7 +106,7 @@ def read_pod(
     `command` is used if the container has no command. `port` is the container port that the Services target, and the
     only port that a probe may name. If `port` is None, a probe may name any port.
     """
-    findings = Findings()
+    findings = PodFindings()
     spec = template.get("spec")
     spec = spec if isinstance(spec, Mapping) else {}
     findings.check_fields(spec, POD, POD_FIELDS)
@@ -140,7 +140,7 @@ def read_pod(
 class _ContainerReader:
     """Parses one container, and adds anything invalid or unsupported to `findings`."""
 
-    findings: Findings
+    findings: PodFindings
     container: Mapping[str, JSON]
     port: int | None
     path: FieldPath = (*POD, "containers", 0)

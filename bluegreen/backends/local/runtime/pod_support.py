@@ -69,7 +69,7 @@ CONTAINER_FIELDS = FieldSupport(_CONTAINER_SUPPORTED, _CONTAINER_REFUSED, _CONTA
 
 
 @frozen
-class Findings:
+class PodFindings:
     """The result of validating a template for the local backend: errors (`problems`) and `warnings`."""
 
     problems: list[Problem] = field(factory=list[Problem])

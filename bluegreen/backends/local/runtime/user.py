@@ -10,7 +10,7 @@ from typing import Final
 
 from attrs import frozen
 
-from bluegreen.backends.local.runtime.pod_support import CLUSTER_ONLY, FieldPath, Findings
+from bluegreen.backends.local.runtime.pod_support import CLUSTER_ONLY, FieldPath, PodFindings
 from bluegreen.core.spec import JSON
 from bluegreen.errors import PermanentBackendError, Problem
 
@@ -46,12 +46,12 @@ class User:
         return (program, f"--reuid={self.uid}", f"--regid={self.gid}", groups, "--no-new-privs", "--")
 
 
-def read_user(template: Mapping[str, JSON]) -> tuple[User | None, Findings]:
+def read_user(template: Mapping[str, JSON]) -> tuple[User | None, PodFindings]:
     """Return the user that this process would start the template's replicas as, or None for its own user.
 
     The findings have an error if the replicas must not start, and a warning for each field that has no effect.
     """
-    findings = Findings()
+    findings = PodFindings()
     fields = _security_fields(template, findings)
     values = {name: value for name, (value, _) in fields.items()}
     own = os.geteuid()
@@ -70,7 +70,7 @@ def read_user(template: Mapping[str, JSON]) -> tuple[User | None, Findings]:
     return User(uid, gid, tuple(sorted(groups))), findings
 
 
-def _security_fields(template: Mapping[str, JSON], findings: Findings) -> dict[str, tuple[JSON, FieldPath]]:
+def _security_fields(template: Mapping[str, JSON], findings: PodFindings) -> dict[str, tuple[JSON, FieldPath]]:
     """Return the value and path of each supported field. The container's take precedence over the pod's."""
     pod = template["spec"]
     fields: dict[str, tuple[JSON, FieldPath]] = {}
@@ -96,7 +96,7 @@ def _is_valid(name: str, value: JSON) -> bool:
     return isinstance(ids, list | tuple) and all(type(number) is int and 0 <= number <= _ID_MAX for number in ids)
 
 
-def _warn_without_root(fields: Mapping[str, tuple[JSON, FieldPath]], findings: Findings) -> None:
+def _warn_without_root(fields: Mapping[str, tuple[JSON, FieldPath]], findings: PodFindings) -> None:
     own = {"runAsUser": {os.geteuid()}, "runAsGroup": {os.getegid()}, "supplementalGroups": set(os.getgroups())}
     for name, (value, path) in fields.items():
         if name in own and not set(value if isinstance(value, list | tuple) else [value]) <= own[name]:
