@@ -20,7 +20,7 @@ AREAS = {
     "engine": ("bluegreen/engine/",),
     "commands": ("bluegreen/core/commands.py", "bluegreen/core/history.py"),
     "gates": ("bluegreen/core/gates.py", "bluegreen/core/restrictions/"),
-    "record": ("bluegreen/core/record.py", "bluegreen/codec.py"),
+    "record": ("bluegreen/core/record/", "bluegreen/codec.py"),
     "memory": ("bluegreen/backends/memory/",),
     "lint": ("bluegreen/lint/", "bluegreen/manifests/syntax/allowances.py"),
     "cli": (
