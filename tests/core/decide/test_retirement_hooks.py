@@ -7,9 +7,8 @@ from bluegreen import Degraded, Healthy, Paused
 from bluegreen.codec import dump_record, load_record
 from bluegreen.core import commands
 from bluegreen.core.gates import No, Stage, Yes
-from bluegreen.core.notes import UNFIT
-from bluegreen.core.notes.retirement import failed_hook, has_pending_hooks, unfit_reason
 from bluegreen.core.record import LayerMemory
+from bluegreen.core.retirement import failed_hook, has_pending_hooks, unfit_reason
 from bluegreen.core.snapshot import Observed, Unobserved
 from bluegreen.core.spec import OnDeadline, OnHookFailure
 from bluegreen.errors import IllegalCommand, SpecError
@@ -367,7 +366,7 @@ def test_a_custom_gate_runs_before_the_hooks(answer, expected):
 
 @pytest.mark.parametrize("text", ["{", "[1]", '{"a": 1}'])
 def test_an_unreadable_note_counts_as_empty(text):
-    assert unfit_reason(evolve(healthy().memory, layers=(LayerMemory(UNFIT, text),)), V1) == ""
+    assert unfit_reason(evolve(healthy().memory, schema=1, layers=(LayerMemory("retirement/unfit", text),)), V1) == ""
 
 
 def test_the_hook_cannot_hold_for_ever():
