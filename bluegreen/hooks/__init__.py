@@ -17,7 +17,7 @@ How a hook runs
     marker file, which prevents a second start. It then runs the program and writes the result, which `poll` reads.
     A webhook sends requests from a task in this process until the server gives a final response.
 
-See `command`, `command.runner` and `webhook`. `command.process` starts and stops the runner, and reads the tail of a
+See `command`, `command.runner` and `webhook`. `command.process` starts the runner, and reads the tail of a
 program's output.
 """
 

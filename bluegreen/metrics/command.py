@@ -12,7 +12,6 @@ import asyncio
 import json
 import os
 import re
-import signal
 from collections.abc import AsyncGenerator, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
 from io import FileIO
@@ -23,7 +22,7 @@ from attrs import evolve, field, frozen
 from bluegreen.core.release_variables import expand_variables, image_variables
 from bluegreen.core.spec import JSON
 from bluegreen.errors import BackendError, PermanentBackendError, Problem
-from bluegreen.io.processes import as_bytes, base_environment, environment_bytes
+from bluegreen.io.processes import base_environment, start_child, wait_for_child
 from bluegreen.metrics.context import Context
 from bluegreen.metrics.fields import Fields, parse_query, problems_of
 from bluegreen.ports.measured_release import measured_release
@@ -149,7 +148,7 @@ async def _run(command: _CommandQuery, folder: str) -> JSON:
         finally:
             output.close()
             errors.close()
-        code = await _wait(process)
+        code = await wait_for_child(process, kill_rest=True)
         with suppress(TimeoutError):
             async with asyncio.timeout(_PIPE_DRAIN_S):
                 await stdout.closed.wait()
@@ -182,15 +181,8 @@ async def _tail(size_max: int) -> AsyncGenerator[tuple[_Tail, FileIO]]:
 async def _start(command: _CommandQuery, folder: str, output: FileIO, errors: FileIO) -> asyncio.subprocess.Process:
     try:
         # With asyncio's own pipes, waiting for the program would also wait for any child that holds a pipe open.
-        return await asyncio.create_subprocess_exec(
-            *map(as_bytes, command.argv),
-            stdin=asyncio.subprocess.DEVNULL,
-            stdout=output,
-            stderr=errors,
-            env=environment_bytes({**base_environment(), **command.env}),
-            cwd=as_bytes(folder),
-            start_new_session=True,
-        )
+        env = {**base_environment(), **command.env}
+        return await start_child(command.argv, env, folder, stdout=output, stderr=errors)
     except (FileNotFoundError, NotADirectoryError):
         message = "the program, the interpreter in its #! line, or its working directory was not found"
         remedy = "check the paths in the command metric's `argv` and `cwd`"
@@ -202,20 +194,6 @@ async def _start(command: _CommandQuery, folder: str, output: FileIO, errors: Fi
         ) from None
     except OSError as error:
         raise BackendError(f"the program could not be started: {error.strerror or type(error).__name__}") from None
-
-
-async def _wait(process: asyncio.subprocess.Process) -> int:
-    """Wait for the program to exit, then kill the rest of its process group. If cancelled, kill the program too."""
-    try:
-        return await process.wait()
-    finally:
-        _kill(process)
-        await process.wait()
-
-
-def _kill(process: asyncio.subprocess.Process) -> None:
-    with suppress(ProcessLookupError, PermissionError):
-        os.killpg(process.pid, signal.SIGKILL)
 
 
 def _without_cut_word(text: str) -> str:

@@ -10,8 +10,7 @@ from pathlib import Path
 import pytest
 
 from bluegreen import hooks
-from bluegreen.hooks.command.process import stop
-from bluegreen.io.processes import Process
+from bluegreen.io.processes import Process, UnixSession
 from tests.backends.local.conftest import make_rollout, state_dir
 
 __all__ = ["make_rollout", "state_dir"]
@@ -37,7 +36,7 @@ async def stop_all(where: Path) -> None:
     await asyncio.sleep(0)
     for path in where.rglob("begun"):
         mark = json.loads(path.read_text())
-        await stop(Process(mark["pid"], mark["started"]), 0)
+        await UnixSession(Process(mark["pid"], mark["started"])).stop(0)
     with suppress(ChildProcessError):
         while os.waitpid(-1, os.WNOHANG) != (0, 0):
             pass

@@ -14,7 +14,7 @@ from bluegreen.errors import PermanentBackendError
 from bluegreen.hooks import LocalHooks
 from bluegreen.hooks.command import runner
 from bluegreen.hooks.command.process import last_lines
-from bluegreen.io.processes import Process, alive, session
+from bluegreen.io.processes import Process, alive, session_members
 from bluegreen.ports.masking import redacted
 from tests.hooks.support import RELEASE, files_below, key, mark_of, marking, outcome, run, shell, times_run
 from tests.support.waiting import until
@@ -268,13 +268,13 @@ async def test_a_program_whose_keeper_was_killed_was_interrupted_and_is_not_run_
     hook = marking(file, "sleep 600")
     await steps.start(key(), hook)
     await begun(file)
-    runner_, left = process_of(folder), session(process_of(folder))
+    runner_, left = process_of(folder), session_members(process_of(folder))
     assert len(left) >= 2
     os.kill(runner_.pid, signal.SIGKILL)
     ended = await outcome(steps, key())
     assert "the hook was interrupted" in ended.error
     assert not ended.retry
-    assert session(runner_) == [], "what was left of it is stopped"
+    assert session_members(runner_) == [], "what was left of it is stopped"
     again = LocalHooks(folder)
     assert (await run(again, hook)).error == ended.error
     assert times_run(file) == 1
@@ -317,7 +317,7 @@ async def test_a_cancelled_program_may_end_by_itself(steps: LocalHooks, folder: 
     await begun(file)
     await steps.cancel(key())
     assert parting.read_text() == "bye\n"
-    assert session(process_of(folder)) == []
+    assert session_members(process_of(folder)) == []
     ended = await outcome(steps, key())
     assert (ended.error.split(":")[0], ended.retry) == ("cancelled", False), "an exit code of 0 is no success then"
 
@@ -332,7 +332,7 @@ async def test_a_cancelled_program_that_does_not_listen_is_killed_with_its_child
     began = asyncio.get_running_loop().time()
     await LocalHooks(folder).cancel(key())
     assert 4.5 < asyncio.get_running_loop().time() - began < 60
-    assert session(process_of(folder)) == []
+    assert session_members(process_of(folder)) == []
     ended = await outcome(steps, key())
     assert (ended.error, ended.retry) == ("cancelled", False)
 

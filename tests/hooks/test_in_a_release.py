@@ -15,7 +15,7 @@ from bluegreen.backends import local, memory
 from bluegreen.core.spec import Hook, HookPoint, LocalSpec, SecretKeyRef
 from bluegreen.errors import RolloutDegraded
 from bluegreen.hooks import LocalHooks
-from bluegreen.io.processes import Process, session
+from bluegreen.io.processes import Process, session_members
 from tests.hooks.server import in_turn, serving
 from tests.hooks.support import files_below, mark_of, times_run
 from tests.support.waiting import until
@@ -57,7 +57,7 @@ async def test_an_abort_stops_the_program_and_what_follows_it_runs(
         await engine.abort(revision, by="ann")
         await until(lambda: times_run(told) and world.record and not world.record.asked)
         assert isinstance(world.record.phase, Degraded)
-    assert session(Process(mark["pid"], mark["started"])) == []
+    assert session_members(Process(mark["pid"], mark["started"])) == []
     assert (times_run(began), times_run(told)) == (1, 1)
 
 
@@ -72,7 +72,7 @@ async def test_a_program_that_is_late_is_stopped_and_the_release_aborted(
         with pytest.raises(RolloutDegraded, match="no answer within 3 s"):
             await engine.wait_for(Healthy, timeout_s=100)
         mark = mark_of(folder)
-        await until(lambda: not session(Process(mark["pid"], mark["started"])), within_s=60)
+        await until(lambda: not session_members(Process(mark["pid"], mark["started"])), within_s=60)
 
 
 async def test_a_program_runs_in_the_manifest_s_folder_wherever_the_driver_is(

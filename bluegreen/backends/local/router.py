@@ -13,13 +13,13 @@ from bluegreen.backends.local.gateways import NOT_THE_SUPERVISOR
 from bluegreen.backends.local.proxy.proxy import Proxy
 from bluegreen.backends.local.proxy.routes import SlotRoute
 from bluegreen.backends.local.proxy.unknown_replicas import only_unknown_replicas_serve
-from bluegreen.backends.local.runtime import process
 from bluegreen.backends.local.state.watch import RESYNC_S
 from bluegreen.core.outages import UNKNOWN_REPLICAS_NOTE
 from bluegreen.core.snapshot import Foreign, Nothing, RouterState, Shown, Slot, Target
 from bluegreen.core.spec import RevisionId
 from bluegreen.errors import BackendError
 from bluegreen.io.file_watch import FileWatch
+from bluegreen.io.processes import exited
 
 DRAINING_POLL_S = 0.2
 IDLE_POLL_S = 1.0
@@ -95,13 +95,13 @@ class LocalRouter:
             if running is None or files.changed.done():
                 return await asyncio.sleep(IDLE_POLL_S)
             if all(self._proxy.route(slot)[1] == seen.token(slot) for slot in Slot if self._reports(slot)):
-                exited = asyncio.create_task(process.exited(running))
-                exited.add_done_callback(files.wake)
+                exit_wait = asyncio.create_task(exited(running))
+                exit_wait.add_done_callback(files.wake)
                 try:
                     await files.changed
                 finally:
-                    exited.cancel()
-                    await asyncio.wait([exited])
+                    exit_wait.cancel()
+                    await asyncio.wait([exit_wait])
         await asyncio.sleep(DRAINING_POLL_S)  # lets an editor finish writing
         if self._drives:
             await self._proxy.refresh()  # the engine does not see an edit that changes only the addresses

@@ -23,8 +23,8 @@ from bluegreen.core.snapshot import Key, Outcome
 from bluegreen.core.spec import JSON, RevisionId
 from bluegreen.errors import BackendError, PermanentBackendError
 from bluegreen.hooks.command import runner
-from bluegreen.hooks.command.process import last_lines, reap, spawn, stop
-from bluegreen.io.processes import Process, alive, base_environment, session
+from bluegreen.hooks.command.process import last_lines, spawn
+from bluegreen.io.processes import Process, UnixSession, alive, base_environment, exit_code, session_members
 from bluegreen.ports.hook_secrets import mask_secrets
 from bluegreen.ports.task_obstacles import report_obstacle
 
@@ -109,7 +109,7 @@ class CommandHooks:
     async def _result(self, key: Key, step: Path) -> Outcome | None:
         child = self._children.get(key)
         if child is not None and not alive(child):
-            reap(child)
+            exit_code(child)  # reaps it
         if (mark := _read_json(step / runner.MARK)) is None:
             if child is not None and alive(child):
                 return None
@@ -136,7 +136,7 @@ class CommandHooks:
         if runner.take_mark(step, 0):
             return
         if mark := _read_json(step / runner.MARK):
-            await stop(_process(mark), GRACE_S)
+            await UnixSession(_process(mark)).stop(GRACE_S)
 
     async def _inherited(self, key: Key, from_container: bool) -> Mapping[str, str]:
         """Return the variables that the program inherits. A run that has already started needs them for masking."""
@@ -159,8 +159,8 @@ class CommandHooks:
 
     async def _interrupted(self, step: Path, mark: Mapping[str, Any]) -> dict[str, Any]:
         """Stop any remaining processes of an interrupted hook, and record that its result is unknown."""
-        if session(_process(mark)):
-            await stop(_process(mark), 0)
+        if session_members(_process(mark)):
+            await UnixSession(_process(mark)).stop(0)
         if (ended := _read_json(step / runner.END)) is None:
             runner.write_end(step, {"error": _INTERRUPTED})
             ended = _read_json(step / runner.END)

@@ -1,10 +1,8 @@
-"""Starts and stops the background process that runs a hook's command, and reads the tail of the hook's output."""
+"""Starts the background process that runs a hook's command, and reads the tail of the hook's output."""
 
 from __future__ import annotations
 
-import asyncio
 import os
-import signal
 import sys
 from collections.abc import Mapping
 from contextlib import suppress
@@ -12,10 +10,9 @@ from pathlib import Path
 from typing import Final
 
 from bluegreen.hooks.command import runner
-from bluegreen.io.processes import Process, session
+from bluegreen.io.processes import Process
 from bluegreen.io.processes import spawn as spawn_program
 
-POLL_S = 0.05
 _TAIL_BYTES: Final = 16384
 """The number of bytes that are read from the end of a program's output."""
 _TRUNCATION_MARK: Final = "\u2026 "
@@ -29,30 +26,6 @@ def spawn(environment: Mapping[str, str]) -> Process:
     """
     argv = [sys.executable, "-I", "-S", runner.__file__]
     return spawn_program(argv, environment, folder="/", log=os.devnull)
-
-
-def reap(process: Process) -> None:
-    """Reap an exited child process. Do nothing if the process is not a child of this one."""
-    with suppress(ChildProcessError):
-        os.waitpid(process.pid, os.WNOHANG)
-
-
-async def stop(process: Process, grace_s: float) -> None:
-    """Send SIGTERM to the process's whole session, then SIGKILL after `grace_s` seconds. Wait until all have exited."""
-    loop = asyncio.get_running_loop()
-    deadline = loop.time() + grace_s
-    _send(await asyncio.to_thread(session, process), signal.SIGTERM)
-    while remaining := await asyncio.to_thread(session, process):
-        if loop.time() >= deadline:
-            _send(remaining, signal.SIGKILL)
-        await asyncio.sleep(POLL_S)
-    reap(process)
-
-
-def _send(pids: list[int], number: signal.Signals) -> None:
-    for pid in pids:
-        with suppress(ProcessLookupError):
-            os.kill(pid, number)
 
 
 def last_lines(path: Path, lines: int, characters: int) -> str:

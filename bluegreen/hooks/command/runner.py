@@ -34,18 +34,13 @@ _DRAIN_S: Final = 1.0
 """Seconds to wait for more output after the program has exited, if one of its children still holds the pipe open."""
 
 
-def process_start(pid: int) -> tuple[str, str, int] | None:
-    """Return `(start, state, session ID)` for a process, or None if it does not exist.
-
-    `start` is the boot ID and the start time in clock ticks, which tell apart processes that reuse a pid. `state` is
-    the state letter from /proc, such as Z for a zombie.
-    """
-    try:
-        fields = Path(f"/proc/{pid}/stat").read_text("ascii", "replace").rpartition(")")[2].split()
+def _started(pid: int) -> str:
+    """Return `Process.started` of `bluegreen.io.processes`, which this script cannot import, or "" if it is unknown."""
+    with suppress(OSError):
         boot = Path("/proc/sys/kernel/random/boot_id").read_text().strip()
-    except OSError:
-        return None
-    return f"{boot}:{fields[19]}", fields[0], int(fields[3])
+        ticks = Path(f"/proc/{pid}/stat").read_bytes().rpartition(b")")[2].split()[19]
+        return f"{boot}:{int(ticks)}"
+    return ""
 
 
 def take_mark(folder: Path, pid: int) -> bool:
@@ -54,8 +49,7 @@ def take_mark(folder: Path, pid: int) -> bool:
     Return False if the file already exists. Pass pid 0 to claim it without running anything, so that the hook can never
     start.
     """
-    status = process_start(pid) if pid else None
-    mark = {"pid": pid, "started": status[0] if status else "", "at": time.time()}
+    mark = {"pid": pid, "started": _started(pid) if pid else "", "at": time.time()}
     temporary = folder / f"{MARK}.{os.getpid()}.{threading.get_ident()}"
     _write(temporary, mark)
     try:

@@ -28,6 +28,7 @@ from bluegreen.backends.local.runtime.process import Process
 from bluegreen.core.snapshot import Foreign, Slot
 from bluegreen.core.spec import RevisionId
 from bluegreen.errors import BackendError, Conflict
+from bluegreen.io.processes import exited
 
 log = logging.getLogger("bluegreen")
 
@@ -302,7 +303,7 @@ class Proxy:
         """Wait until Caddy or an unknown replica exits or a refresh fails, for at most `SAFETY_CHECK_S` seconds."""
         waits: list[asyncio.Task[object]] = [asyncio.create_task(self._needs_check.wait())]
         watched = {self._process}.union(*self._kept.values())
-        waits += [asyncio.create_task(process.exited(running)) for running in watched if running is not None]
+        waits += [asyncio.create_task(exited(running)) for running in watched if running is not None]
         try:
             await asyncio.wait(waits, timeout=SAFETY_CHECK_S, return_when=asyncio.FIRST_COMPLETED)
         finally:

@@ -8,7 +8,6 @@ from __future__ import annotations
 import asyncio
 import logging
 import os
-import signal
 from collections.abc import AsyncGenerator, Iterable, Sequence
 from contextlib import asynccontextmanager, suppress
 from pathlib import Path
@@ -25,7 +24,7 @@ from bluegreen.backends.local.state.store import ReplicaRow, StateStore, now_s
 from bluegreen.core.snapshot import Foreign, Slot
 from bluegreen.core.spec import RevisionId, RolloutPolicy
 from bluegreen.errors import BluegreenError
-from bluegreen.io.processes import Process, alive
+from bluegreen.io.processes import Process, ProcessSet, alive, start_ticks, still_running
 from bluegreen.ports import Router
 
 log = logging.getLogger("bluegreen")
@@ -85,7 +84,7 @@ def _describes(row: ReplicaRow, member: Member) -> bool:
 
 
 def _ticks(running: Process) -> int:
-    return int(running.started.rpartition(":")[2])
+    return start_ticks(running) or 0
 
 
 def _ports(members: Sequence[Member]) -> frozenset[int]:
@@ -104,14 +103,8 @@ async def stop_members(members: Iterable[Member], grace_s: float) -> None:
 async def _stop_session(session: int, processes: Sequence[Process], grace_s: float) -> None:
     if processes[0].pid == session:
         await process.stop(processes[0], grace_s)
-        return
-    for number in (signal.SIGTERM, signal.SIGKILL):  # the leader has exited, or is not part of the replica
-        for running in filter(alive, processes):
-            with suppress(ProcessLookupError):
-                os.kill(running.pid, number)
-        with suppress(TimeoutError):
-            async with asyncio.timeout(grace_s):
-                await asyncio.gather(*map(process.exited, processes))
+    else:  # the leader has exited or is not part of the replica, so the rest of the session may be a user's
+        await ProcessSet(lambda: still_running(processes), kill_wait_s=grace_s).stop(grace_s)
 
 
 class Orphans:

@@ -21,6 +21,7 @@ from bluegreen.backends.local.runtime.replica_processes import ReplicaProcesses
 from bluegreen.backends.local.state import logs
 from bluegreen.backends.local.state.store import ReplicaRow, RevisionRow, age_s, now_s
 from bluegreen.errors import BackendError
+from bluegreen.io.processes import exited
 
 log = logging.getLogger("bluegreen")
 
@@ -177,11 +178,11 @@ class ReplicaSupervisor:
         pod = self._pod if self._launcher.is_declared(self._revision) else self._pod.with_legacy_probes()
         checks = HealthChecks(self._store, self._proxy, pod, row, lambda: self._launch(row))
         prober = asyncio.create_task(checks.run(), name=f"probe {row.revision}-{row.number}")
-        exited = asyncio.create_task(process.exited(running))
-        for task in (prober, exited):
+        exit_wait = asyncio.create_task(exited(running))
+        for task in (prober, exit_wait):
             task.add_done_callback(lambda _: self._changed.set())
         try:
-            while not (exited.done() or prober.done()):
+            while not (exit_wait.done() or prober.done()):
                 self._changed.clear()
                 current = self._row()
                 if current is None or current.leaving:
@@ -189,8 +190,8 @@ class ReplicaSupervisor:
                 await self._changed.wait()
         finally:
             prober.cancel()
-            exited.cancel()
-            await asyncio.wait([prober, exited])
+            exit_wait.cancel()
+            await asyncio.wait([prober, exit_wait])
         if not process.alive(running):
             await self._record_exit(row, running)
             return

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import errno
 import os
-import signal
 from contextlib import suppress
 from ssl import SSLError
 
@@ -15,7 +14,7 @@ from bluegreen.backends.local.runtime.http_probe import ProbeFailed, get
 from bluegreen.backends.local.runtime.pod import Action, Exec, HttpGet, Probe, Sleep, TcpSocket
 from bluegreen.backends.local.runtime.process import Launch, expand_all
 from bluegreen.io.connect_errors import connect_failure
-from bluegreen.io.processes import as_bytes, environment_bytes
+from bluegreen.io.processes import start_child, wait_for_child
 
 HOST = "127.0.0.1"
 _OWN_ERRORS = (errno.EMFILE, errno.ENFILE, errno.ENOMEM, errno.ENOBUFS, errno.EAGAIN, errno.EADDRNOTAVAIL)
@@ -108,21 +107,5 @@ async def _connect(port: int) -> str:
 
 
 async def _run(command: tuple[str, ...], launch: Launch) -> str:
-    devnull = asyncio.subprocess.DEVNULL
-    child = await asyncio.create_subprocess_exec(
-        *map(as_bytes, (*launch.wrapper, *command)),
-        stdin=devnull,
-        stdout=devnull,
-        stderr=devnull,
-        env=environment_bytes(launch.env),
-        cwd=as_bytes(launch.folder),
-        start_new_session=True,
-    )
-    try:
-        code = await child.wait()
-    except asyncio.CancelledError:
-        with suppress(ProcessLookupError):
-            os.killpg(child.pid, signal.SIGKILL)
-        await child.wait()
-        raise
+    code = await wait_for_child(await start_child((*launch.wrapper, *command), launch.env, launch.folder))
     return "" if code == 0 else f"running {command[0]}: exit code {code}"

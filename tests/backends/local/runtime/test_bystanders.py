@@ -13,7 +13,7 @@ import pytest
 from bluegreen.backends import local
 from bluegreen.backends.local.runtime.process import MARKER, Process, adopt, alive, boot, kill, spawn
 from bluegreen.backends.local.runtime.replica_processes import ReplicaProcesses
-from bluegreen.backends.local.state.members import marker_suffix
+from bluegreen.backends.local.state.members import marker_suffix, members_of
 from bluegreen.backends.local.state.store import StateStore
 from tests.backends.local.support import end
 from tests.support.waiting import until
@@ -97,6 +97,12 @@ def test_a_process_whose_name_is_not_valid_utf8_does_not_prevent_a_write(tmp_pat
         other.stdout.readline()
         with closing(StateStore(where)) as store:
             assert store.use_port(61000)
+
+
+async def test_a_marker_that_is_not_valid_utf8_does_not_prevent_a_scan(tmp_path: Path, start: Start) -> None:
+    start("sh", "-c", "echo $$ > pid; sleep 300; exit", **{MARKER: "a-1.f@/caf\udcc3"})
+    await process_in(tmp_path / "pid")
+    assert members_of(tmp_path) == []
 
 
 async def test_a_daemon_s_worker_is_stopped_but_another_rollout_that_a_replica_started_is_not(

@@ -223,7 +223,7 @@ def test_a_running_process_is_not_taken_for_exited_when_no_descriptor_is_free(mo
 async def test_an_exit_is_noticed_by_a_python_without_pidfd(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delattr(os, "pidfd_open", raising=False)
     child = await asyncio.create_subprocess_exec("sleep", "60")
-    waiting = asyncio.create_task(process.exited(processes.just_started(child.pid)))
+    waiting = asyncio.create_task(processes.exited(processes.just_started(child.pid)))
     await asyncio.sleep(0)
     was_done = waiting.done()
     child.kill()
