@@ -27,6 +27,7 @@ from bluegreen.core.snapshot import Key, Outcome
 from bluegreen.core.spec import Hook, HookPoint, OnDeadline, OnHookFailure, RevisionId, Rollout
 from bluegreen.core.spec.check import PROMOTION
 from bluegreen.core.stored_text import HOOK_SUCCEEDED
+from bluegreen.core.units import backoff_s
 
 __all__ = [
     "PROMOTION",
@@ -292,7 +293,7 @@ class HookGate:
         late = elapsed(release.asked_at, now) >= timedelta(seconds=self.hook.deadline_seconds)
         if late and task.key not in release.asked:
             return CannotSay(f"hook {self.name} did not start: {last.error}")
-        when = last.finished_at + timedelta(seconds=min(FIRST_RETRY_S * 2 ** min(len(outcomes) - 1, 10), LAST_RETRY_S))
+        when = last.finished_at + timedelta(seconds=backoff_s(len(outcomes), FIRST_RETRY_S, LAST_RETRY_S))
         if now < when:
             return WaitUntil(when, f"hook {self.name} did not start, retrying at {when:%H:%M:%S} UTC: {last.error}")
         return CannotSay(f"retrying hook {self.name}: {last.error}", (task,))

@@ -15,9 +15,21 @@ from typing import Final, TypeAlias, cast
 from attrs import evolve, field, frozen
 
 from bluegreen.core.actions import CallGate
-from bluegreen.core.gates import FIRST_RETRY_S, Answer, CannotSay, Gate, No, Release, Stage, WaitUntil, Yes
+from bluegreen.core.gates import (
+    FIRST_RETRY_S,
+    LAST_RETRY_S,
+    Answer,
+    CannotSay,
+    Gate,
+    No,
+    Release,
+    Stage,
+    WaitUntil,
+    Yes,
+)
 from bluegreen.core.snapshot import Key
 from bluegreen.core.spec import OnDeadline, Rollout
+from bluegreen.core.units import backoff_s
 
 GateFunction: TypeAlias = Callable[[Release], bool | Awaitable[bool]] | Callable[[], bool | Awaitable[bool]]
 """A plain or coroutine function that returns True to pass a release, and False to abort it."""
@@ -50,7 +62,7 @@ class FunctionGate:
                 return Yes("the function returned True") if last.value is True else No("the function returned False")
             if not last.retry or len(outcomes) >= CALLS_MAX:
                 return No(last.error)
-            when = last.finished_at + timedelta(seconds=FIRST_RETRY_S * 2 ** (len(outcomes) - 1))
+            when = last.finished_at + timedelta(seconds=backoff_s(len(outcomes), FIRST_RETRY_S, LAST_RETRY_S))
             if now < when:
                 return WaitUntil(when, f"{last.error}; retrying at {when:%H:%M:%S} UTC")
         key = Key(release.revision, release.attempt, self.name, number=len(outcomes))

@@ -1,4 +1,4 @@
-"""Parse durations, quantities and IntOrString values in the formats of Kubernetes and Argo."""
+"""Parse durations, quantities and IntOrString values in the formats of Kubernetes and Argo, and compute backoffs."""
 
 from __future__ import annotations
 
@@ -58,6 +58,17 @@ def duration_s(text: str) -> float:
     if seconds >= _LONGEST_S:
         raise UnitError(f"the duration {_quoted(text)} is too long", "the maximum is 292 years")
     return -seconds if match[1] == "-" else seconds
+
+
+def backoff_s(failures: int, first_s: float, longest_s: float) -> float:
+    """Return the seconds to wait after this many consecutive failures, or 0 if there are none.
+
+    The delay is `first_s` after the first failure, and doubles with each further one, up to `longest_s`.
+    """
+    if failures < 1:
+        return 0.0
+    doublings = min(failures - 1, 64)  # a long outage must not overflow the float
+    return min(first_s * 2.0**doublings, longest_s)
 
 
 def quantity(value: JSON) -> Decimal:

@@ -27,6 +27,7 @@ from bluegreen.core.actions import (
 )
 from bluegreen.core.snapshot import NOTHING, ActionFailure, Slot
 from bluegreen.core.spec import Rollout
+from bluegreen.core.units import backoff_s
 from bluegreen.engine.clock import Clock
 from bluegreen.engine.events import Acted, Acting, Dropped, Failed, Observer
 from bluegreen.engine.observation import call_timeout_s
@@ -205,7 +206,7 @@ class Actor:
         self._unexpected.log(what, error)
         times = before.times + 1 if before else 1
         hint_s = error.retry_after_s if isinstance(error, BackendError) else None
-        wait_s = hint_s if hint_s is not None else min(FIRST_RETRY_S * 2 ** min(times - 1, 10), LAST_RETRY_S)
+        wait_s = hint_s if hint_s is not None else backoff_s(times, FIRST_RETRY_S, LAST_RETRY_S)
         since: datetime = before.failure.since if before else self._clock.now()
         message = error_text(error, self._timeout_s(action))
         unexpected = is_unexpected(error)

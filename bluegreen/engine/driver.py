@@ -15,6 +15,7 @@ from bluegreen.core.decide import Decision, decide
 from bluegreen.core.record import Healthy, Record
 from bluegreen.core.snapshot import ActionFailure, Observed, Outcome
 from bluegreen.core.spec import RevisionId, Rollout
+from bluegreen.core.units import backoff_s
 from bluegreen.engine.act import TIMER_S, Actor
 from bluegreen.engine.clock import Clock
 from bluegreen.engine.draft import Draft
@@ -284,11 +285,11 @@ class Driver:
                 self.last_error = error_text(error, LOOK_TIMEOUT_S)
                 self._unexpected.log("a reconcile step", error)
                 retries += 1
-                wait_s = min(0.25 * 2 ** min(retries, 10), POLL_SETTLED_S)
+                wait_s = backoff_s(retries, 0.5, POLL_SETTLED_S)
                 self.emit(Failed("observe, decide and save", error, wait_s))
                 await self._note_failure(error)
             if retries > 1:
-                wait_s = max(wait_s, min(0.01 * 2 ** min(retries, 10), 1.0))
+                wait_s = max(wait_s, backoff_s(retries, 0.02, 1.0))
             self.emit(Resting(self.clock.now() + timedelta(seconds=wait_s)))
             if not self._stopping:
                 await wait_for_change(self.backend if watching else None, self.wake, wait_s)

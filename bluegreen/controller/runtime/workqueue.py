@@ -12,6 +12,7 @@ from typing import Final, Generic, TypeVar
 
 from attrs import frozen
 
+from bluegreen.core.units import backoff_s
 from bluegreen.engine.act import TIMER_S
 
 K = TypeVar("K", bound=Hashable)
@@ -28,8 +29,8 @@ STUCK_S: Final = 3.0
 """Seconds after which a key no longer counts as occupying a worker. It is then most likely waiting for a slow write."""
 INTERRUPT_S: Final = 0.5
 """Seconds that interrupted work still has to finish, which is enough unless it waits for a slow request."""
-FIRST_BACKOFF_S = 0.05
-"""The base of the exponential backoff, in seconds. It is doubled for every consecutive failure, including the first."""
+FIRST_BACKOFF_S = 0.1
+"""The backoff after the first failure, in seconds. It doubles with each consecutive failure."""
 LAST_BACKOFF_S = 30.0
 """The maximum backoff, in seconds."""
 
@@ -170,7 +171,7 @@ class WorkQueue(Generic[K]):
         """
         if failed:
             failures = self._failures[key] = self._failures.get(key, 0) + 1
-            again_s = max(min(FIRST_BACKOFF_S * 2 ** min(failures, 20), LAST_BACKOFF_S), again_s or 0.0)
+            again_s = max(backoff_s(failures, FIRST_BACKOFF_S, LAST_BACKOFF_S), again_s or 0.0)
         else:
             self._failures.pop(key, None)
         if again_s is not None:

@@ -16,6 +16,7 @@ from bluegreen.core.placeholders import filled
 from bluegreen.core.runs import AnalysisRun, MetricResult
 from bluegreen.core.snapshot import Key, Outcome
 from bluegreen.core.spec import JSON, Analysis, Arg, Metric, PodTemplateHash, RevisionId, SecretKeyRef
+from bluegreen.core.units import backoff_s
 
 ERROR_BACKOFF_MAX_S = 60.0
 """Maximum backoff after consecutive measurement errors, in seconds."""
@@ -127,7 +128,7 @@ def _due(metric: Metric, result: MetricResult, run: AnalysisRun) -> datetime:
 def error_backoff_s(metric: Metric, errors: int) -> float:
     """Return the seconds to wait after this many consecutive measurement errors."""
     first_s = metric.error_backoff_seconds
-    return min(first_s * 2.0 ** min(errors - 1, 10), max(ERROR_BACKOFF_MAX_S, first_s))
+    return backoff_s(min(errors, 11), first_s, max(ERROR_BACKOFF_MAX_S, first_s))  # at most ten doublings
 
 
 def _tasks(

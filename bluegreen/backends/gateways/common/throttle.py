@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from typing import Final
 
+from bluegreen.core.units import backoff_s
 from bluegreen.errors import BackendError
 
 FIRST_S: Final = 1.0
@@ -22,7 +23,7 @@ class Throttle:
 
     def __init__(self, system: str) -> None:
         self._system = system
-        self._wait_s = FIRST_S
+        self._failures = 0
         self._until_s = float("-inf")
 
     def check(self) -> None:
@@ -35,12 +36,12 @@ class Throttle:
     def rate_limited(self, retry_after_s: float | None = None) -> BackendError:
         """Start a backoff and return the error to raise. `retry_after_s` is the delay that the API requested."""
         now_s = asyncio.get_running_loop().time()
-        wait_s = retry_after_s if retry_after_s is not None else self._wait_s
+        wait_s = retry_after_s if retry_after_s is not None else backoff_s(self._failures + 1, FIRST_S, LAST_S)
         if now_s >= self._until_s:  # concurrent requests are all rejected, and must double the delay only once
-            self._wait_s = min(2 * self._wait_s, LAST_S)
+            self._failures += 1
         self._until_s = max(self._until_s, now_s + wait_s)
         return BackendError(f"{self._system} rejected a request: rate limit exceeded", retry_after_s=wait_s)
 
     def reset(self) -> None:
         """Reset the backoff delay after a successful request."""
-        self._wait_s = FIRST_S
+        self._failures = 0

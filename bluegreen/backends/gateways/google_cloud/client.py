@@ -13,6 +13,7 @@ from bluegreen.backends.gateways.common.options import read_secret
 from bluegreen.backends.gateways.common.throttle import Throttle
 from bluegreen.backends.gateways.google_cloud.credentials import load_credentials
 from bluegreen.backends.gateways.google_cloud.options import GoogleCloudOptions
+from bluegreen.core.units import backoff_s
 from bluegreen.errors import BackendError, Conflict, PermanentBackendError
 from bluegreen.io.http_client import ServerResponse
 from bluegreen.ports import Secrets
@@ -108,12 +109,12 @@ class ComputeClient:
         operation = {} if submission.exception() else submission.result()
         try:
             async with asyncio.timeout(DONE_S):
-                pause_s = 0.01  # the `wait` call may return immediately, before the operation is done
+                polls = 0
                 while operation and operation.get("status") != "DONE":
                     wait = f"{scope}/operations/{operation['name']}/wait"
                     operation = await self._request("POST", wait, timeout_s=2 * DONE_S)
-                    await asyncio.sleep(pause_s)
-                    pause_s = min(2 * pause_s, 0.5)
+                    polls += 1
+                    await asyncio.sleep(backoff_s(polls, 0.01, 0.5))  # `wait` may return before the operation is done
         except TimeoutError:
             message = f"Google Cloud accepted a change, but did not apply it within {DONE_S:g} s"
             raise BackendError(message) from None

@@ -12,9 +12,10 @@ from bluegreen.backends.kubernetes.cache.failure_log import FailureLog
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import Gone, InvalidResponse, NotInstalled, WatchCut
 from bluegreen.backends.kubernetes.client.kinds import Kind, Object
+from bluegreen.core.units import backoff_s
 from bluegreen.errors import BackendError
 
-FIRST_PAUSE_S = 0.1
+FIRST_PAUSE_S = 0.2
 LAST_PAUSE_S = 10.0
 """The first and the longest backoff between two watches, in seconds. It doubles after each short-lived watch."""
 REFUSED_PAUSE_S: Final = 30.0
@@ -103,8 +104,7 @@ class _Reflector(Generic[T]):
                 log.error("the watch on %s failed and will be restarted", self._kind.plural, exc_info=error)
                 self._version = ""
             short_watches = 0 if self._now_s() - began_s > HEALTHY_WATCH_S else short_watches + 1
-            backoff_s = min(FIRST_PAUSE_S * 2 ** min(short_watches, 10), LAST_PAUSE_S) if short_watches else 0.0
-            pause_s = REFUSED_PAUSE_S if self._refusal else backoff_s
+            pause_s = REFUSED_PAUSE_S if self._refusal else backoff_s(short_watches, FIRST_PAUSE_S, LAST_PAUSE_S)
             await asyncio.sleep(max(pause_s * random.uniform(0.5, 1), hint_s))
 
     async def _list(self) -> None:

@@ -20,6 +20,7 @@ from bluegreen.backends.local.runtime.process import Launch, Process
 from bluegreen.backends.local.runtime.replica_processes import ReplicaProcesses
 from bluegreen.backends.local.state import logs
 from bluegreen.backends.local.state.store import ReplicaRow, RevisionRow, age_s, now_s
+from bluegreen.core.units import backoff_s
 from bluegreen.errors import BackendError
 from bluegreen.io.processes import exited
 
@@ -33,9 +34,9 @@ BACKOFF_RESET_AFTER_S = 600.0
 _START_FAILED = "failed to start"
 
 
-def backoff_s(crashes: int) -> float:
+def restart_delay_s(crashes: int) -> float:
     """Return the restart delay after this many consecutive crashes: 0, 1, 2, 4, ... seconds, up to 5 minutes."""
-    return 0.0 if crashes <= 1 else min(FIRST_BACKOFF_S * 2.0 ** min(crashes - 2, 20), MAX_BACKOFF_S)
+    return backoff_s(crashes - 1, FIRST_BACKOFF_S, MAX_BACKOFF_S)
 
 
 class ReplicaSupervisor:
@@ -230,7 +231,7 @@ class ReplicaSupervisor:
             report = f"{reason}; its last output:\n{output}" if output else f"{reason}, with no output"
         if crashes > 1:
             reason = f"crash loop: {reason}"
-        wait_s = backoff_s(crashes)
+        wait_s = restart_delay_s(crashes)
         if wait_s:
             reason += time.strftime(", next start at %H:%M:%S UTC", time.gmtime(time.time() + wait_s))
         reason += f"; last log line: {last}" if last else ""

@@ -13,6 +13,7 @@ from bluegreen.backends.kubernetes.workloads.revisions import ReplicaSetRevision
 from bluegreen.controller.status import status_in
 from bluegreen.controller.status.record_condition import record_text
 from bluegreen.core.spec import RevisionId, Rollout
+from bluegreen.core.units import backoff_s
 from bluegreen.engine.clock import Clock
 from bluegreen.errors import BackendError
 
@@ -25,13 +26,13 @@ LONGEST_RETRY_S: Final = 15.0
 class PodMetadataRetries:
     """Gives the pods of one Rollout object the metadata of their role, if the cache shows that they still lack it."""
 
-    __slots__ = ("_api", "_cache", "_clock", "_delay_s", "_due_s")
+    __slots__ = ("_api", "_cache", "_clock", "_due_s", "_tries")
 
     def __init__(self, api: Api, cache: Api, clock: Clock) -> None:
         self._api = api
         self._cache = cache
         self._clock = clock
-        self._delay_s = FIRST_RETRY_S
+        self._tries = 0
         self._due_s: float | None = None
 
     async def reconcile(self, declared: Object, rollout: Rollout) -> float | None:
@@ -44,7 +45,7 @@ class PodMetadataRetries:
             replica_sets = await _own(self._cache, declared) if may_lag and current else []
             if not (replica_sets and await is_behind(self._cache, rollout, replica_sets, current)):
                 self._due_s = None
-                self._delay_s = FIRST_RETRY_S
+                self._tries = 0
                 return None
         except CacheMiss:
             return FIRST_RETRY_S
@@ -55,9 +56,10 @@ class PodMetadataRetries:
                 await sync_ephemeral_metadata(self._api, rollout, await _own(self._api, declared), current)
             except BackendError as error:
                 log.warning("Rollout %s/%s: cannot update pod metadata: %s", rollout.namespace, rollout.name, error)
-            self._delay_s = min(2 * self._delay_s, LONGEST_RETRY_S)
-        self._due_s = self._clock.uptime_s() + self._delay_s
-        return self._delay_s
+        self._tries += 1
+        delay_s = backoff_s(self._tries, FIRST_RETRY_S, LONGEST_RETRY_S)
+        self._due_s = self._clock.uptime_s() + delay_s
+        return delay_s
 
 
 async def _own(api: Api, declared: Object) -> list[ReplicaSetRevision]:

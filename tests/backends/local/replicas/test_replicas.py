@@ -13,7 +13,7 @@ from aiohttp import ClientSession
 
 from bluegreen.backends import local
 from bluegreen.backends.local.proxy.caddy import Caddy
-from bluegreen.backends.local.replicas.replica import backoff_s
+from bluegreen.backends.local.replicas.replica import restart_delay_s
 from bluegreen.backends.local.runtime.process import MARKER, Process, adopt, alive, spawn
 from bluegreen.backends.local.state.store import StateStore
 from bluegreen.core.snapshot import Target
@@ -56,7 +56,7 @@ async def test_a_crash_loop_says_how_it_ends_when_it_goes_on_and_its_last_words(
 
 
 def test_the_back_off_begins_at_once_doubles_and_ends_at_five_minutes() -> None:
-    assert [backoff_s(crashes) for crashes in (1, 2, 3, 4, 10, 11, 10_000)] == [0, 1, 2, 4, 256, 300, 300]
+    assert [restart_delay_s(crashes) for crashes in (1, 2, 3, 4, 10, 11, 10_000)] == [0, 1, 2, 4, 256, 300, 300]
 
 
 async def test_a_replica_is_adopted_by_pid_and_start_time_and_a_recycled_pid_is_not(
