@@ -16,6 +16,7 @@ from attrs import evolve
 from bluegreen.core import stored_text
 from bluegreen.core.record import HISTORY_LIMIT, Entry, Record
 from bluegreen.core.spec import RevisionId, Rollout
+from bluegreen.core.units import plural
 
 LIMIT: Final = 100
 """Maximum number of history entries."""
@@ -93,7 +94,7 @@ def _changes(before: Rollout | None, after: Rollout) -> list[str]:
     if before is None:
         return changes
     if before.replicas != after.replicas:
-        changes.append(f"{after.replicas} replica{'s' * (after.replicas != 1)} instead of {before.replicas}")
+        changes.append(f"{plural(after.replicas, 'replica')} instead of {before.replicas}")
     changes += [name for name in ("strategy", "policy") if getattr(before, name) != getattr(after, name)]
     same = {name: getattr(after, name) for name in ("template", "forced_revision", "replicas", "strategy", "policy")}
     if evolve(before, **same, paused=after.paused, paused_by_hand=after.paused_by_hand) != after:

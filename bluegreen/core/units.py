@@ -1,4 +1,4 @@
-"""Parse durations, quantities and IntOrString values in the formats of Kubernetes and Argo, and compute backoffs."""
+"""Parses and formats durations, quantities and counts, and computes backoffs."""
 
 from __future__ import annotations
 
@@ -106,6 +106,11 @@ def int_or_string(value: JSON) -> int | str:
     if isinstance(value, bool) or not isinstance(value, int | str):
         raise UnitError("expected an integer or a string")
     return value
+
+
+def plural(count: int, noun: str, spec: str = "") -> str:
+    """Return the count and the noun: `1 warning`, `2 warnings`. With the format `spec` ",": `40,000 runs`."""
+    return f"{count:{spec}} {noun}" if count == 1 else f"{count:{spec}} {noun}s"
 
 
 def _quoted(text: str) -> str:

@@ -15,11 +15,11 @@ from xml.etree.ElementTree import Element
 from attrs import frozen
 
 from bluegreen.core.runs import Measurement
+from bluegreen.core.units import plural
 from bluegreen.reports.gates import Grade, MetricSection, grade_of
 from bluegreen.reports.markup import add, tone_of
 from bluegreen.reports.series import ChartData, Threshold
 from bluegreen.reports.text import time_of_day
-from bluegreen.views.text import plural
 
 PLOT_HEIGHT: Final = 150
 """Height of the plot, in pixels."""

@@ -6,7 +6,8 @@ import re
 from typing import TYPE_CHECKING
 
 from bluegreen.core.outages import UNKNOWN_REPLICAS_NOTE
-from bluegreen.views.text import one_line, plural
+from bluegreen.core.units import plural
+from bluegreen.views.text import one_line
 
 if TYPE_CHECKING:
     from bluegreen.views.rollout import RevisionView, RolloutView

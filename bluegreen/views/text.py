@@ -1,10 +1,12 @@
-"""Formats counts, durations, times and messages for text output."""
+"""Formats durations, times and messages for text output."""
 
 from __future__ import annotations
 
 import re
 from collections.abc import Mapping
 from datetime import datetime
+
+from bluegreen.core.units import plural as plural
 
 INDENT = "    "
 """The prefix of a log line that is quoted in a message."""
@@ -34,11 +36,6 @@ def terminal_safe(text: str) -> str:
 def one_line(text: str) -> str:
     """Return `terminal_safe(text)` with spaces for newlines and tabs, for a name that must not add lines or columns."""
     return terminal_safe(text).replace("\n", " ").replace("\t", " ")
-
-
-def plural(count: int, noun: str) -> str:
-    """Return the count and the noun in singular or plural: `1 warning`, `2 warnings`."""
-    return f"{count} {noun}" if count == 1 else f"{count} {noun}s"
 
 
 def format_duration(seconds: int) -> str:

@@ -13,7 +13,7 @@ from bluegreen.core.snapshot import NOTHING, Key, LayerSeen, Observed, Outcome
 from bluegreen.core.spec import BlueGreen, Hook, HookPoint, RolloutPolicy
 from bluegreen.views.history import history_rows, history_table
 from bluegreen.views.rollout import RolloutView, summary, view_of
-from bluegreen.views.text import format_time, plural, with_revision_numbers
+from bluegreen.views.text import format_time, with_revision_numbers
 from tests.views.test_rollout_view import BOTH, NEW, NOW, OLD, PAUSED, ROLLOUT, drawn, look, state, view
 
 HOOK = "beforePreview/migrate"
@@ -142,10 +142,6 @@ def test_a_time_on_another_day_includes_the_date() -> None:
     tomorrow = NOW + timedelta(days=1)
     assert format_time(NOW, NOW) == f"{NOW.astimezone():%H:%M:%S}"
     assert format_time(tomorrow, NOW) == f"{tomorrow.astimezone():%Y-%m-%d %H:%M:%S}"
-
-
-def test_plurals() -> None:
-    assert [plural(count, "fault") for count in range(3)] == ["0 faults", "1 fault", "2 faults"]
 
 
 def test_ids_are_kept_in_commands_object_names_and_for_unknown_revisions() -> None:

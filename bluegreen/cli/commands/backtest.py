@@ -20,6 +20,7 @@ from bluegreen.cli.options import CommonOptions, checking_command, manifest_opti
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.plain import echo
 from bluegreen.cli.output.screen import Screen
+from bluegreen.core.units import plural
 from bluegreen.errors import BluegreenError
 from bluegreen.reports.backtest import summary
 from bluegreen.reports.text import cleaned
@@ -207,11 +208,11 @@ def _figures(analysis: AnalysisBacktest) -> Iterator[tuple[str, list[str]]]:
     """Yield the label and the lines of each figure of an analysis, the most important first."""
     yield "False rollbacks", [f"{summary.percent(analysis.false_rollback_rate)} ({summary.confidence(analysis)})"]
     yield "Inconclusive", [summary.inconclusive(analysis)]
-    yield "Replayed", [f"{summary.counted(analysis.runs, 'run')}, {summary.schedule(analysis)}"]
+    yield "Replayed", [f"{plural(analysis.runs, 'run', ',')}, {summary.schedule(analysis)}"]
     if analysis.failed:
         lines = [f"{summary.periods_heading(analysis, _PERIODS_MAX)}:"]
         for period in summary.largest_periods(analysis, _PERIODS_MAX):
-            runs = summary.counted(period.runs, "run")
+            runs = plural(period.runs, "run", ",")
             lines.append(f"{summary.period_text(period.start, period.end)}  {runs}, {', '.join(period.metrics)}")
         yield "Failed", lines
     for injected in analysis.injected:
@@ -222,7 +223,7 @@ def _figures(analysis: AnalysisBacktest) -> Iterator[tuple[str, list[str]]]:
     deciding = [metric for metric in analysis.metrics if not metric.dry_run]
     yield "Smallest caught", [_smallest(analysis, metric) for metric in deciding]
     dry_runs = [metric for metric in analysis.metrics if metric.dry_run]
-    yield "Dry run", [f"{metric.name} would fail {summary.counted(metric.failed, 'run')}" for metric in dry_runs]
+    yield "Dry run", [f"{metric.name} would fail {plural(metric.failed, 'run', ',')}" for metric in dry_runs]
 
 
 def _smallest(analysis: AnalysisBacktest, metric: MetricBacktest) -> str:

@@ -15,6 +15,7 @@ from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.plain import echo
 from bluegreen.cli.output.screen import Screen
 from bluegreen.core.spec import JSON, PolicyValue, Rollout, policy_values
+from bluegreen.core.units import plural
 from bluegreen.lint import Part, name_of
 from bluegreen.manifests import Loaded, ManifestError, ManifestProblem
 from bluegreen.manifests.changed_files import manifest_groups
@@ -23,7 +24,6 @@ from bluegreen.manifests.syntax.source import DEFAULT_NAMESPACE
 from bluegreen.manifests.warning_groups import grouped_warnings
 from bluegreen.notifications.argo.names import CONFIG_MAP_NAME
 from bluegreen.views.policy import policy_data, policy_lines
-from bluegreen.views.text import plural
 
 PARTS = ("RolloutPolicy", "Service", "AnalysisTemplate", "ClusterAnalysisTemplate", "ReleaseCalendar")
 _FILE_HELP = "Manifest file or directory, or - for standard input. Can be repeated. The same as a FILE argument."

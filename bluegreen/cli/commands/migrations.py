@@ -14,10 +14,11 @@ from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.plain import echo
 from bluegreen.cli.output.screen import Screen
 from bluegreen.core.spec import JSON
+from bluegreen.core.units import plural
 from bluegreen.migrations import Dialect, Effect, MigrationError, MigrationFinding, MigrationReport
 from bluegreen.migrations.allowances import reason_of
 from bluegreen.migrations.files.batch import MigrationSet, read_batch
-from bluegreen.views.text import INDENT, one_line, plural
+from bluegreen.views.text import INDENT, one_line
 
 _DIALECT_HELP = "SQL dialect. mysql includes MariaDB. Default: inferred from the files, or else postgres."
 _ALLOW_HELP = "Allow the findings of a rule: 'RULE', 'RULE TABLE' or 'RULE TABLE.COLUMN'. Can be repeated."

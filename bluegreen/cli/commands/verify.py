@@ -20,8 +20,8 @@ from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.plain import echo
 from bluegreen.cli.output.screen import Screen
 from bluegreen.core.spec import JSON, Rollout
+from bluegreen.core.units import plural
 from bluegreen.errors import CommandError
-from bluegreen.views.text import plural
 
 if TYPE_CHECKING:
     from bluegreen.testing.verification import Answer, Assumptions, Report, Scenario

@@ -15,6 +15,7 @@ from bluegreen.core.record import elapsed
 from bluegreen.core.runs import AnalysisPhase, Measurement, MetricResult, ResultKind, SequentialScore
 from bluegreen.core.snapshot import Outcome
 from bluegreen.core.spec import Metric, SequentialTest
+from bluegreen.core.units import plural
 
 WORST_FIRST = (AnalysisPhase.FAILED, AnalysisPhase.ERROR, AnalysisPhase.INCONCLUSIVE)
 """The phases that are worse than Successful, worst first. Argo uses this order to combine the metrics of a run."""
@@ -135,7 +136,7 @@ def settled(metric: Metric, result: MetricResult) -> MetricResult:
         tally = f"{_ordinal(result.inconclusive)} inconclusive measurement, limit {metric.inconclusive_limit}"
         return _finished(result, AnalysisPhase.INCONCLUSIVE, f"{why} ({tally})")
     if 0 <= metric.failure_limit < result.failed:
-        failures = f"{result.failed} failure{'s' * (result.failed > 1)}, limit {metric.failure_limit}"
+        failures = f"{plural(result.failed, 'failure')}, limit {metric.failure_limit}"
         return _finished(result, AnalysisPhase.FAILED, f"{why} ({failures})")
     streak = 0 if metric.comparison or test else metric.consecutive_success_limit
     if 0 < streak <= result.consecutive_success and _has_enough_evidence(metric, result):
@@ -146,7 +147,7 @@ def settled(metric: Metric, result: MetricResult) -> MetricResult:
 def _final_verdict(metric: Metric, result: MetricResult) -> MetricResult:
     """Return the verdict of a metric that has taken all `count` measurements without exceeding any limit."""
     name = f"metric {metric.name}"
-    total = f"of {result.count} measurement{'s' * (result.count != 1)}"
+    total = f"of {plural(result.count, 'measurement')}"
     if result.samples < metric.samples_wanted:
         samples = f"too few measurements returned data for a verdict ({result.samples} of {metric.samples_wanted})"
         return _finished(result, AnalysisPhase.INCONCLUSIVE, f"{result.message}; {samples}")

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 from xml.etree.ElementTree import Element
 
+from bluegreen.core.units import plural
 from bluegreen.errors import CommandError
 from bluegreen.reports.backtest import summary
 from bluegreen.reports.backtest.timeline import draw_timeline
@@ -104,9 +105,9 @@ def _analysis(main: Element, result: Backtest, analysis: AnalysisBacktest) -> No
         (
             "Inconclusive",
             summary.percent(analysis.inconclusive / analysis.runs),
-            summary.counted(analysis.inconclusive, "run"),
+            plural(analysis.inconclusive, "run", ","),
         ),
-        ("Replayed", summary.counted(analysis.runs, "run"), summary.schedule(analysis)),
+        ("Replayed", plural(analysis.runs, "run", ","), summary.schedule(analysis)),
     ):
         fact = add(facts, "div")
         add(fact, "dt", label)
@@ -131,7 +132,7 @@ def _metric(section: Element, result: Backtest, analysis: AnalysisBacktest, metr
     heading = add(section, "div", css="heading")
     add(heading, "h3", metric.name)
     add(heading, "span", f"{metric.source} · {summary.covered(analysis)}", "note")
-    failed = summary.counted(metric.failed, "run")
+    failed = plural(metric.failed, "run", ",")
     if metric.dry_run:
         add(section, "p", f"Dry run. It would fail {failed} as recorded.", "why")
     else:

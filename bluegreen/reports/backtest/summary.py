@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 from attrs import frozen
 
+from bluegreen.core.units import plural
 from bluegreen.views.text import format_duration
 
 if TYPE_CHECKING:
@@ -72,11 +73,6 @@ def percent(rate: float) -> str:
     return f"{rate:.{max(1, -math.floor(math.log10(distance)))}%}"
 
 
-def counted(count: int, noun: str) -> str:
-    """Return a count with thousands separators, and the noun in singular or plural: `40,000 runs`."""
-    return f"{count:,} {noun}" + "s" * (count != 1)
-
-
 def covered(analysis: AnalysisBacktest) -> str:
     """Return the period of an analysis's data, such as `2026-03-02 00:00 to 2026-03-16 00:00 UTC`."""
     return f"{analysis.start.astimezone(UTC):%Y-%m-%d %H:%M} to {analysis.end.astimezone(UTC):%Y-%m-%d %H:%M} UTC"
@@ -85,7 +81,7 @@ def covered(analysis: AnalysisBacktest) -> str:
 def confidence(analysis: AnalysisBacktest) -> str:
     """Return the confidence interval of the false rollback rate, and the number of runs that it is based on."""
     low, high = analysis.false_rollback_interval
-    return f"95% interval {percent(low)} to {percent(high)}, from {counted(analysis.disjoint_runs, 'disjoint run')}"
+    return f"95% interval {percent(low)} to {percent(high)}, from {plural(analysis.disjoint_runs, 'disjoint run', ',')}"
 
 
 def period_text(start: datetime, end: datetime) -> str:
@@ -105,7 +101,7 @@ def periods_heading(analysis: AnalysisBacktest, limit: int) -> str:
     count = len(analysis.failed_periods)
     errors = f" ({analysis.errors:,} with an Error)" if analysis.errors else ""
     listed = f"; the {limit} largest" if count > limit else ""
-    return f"{counted(analysis.failed, 'run')}{errors} in {counted(count, 'period')}{listed}"
+    return f"{plural(analysis.failed, 'run', ',')}{errors} in {plural(count, 'period', ',')}{listed}"
 
 
 def schedule(analysis: AnalysisBacktest) -> str:
@@ -117,14 +113,14 @@ def schedule(analysis: AnalysisBacktest) -> str:
 
 def inconclusive(analysis: AnalysisBacktest) -> str:
     """Return the share and the number of the runs that were inconclusive as recorded."""
-    return f"{percent(analysis.inconclusive / analysis.runs)} ({counted(analysis.inconclusive, 'run')})"
+    return f"{percent(analysis.inconclusive / analysis.runs)} ({plural(analysis.inconclusive, 'run', ',')})"
 
 
 def detection(injected: InjectionBacktest) -> str:
     """Return the detection rate of an injection, with the number of runs that it refers to."""
     if injected.detection_rate is None:
         return "unknown, because no run passed as recorded"
-    runs = counted(injected.passed_as_recorded, "run")
+    runs = plural(injected.passed_as_recorded, "run", ",")
     return f"{percent(injected.detection_rate)} of {runs} that passed as recorded"
 
 

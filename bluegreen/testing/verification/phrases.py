@@ -1,4 +1,4 @@
-"""Format durations, lists and counts for the report that `bluegreen verify` prints."""
+"""Format durations and lists for the report that `bluegreen verify` prints."""
 
 from __future__ import annotations
 
@@ -31,8 +31,3 @@ def with_verb(names: Sequence[str], singular: str, plural: str) -> str:
     """
     distinct = list(dict.fromkeys(names))
     return f"{listed(distinct)} {singular if len(distinct) == 1 else plural}"
-
-
-def counted(number: int, noun: str) -> str:
-    """Format a count with a singular or plural noun: `1 scenario`, `3 scenarios`."""
-    return f"{number} {noun}{'' if number == 1 else 's'}"

@@ -9,9 +9,9 @@ from functools import cached_property
 from attrs import asdict, field, frozen
 
 from bluegreen.core.spec import JSON, Rollout
+from bluegreen.core.units import plural
 from bluegreen.testing.verification.assumed_metrics import AssumedMetric, MetricValues, assumed_metrics
 from bluegreen.testing.verification.assumptions import Assumptions
-from bluegreen.testing.verification.phrases import counted
 from bluegreen.testing.verification.scenario import ReleaseOutcome, Scenario
 
 FROM_MANIFEST = "the manifest"
@@ -255,7 +255,7 @@ def describe_evidence(results: list[ScenarioResult]) -> str:
     The scenario names are omitted if there are more than six.
     """
     names = ", ".join(result.scenario.name for result in results)
-    return counted(len(results), "simulation") + (f" ({names})" if len(results) <= 6 else "")
+    return plural(len(results), "simulation") + (f" ({names})" if len(results) <= 6 else "")
 
 
 def worst_of(results: list[ScenarioResult], seconds: Callable[[ScenarioResult], float]) -> ScenarioResult | None:

@@ -11,6 +11,7 @@ from typing import Any, Final
 from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, Object, labels_of
 from bluegreen.backends.kubernetes.workloads.revisions import ReplicaSetRevision
 from bluegreen.core.spec import JSON, Rollout
+from bluegreen.core.units import plural
 
 REFUSED: Final = "pods are refused: "
 """The prefix of the reason when a ReplicaSet cannot create pods at all, for example because of a quota."""
@@ -87,7 +88,7 @@ def unready_reasons(
     unready = (pod for pod in pods if not ready_since(pod))
     whys = (_unready_reason(pod) or _closed_gates(pod, template or {}) or stuck_reason(pod) for pod in unready)
     counts = Counter(filter(None, whys))
-    reasons = [f"{number} pod{'s' if number > 1 else ''}: {why}" for why, number in sorted(counts.items())]
+    reasons = [f"{plural(number, 'pod')}: {why}" for why, number in sorted(counts.items())]
     for condition in status.get("conditions") or ():
         if condition["type"] == "ReplicaFailure" and condition["status"] == "True":
             # Drop the name of the rejected pod, which differs with each attempt.

@@ -13,6 +13,7 @@ from bluegreen.backends.kubernetes.client.kinds import Object
 from bluegreen.backends.kubernetes.workloads.pods import AWAITS_GATE
 from bluegreen.core.snapshot import RevisionState
 from bluegreen.core.spec import Rollout
+from bluegreen.core.units import plural
 
 
 def closed_gates(pod: Object) -> list[str]:
@@ -29,7 +30,7 @@ def with_readiness_gates(state: RevisionState, pods: Collection[Object], rollout
     if not waiting:
         return state
     names = ", ".join(sorted({name for gates in waiting for name in gates}))
-    reason = f"{len(waiting)} pod{'s' if len(waiting) > 1 else ''}: {AWAITS_GATE} {names}"
+    reason = f"{plural(len(waiting), 'pod')}: {AWAITS_GATE} {names}"
     if not rollout.strategy.preview_service:
         reason += " (if it opens only once a Service selects the pod, add a previewService with its own load balancer)"
     others = (other for other in state.reasons if not other.partition(": ")[2].startswith(AWAITS_GATE))

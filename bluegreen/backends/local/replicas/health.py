@@ -14,6 +14,7 @@ from bluegreen.backends.local.runtime.pod import Exec, LocalPod, Probe, TcpSocke
 from bluegreen.backends.local.runtime.probe import ReadinessCounter, is_inconclusive, is_refused, perform
 from bluegreen.backends.local.runtime.process import Launch
 from bluegreen.backends.local.state.store import ReplicaRow, StateStore, age_s, now_s
+from bluegreen.core.units import plural
 from bluegreen.errors import BluegreenError
 
 log = logging.getLogger("bluegreen")
@@ -136,7 +137,7 @@ class HealthChecks:
 
     def _crashes(self) -> str:
         crashes = self._row.crashes
-        return f" (it crashed {crashes} {'time' if crashes == 1 else 'times'})" if crashes else ""
+        return f" (it crashed {plural(crashes, 'time')})" if crashes else ""
 
 
 def _next_check_s(probe: Probe) -> float:

@@ -9,10 +9,11 @@ from bluegreen.core.decide.restrictions import declared_restrictions
 from bluegreen.core.gates import HookGate, OnDeadline, Stage
 from bluegreen.core.spec import OnNoData
 from bluegreen.core.spec.check import POST_ANALYSIS, PRE_ANALYSIS
+from bluegreen.core.units import plural
 from bluegreen.testing.simulator import Silence
 from bluegreen.testing.verification.declaration import DeclaredMetric
 from bluegreen.testing.verification.families import SILENCES
-from bluegreen.testing.verification.phrases import counted, listed, span
+from bluegreen.testing.verification.phrases import listed, span
 from bluegreen.testing.verification.report import (
     FROM_MANIFEST,
     Answer,
@@ -203,5 +204,5 @@ def _skipped_by_rollback(evidence: Evidence) -> Answer:
         "and is still running"
     )
     if window is not None:
-        message += f" or is within the last {counted(window, 'revision')} (rollbackWindow)"
+        message += f" or is within the last {plural(window, 'revision')} (rollbackWindow)"
     return SKIPPED.fine(f"{message}. The first deployment also skips them, as there is nothing to roll back to.")

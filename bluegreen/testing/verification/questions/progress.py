@@ -9,12 +9,13 @@ from bluegreen.core.gates import ManualGate, OnDeadline, Stage
 from bluegreen.core.record import PauseReason
 from bluegreen.core.spec import Hook, HookPoint, OnFailure
 from bluegreen.core.stored_text import WINDOW_GATE
+from bluegreen.core.units import plural
 from bluegreen.metrics.load.plan import LoadPlan
 from bluegreen.testing.assumed_dependencies import assumption_text
 from bluegreen.testing.invariants import INVARIANTS
 from bluegreen.testing.verification.assumptions import LONGEST_S
 from bluegreen.testing.verification.declaration import limits_of, load_of, too_slow
-from bluegreen.testing.verification.phrases import counted, listed, span, with_verb
+from bluegreen.testing.verification.phrases import listed, span, with_verb
 from bluegreen.testing.verification.questions.thresholds import is_searched_completely, rejects_good
 from bluegreen.testing.verification.report import (
     FROM_MANIFEST,
@@ -52,7 +53,7 @@ def check_stuck(evidence: Evidence) -> Iterator[Answer]:
     yield from answers
     if not any(answer.verdict is not Verdict.OK for answer in answers):
         results = list(evidence.results.values())
-        message = f"No. The release ended in each of the {counted(len(results), 'scenario')}."
+        message = f"No. The release ended in each of the {plural(len(results), 'scenario')}."
         yield STUCK.fine(message, rests_on=describe_evidence(results))
 
 
@@ -224,7 +225,7 @@ def _without_progress(evidence: Evidence) -> Iterator[Answer]:
         return
     if deadline_s > patience_s:
         years = deadline_s // (365 * 86400)
-        deadline = counted(years, "year") if years else span(deadline_s)
+        deadline = plural(years, "year") if years else span(deadline_s)
         message = (
             f"If a new revision never becomes ready, the rollout stays Progressing and reports no problem until the "
             f"progress deadline, which is {deadline}."
@@ -302,7 +303,7 @@ def _load_per_replica(evidence: Evidence, name: str, load: LoadPlan, preview: in
     rate = load.rate / preview
     summary = (
         f"Metric {name} sends {load.rate:g} {'request' if load.rate == 1 else 'requests'} per second to "
-        f"{counted(preview, 'preview replica')} ({rate:.3g} per replica)"
+        f"{plural(preview, 'preview replica')} ({rate:.3g} per replica)"
     )
     enough = f"previewReplicaCount: {math.ceil(load.rate / capacity)}" if capacity else ""
     if capacity is not None and rate > capacity:
@@ -321,7 +322,7 @@ def _load_per_replica(evidence: Evidence, name: str, load: LoadPlan, preview: in
         "second, even a healthy revision fails the test."
     )
     remedy = (
-        f"set previewReplicaCount: {replicas}, or lower the rate to suit {counted(preview, 'replica')}; "
+        f"set previewReplicaCount: {replicas}, or lower the rate to suit {plural(preview, 'replica')}; "
         f"pass --assume capacity=RPS to state what one replica can handle"
     )
     return PREVIEW.warning("preview-smaller", message, remedy, evidence.get("preview-overloaded"))
@@ -337,6 +338,6 @@ def check_invariants(evidence: Evidence) -> Iterator[Answer]:
     if not broken:
         message = (
             f"Yes. All {len(INVARIANTS)} safety invariants held at every step of "
-            f"{counted(len(results), 'scenario')}, including crashes and network partitions."
+            f"{plural(len(results), 'scenario')}, including crashes and network partitions."
         )
         yield INVARIANTS_HOLD.fine(message, rests_on=describe_evidence(results))

@@ -6,11 +6,12 @@ from collections.abc import Iterator
 
 from bluegreen.core.runs import AnalysisPhase
 from bluegreen.core.spec import Metric
+from bluegreen.core.units import plural
 from bluegreen.manifests.analysis.provider_fields import provider_fields, unknown_fields
 from bluegreen.manifests.analysis.statistics import ignores_revision
 from bluegreen.testing.simulator.sample_search import TRIES_MAX, SampleSearch
 from bluegreen.testing.verification.assumed_metrics import AssumedMetric, written_value
-from bluegreen.testing.verification.phrases import counted, listed, span, with_verb
+from bluegreen.testing.verification.phrases import listed, span, with_verb
 from bluegreen.testing.verification.report import (
     FROM_MANIFEST,
     Answer,
@@ -132,7 +133,7 @@ def _check_limits(evidence: Evidence) -> Iterator[Answer]:
     good_once = evidence.get("good-once")
     for assumed in evidence.deciding:
         metric = assumed.metric
-        measurements = counted(metric.wanted, "measurement")
+        measurements = plural(metric.wanted, "measurement")
         if assumed.declared.one_success_is_enough:
             message = (
                 f"Metric {metric.name} passes with one success in {measurements}, because failureLimit "
@@ -143,7 +144,7 @@ def _check_limits(evidence: Evidence) -> Iterator[Answer]:
             remedy = f"set failureLimit below {metric.wanted}, for example to {min((metric.wanted - 1) // 2, 1)}"
             yield BAD_METRICS.fault("forgives-everything", message, remedy, good_once)
         elif assumed.declared.uses_failure_limit and metric.failure_limit >= LENIENT_FAILURE_SHARE * metric.wanted:
-            message = f"Metric {metric.name} tolerates {counted(metric.failure_limit, 'failure')} in {measurements}."
+            message = f"Metric {metric.name} tolerates {plural(metric.failure_limit, 'failure')} in {measurements}."
             yield BAD_METRICS.warning("forgives-much", message, "lower failureLimit")
 
 
