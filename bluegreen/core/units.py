@@ -5,22 +5,27 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 from decimal import Decimal
+from fractions import Fraction
 
 from bluegreen.core.spec import JSON
 from bluegreen.errors import BluegreenError
 
-_DURATION_UNIT_S: Mapping[str, float] = {
+_UNIT_S: Mapping[str, float] = {
     "ns": 1e-9,
     "us": 1e-6,
     "µs": 1e-6,  # the micro sign
     "μs": 1e-6,
     "ms": 1e-3,
+    "": 1,
     "s": 1,
     "m": 60,
     "h": 3600,
+    "d": 86400,
+    "w": 7 * 86400,
+    "y": 365 * 86400,
 }
 _DURATION = re.compile(r"([+-]?)((?:(?:[0-9]+\.?[0-9]*|\.[0-9]+)(?:ns|us|µs|μs|ms|s|m|h))+)")
-_DURATION_PART = re.compile(r"([0-9.]+)([^0-9.]+)")
+_DURATION_PART = re.compile(r"([\d.]+)([^\d.]*)")
 _LONGEST_S = 2**63 / 1e9
 """The longest Go duration (an int64 of nanoseconds), in seconds. It is about 292 years."""
 
@@ -54,10 +59,38 @@ def duration_s(text: str) -> float:
     if match is None:
         remedy = f"write {text}s" if re.fullmatch(r"[0-9]{1,10}", text) else "use a value such as 30s, 5m or 1h30m"
         raise UnitError(f"{_quoted(text)} is not a duration", remedy)
-    seconds = sum(float(number) * _DURATION_UNIT_S[unit] for number, unit in _DURATION_PART.findall(match[2]))
+    seconds = total_s(match[2])
     if seconds >= _LONGEST_S:
         raise UnitError(f"the duration {_quoted(text)} is too long", "the maximum is 292 years")
     return -seconds if match[1] == "-" else seconds
+
+
+def total_s(text: str) -> float:
+    """Add up the parts of a duration such as `1d12h`, in seconds. A number without a unit is seconds.
+
+    The caller must check the syntax first, because Go, CEL, Prometheus and the simulator each allow other units and
+    numbers, and a duration must be rejected if the system that it is written for would reject it.
+    """
+    return sum(float(number) * _UNIT_S[unit] for number, unit in _DURATION_PART.findall(text))
+
+
+def total_ns(text: str) -> int:
+    """Like `total_s`, but exact, and truncated to nanoseconds. In a condition, `0.1s` and `100ms` must be equal."""
+    return int(sum(Fraction(number) * round(_UNIT_S[unit] * 1e9) for number, unit in _DURATION_PART.findall(text)))
+
+
+def split_duration(seconds: float, units: str = "dhms") -> list[tuple[float, str]]:
+    """Split a duration into a count for each of the `units`: 3690 is 0 d, 1 h, 1 m and 30 s. The last must be `s`."""
+    parts: list[tuple[float, str]] = []
+    for unit in units[:-1]:
+        count, seconds = divmod(seconds, _UNIT_S[unit])
+        parts.append((count, unit))
+    return [*parts, (round(seconds, 6), "s")]
+
+
+def duration_text(seconds: float, units: str = "dhms") -> str:
+    """Format a duration as a user would type it: `0.5s`, `2m3s`, `1d12h`. For a manifest, pass the `units` "hms"."""
+    return "".join(f"{count:g}{unit}" for count, unit in split_duration(seconds, units) if count) or "0s"
 
 
 def backoff_s(failures: int, first_s: float, longest_s: float) -> float:

@@ -8,6 +8,7 @@ from typing import Final
 
 from bluegreen.core.spec import Analysis, Metric
 from bluegreen.core.spec.check import POST_ANALYSIS, PRE_ANALYSIS
+from bluegreen.core.units import total_s
 from bluegreen.lint.ingress_paths import paths_to
 from bluegreen.lint.part import Part
 from bluegreen.lint.rule import Hit
@@ -16,8 +17,7 @@ from bluegreen.lint.surroundings import Surroundings
 _METRIC_STORES: Final = ("prometheus", "datadog", "cloudWatch", "influxdb", "graphite")
 """The providers that query a metrics server, and so send no requests to the application themselves."""
 _REQUESTS: Final = re.compile(r"request|http|grpc|latency|response", re.IGNORECASE)
-_WINDOW: Final = re.compile(r"\[\s*(\d{1,9})(s|m|h|d)\s*\]")
-_SECONDS: Final = {"s": 1, "m": 60, "h": 3600, "d": 86400}
+_WINDOW: Final = re.compile(r"\[\s*(\d{1,9}[smhd])\s*\]")
 
 
 def old_numbers(context: Surroundings) -> Iterator[Hit]:
@@ -39,7 +39,7 @@ def old_numbers(context: Surroundings) -> Iterator[Hit]:
                 and _mentions_service(service, query)
                 and not _selects_revision(metric, analysis)
             ):
-                windows = {int(number) * _SECONDS[unit]: number + unit for number, unit in _WINDOW.findall(query)}
+                windows = {total_s(window): window for window in _WINDOW.findall(query)}
                 longest = max(windows, default=0)
                 offsets = (
                     metric.initial_delay_seconds + index * metric.interval_seconds for index in range(metric.wanted)

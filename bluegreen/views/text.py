@@ -5,13 +5,14 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 from datetime import datetime
+from itertools import dropwhile
 
 from bluegreen.core.units import plural as plural
+from bluegreen.core.units import split_duration
 
 INDENT = "    "
 """The prefix of a log line that is quoted in a message."""
 
-_UNITS = (("d", 86400), ("h", 3600), ("m", 60), ("s", 1))
 WINDOW_HINT = "Waiting for the window to open. To promote earlier, use bluegreen approve --gate window"
 PENDING_PROMOTION = (
     "The promotion is pending: the release goes live by itself when the freeze or the closed window ends, "
@@ -40,11 +41,7 @@ def one_line(text: str) -> str:
 
 def format_duration(seconds: int) -> str:
     """Return a duration in its largest unit and the next smaller one, rounded down: `12s`, `4m 5s`, `1d 3h`."""
-    parts: list[tuple[int, str]] = []
-    for unit, size in _UNITS:
-        count, seconds = divmod(seconds, size)
-        if count or parts:
-            parts.append((count, unit))
+    parts = list(dropwhile(lambda part: not part[0], split_duration(seconds)))
     return " ".join(f"{count}{unit}" for count, unit in parts[:2] if count) or "0s"
 
 

@@ -5,12 +5,12 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 from enum import StrEnum
-from fractions import Fraction
 from typing import Any, Final
 
 from attrs import frozen
 
 from bluegreen.core.caches import memoized
+from bluegreen.core.units import total_ns
 
 
 class ValueType(StrEnum):
@@ -139,8 +139,7 @@ REMEDIES: Final[Mapping[str, str]] = {
 """Suggested replacements for unsupported operators and functions, from expr-lang or elsewhere."""
 
 _DURATION_LENGTH_MAX: Final = 64
-_UNITS: Final = {"ns": 1, "us": 10**3, "µs": 10**3, "ms": 10**6, "s": 10**9, "m": 60 * 10**9, "h": 3600 * 10**9}
-_DURATION_PART = re.compile(r"([0-9]+(?:\.[0-9]+)?)(ns|us|µs|ms|s|m|h)")
+_DURATION = re.compile(r"([+-]?)((?:[0-9]+(?:\.[0-9]+)?(?:ns|us|µs|ms|s|m|h))+)")
 _PATTERN_LENGTH_MAX: Final = 1000
 _PATTERN_MEMORY_MAX: Final = 1 << 20
 
@@ -159,13 +158,10 @@ def parse_duration(text: object) -> CelDuration | None:
     """
     if not isinstance(text, str) or len(text) > _DURATION_LENGTH_MAX:
         return None
-    sign, rest = (-1, text[1:]) if text.startswith("-") else (1, text.removeprefix("+"))
-    total = Fraction(0)
-    offset = 0
-    while match := _DURATION_PART.match(rest, offset):
-        total += Fraction(match.group(1)) * _UNITS[match.group(2)]
-        offset = match.end()
-    return CelDuration(sign * int(total)) if offset == len(rest) and rest else None
+    if not (match := _DURATION.fullmatch(text)):
+        return None
+    nanoseconds = total_ns(match[2])
+    return CelDuration(-nanoseconds if match[1] == "-" else nanoseconds)
 
 
 @memoized(256, per_rollout=2)

@@ -5,6 +5,8 @@ from __future__ import annotations
 import re
 from typing import Final
 
+from bluegreen.core.units import total_s
+
 STRING_OR_COMMENT: Final = re.compile(
     r""""(?>\\.|[^"\\])*+"? | '(?>\\.|[^'\\])*+'? | `[^`]*+`? | \#[^\n]*+""", re.DOTALL | re.VERBOSE
 )
@@ -13,8 +15,6 @@ _RANGE: Final = re.compile(rf"\[\s*+({_DURATION}|[0-9]{{1,9}})\s*+[:\]]")
 _RECORDED_RANGE: Final = re.compile(rf"[:_](?:i?rate|increase)_?({_DURATION})\b")
 """Matches the range in the name of a recording rule, such as `job:requests:increase5m`."""
 _OFFSET: Final = re.compile(rf"\boffset\s++({_DURATION})")
-_DURATION_PART: Final = re.compile(r"([0-9]+)(ms|[smhdwy]|)")
-_UNIT_S: Final = {"ms": 0.001, "": 1, "s": 1, "m": 60, "h": 3600, "d": 86400, "w": 7 * 86400, "y": 365 * 86400}
 _PER_SECOND: Final = re.compile(rf"\bi?rate\s*\(|[:_]i?rate_?{_DURATION}\b")
 _MULTIPLICATION: Final = re.compile(r"\*(?!\s*+(?:on|ignoring)\b)")
 """Matches `*`, except in a join such as `* on (pod) kube_pod_labels`, which only selects series."""
@@ -30,11 +30,7 @@ def longest_range(query: str) -> tuple[float, str] | None:
     written = _RANGE.findall(code) or _RECORDED_RANGE.findall(code)
     if not written and "-" in code and len(offsets := _OFFSET.findall(code)) == 1:
         written = offsets
-    return max(((_seconds(text), text) for text in written), default=None)
-
-
-def _seconds(duration: str) -> float:
-    return sum(int(number) * _UNIT_S[unit] for number, unit in _DURATION_PART.findall(duration))
+    return max(((total_s(text), text) for text in written), default=None)
 
 
 def is_per_second(query: str) -> bool:

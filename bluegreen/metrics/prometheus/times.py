@@ -10,9 +10,9 @@ from typing import Final
 from attrs import frozen
 
 from bluegreen.core.spec import JSON
+from bluegreen.core.units import total_s
 
-_UNITS: Final = {"ms": 0.001, "s": 1, "m": 60, "h": 3600, "d": 86400, "w": 604800, "y": 31536000}
-_DURATION: Final = re.compile(r"([0-9]+(?:\.[0-9]+)?)(ms|[smhdwy])")
+_DURATION: Final = re.compile(r"(?:[0-9]+(?:\.[0-9]+)?(?:ms|[smhdwy]))+")
 _TOKEN: Final = re.compile(
     r"""\s*(?: (?P<now>now)(?:\s*\(\s*\))? | (?P<function>duration|date)\s*\(\s*(?P<q>["'])(?P<said>[^"']+)(?P=q)\s*\)
     | (?P<plain>[0-9][0-9a-z.]*[a-z]) | (?P<sign>[-+()]) )\s*""",
@@ -58,11 +58,7 @@ def duration(said: JSON) -> float:
         seconds = float(said)
     else:
         text = _time_text(said)
-        parts = _DURATION.findall(text)
-        if parts and "".join(number + unit for number, unit in parts) == text:
-            seconds = sum(float(number) * _UNITS[unit] for number, unit in parts)
-        else:
-            seconds = float(text)
+        seconds = total_s(text) if _DURATION.fullmatch(text) else float(text)
     if not 0 < seconds < 1e11:
         raise ValueError("a duration must be positive")
     return seconds

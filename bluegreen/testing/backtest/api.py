@@ -11,13 +11,13 @@ from typing import TypeAlias
 from attrs import evolve, frozen
 
 from bluegreen.core.spec import Analysis, Rollout
+from bluegreen.core.units import duration_text
 from bluegreen.errors import Problem, SpecError, did_you_mean
 from bluegreen.manifests import Loaded
 from bluegreen.testing.backtest.injection import FORMS, Regression, injected_field, parse_change
 from bluegreen.testing.backtest.periods import (
     Period,
     as_datetime,
-    duration_text,
     invalid,
     read_duration,
     read_period,
@@ -227,8 +227,8 @@ def _warnings(
         covered = microseconds((result.end - result.start).total_seconds())
         if length is not None and covered < 0.9 * length:
             yield (
-                f"{result.name}: the history covers only {duration_text(covered)} of the {duration_text(length)} "
-                "that --last selects"
+                f"{result.name}: the history covers only {duration_text(covered / SECOND)} "
+                f"of the {duration_text(length / SECOND)} that --last selects"
             )
         if all(metric.dry_run for metric in result.metrics):
             yield f"{result.name}: all replayed metrics are dry runs, so no run can fail"

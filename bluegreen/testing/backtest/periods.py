@@ -9,7 +9,7 @@ from typing import Final, TypeAlias
 from bluegreen.core.units import UnitError, duration_s
 from bluegreen.errors import Problem, SpecError
 from bluegreen.testing.backtest.judging import EPOCH
-from bluegreen.testing.backtest.recording import SECOND, microseconds
+from bluegreen.testing.backtest.recording import microseconds
 from bluegreen.testing.history.csv_rows import CsvProblem
 from bluegreen.testing.history.csv_times import TimeReader, is_date, is_epoch, local_zone
 
@@ -89,10 +89,3 @@ def as_datetime(time: int) -> datetime:
 def time_text(time: int) -> str:
     """Format a time for a message."""
     return f"{as_datetime(time):%Y-%m-%dT%H:%M:%SZ}"
-
-
-def duration_text(duration: int) -> str:
-    """Format a duration for a message, such as `1h30m`."""
-    minutes, rest = divmod(duration, 60 * SECOND)
-    parts = ((minutes // 1440, "d"), (minutes // 60 % 24, "h"), (minutes % 60, "m"), (rest / SECOND, "s"))
-    return "".join(f"{number:g}{unit}" for number, unit in parts if number) or "0s"

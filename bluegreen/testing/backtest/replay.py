@@ -14,10 +14,11 @@ from attrs import frozen
 from bluegreen.core.analysis.verdict import WORST_FIRST
 from bluegreen.core.runs import AnalysisPhase
 from bluegreen.core.spec import JSON, Metric
+from bluegreen.core.units import duration_text
 from bluegreen.testing.backtest.counting import MetricReplay
 from bluegreen.testing.backtest.injection import Regression, error_rate, judged_fields
 from bluegreen.testing.backtest.judging import Judge, Verdicts
-from bluegreen.testing.backtest.periods import Period, as_datetime, duration_text, invalid, time_text
+from bluegreen.testing.backtest.periods import Period, as_datetime, invalid, time_text
 from bluegreen.testing.backtest.progress import ProgressReporter
 from bluegreen.testing.backtest.recording import SECOND, Recording, microseconds
 from bluegreen.testing.backtest.results import AnalysisBacktest, FailedPeriod, InjectionBacktest, MetricBacktest
@@ -87,9 +88,8 @@ class AnalysisReplay:
             raise invalid(self.name, message, "pass a longer --step, or a shorter --last")
         if self._last < self._first:
             raise invalid(self.name, f"the periods do not overlap: {covered}", "pass data for one common period")
-        lengths = (
-            f"takes {duration_text(self._duration)}, but the data covers {duration_text(self._last - self._first)}"
-        )
+        available = duration_text((self._last - self._first) / SECOND)
+        lengths = f"takes {duration_text(self._duration / SECOND)}, but the data covers {available}"
         raise invalid(self.name, f"one run {lengths}: {covered}", "pass a longer history")
 
     def _without(self, excluded: Sequence[Period]) -> Sequence[int]:

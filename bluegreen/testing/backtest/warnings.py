@@ -8,9 +8,9 @@ from typing import Final
 
 from bluegreen.core.json_values import printable
 from bluegreen.core.runs import AnalysisPhase
+from bluegreen.core.units import duration_text
 from bluegreen.testing.backtest.judging import Judge
-from bluegreen.testing.backtest.periods import duration_text
-from bluegreen.testing.backtest.recording import Recording, microseconds
+from bluegreen.testing.backtest.recording import SECOND, Recording, microseconds
 
 _NOTABLE: Final = 0.1
 """The share of runs from which missing data or inconclusive verdicts get a warning."""
@@ -28,8 +28,8 @@ def _about_data(recording: Recording, starts: Sequence[int]) -> Iterator[str]:
     interval = microseconds(recording.metric.interval_seconds)
     if 0 < interval * 1.01 < recording.step:  # recorded times jitter
         yield (
-            f"the data's step ({duration_text(recording.step)}) is longer than the interval "
-            f"({duration_text(interval)}), so one sample is counted several times"
+            f"the data's step ({duration_text(recording.step / SECOND)}) is longer than the interval "
+            f"({duration_text(interval / SECOND)}), so one sample is counted several times"
         )
     delay = microseconds(recording.metric.initial_delay_seconds)
     rows = [recording.row(start + delay) for start in starts[:: math.ceil(len(starts) / _SAMPLE_MAX)]]

@@ -14,6 +14,7 @@ from typing import Final
 from attrs import frozen
 
 from bluegreen.core.spec import Rollout
+from bluegreen.core.units import total_s
 from bluegreen.testing.scripts.commands import COMMANDS
 from bluegreen.testing.scripts.initial_scene import names_of, unknown
 from bluegreen.testing.scripts.parser import Script, ScriptError, ScriptStep
@@ -27,7 +28,6 @@ _ARGUMENT_PATTERNS: Final[Mapping[str, str]] = {
     "who": r"[A-Z]",
     "rest": r".+",
 }
-_SECONDS: Final = {"ms": 0.001, "s": 1.0, "m": 60.0, "h": 3600.0, "d": 86400.0}
 
 
 @frozen
@@ -93,8 +93,7 @@ async def _run_command(form: Form, values: Mapping[str, object], run: ScriptRunt
 
 def _parse_argument(name: str, text: str) -> object:
     if name == "duration":
-        number, unit = re.fullmatch(r"([\d.]+)(\w+)", text).groups()  # type: ignore[union-attr]
-        return float(number) * _SECONDS[unit]
+        return total_s(text)
     return int(text) if name == "count" else text
 
 

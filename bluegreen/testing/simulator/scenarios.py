@@ -12,6 +12,7 @@ from attrs import evolve, frozen
 
 from bluegreen.backends.memory import NEVER
 from bluegreen.core.spec import Rollout
+from bluegreen.core.units import total_s
 from bluegreen.errors import CommandError
 from bluegreen.testing.simulator.faults import (
     Ask,
@@ -30,7 +31,6 @@ from bluegreen.testing.simulator.world_spec import Build, LayerBehaviour, Simula
 
 NEXT: Final = "next"
 """The name of the new application version that every scenario releases."""
-_UNITS: Final = {"s": 1, "m": 60, "h": 3600, "d": 86400}
 
 
 class UnknownScenario(CommandError):
@@ -203,5 +203,4 @@ def _apply_part(draft: ScenarioDraft, part: str) -> ScenarioDraft:
 
 def seconds_of(text: str) -> float | None:
     """Parse a duration such as `90s`, `2m`, `1.5h` or `1d` into seconds. Return None if it is invalid."""
-    match = re.fullmatch(r"(\d+(?:\.\d+)?)([smhd])", text)
-    return float(match[1]) * _UNITS[match[2]] if match else None
+    return total_s(text) if re.fullmatch(r"\d+(?:\.\d+)?[smhd]", text) else None

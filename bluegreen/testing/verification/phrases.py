@@ -5,6 +5,8 @@ from __future__ import annotations
 import math
 from collections.abc import Sequence
 
+from bluegreen.core.units import duration_text
+
 FOREVER = math.inf
 
 
@@ -12,11 +14,8 @@ def span(seconds: float, *, exactly: bool = False) -> str:
     """Format a duration as in a manifest: `45s`, `2m3s`, `1h`. Round up to whole seconds unless `exactly` is set."""
     if seconds == FOREVER:
         return "forever"
-    total = seconds if exactly else math.ceil(round(seconds, 3))
-    hours, rest = divmod(total, 3600)
-    minutes, rest = divmod(rest, 60)
-    parts = [(hours, "h"), (minutes, "m"), (round(rest, 3), "s")]
-    return "".join(f"{value:g}{unit}" for value, unit in parts if value) or "0s"
+    rounded = round(seconds, 3)
+    return duration_text(rounded if exactly else math.ceil(rounded), "hms")
 
 
 def listed(names: Sequence[str]) -> str:
