@@ -11,7 +11,7 @@ from attrs import frozen
 
 from bluegreen.backends.local.proxy.proxy import Proxy
 from bluegreen.backends.local.runtime.pod import Exec, LocalPod, Probe, TcpSocket
-from bluegreen.backends.local.runtime.probe import ReadinessCounter, is_inconclusive, is_refused, perform
+from bluegreen.backends.local.runtime.probe import ProbeResult, ReadinessCounter, perform
 from bluegreen.backends.local.runtime.process import Launch
 from bluegreen.backends.local.state.store import ReplicaRow, StateStore, age_s, now_s
 from bluegreen.core.units import plural
@@ -75,12 +75,12 @@ class HealthChecks:
         await self._wait_until_age(probe.initial_delay_s)
         deadline = now_s() + probe.failures * probe.period_s
         failures = 0
-        while failure := await self._perform(probe):
-            if not is_inconclusive(failure):
+        while failure := (result := await self._perform(probe)).failure:
+            if not result.is_inconclusive:
                 failures += 1
                 if failures >= probe.failures and now_s() >= deadline:
-                    return FailedProbe(probe, f"failed its startup probe ({failure}{_hint(failure)})")
-            self._update(reason=f"has not passed its startup probe: {failure}{self._crashes()}{_hint(failure)}")
+                    return FailedProbe(probe, f"failed its startup probe ({failure}{_hint(result)})")
+            self._update(reason=f"has not passed its startup probe: {failure}{self._crashes()}{_hint(result)}")
             await asyncio.sleep(FAST_PERIOD_S)
         self._update(reason="is starting")
         return None
@@ -91,11 +91,12 @@ class HealthChecks:
         failures = 0
         while True:
             began = now_s()
-            failure = await self._perform(probe)
-            if not is_inconclusive(failure):
+            result = await self._perform(probe)
+            failure = result.failure
+            if not result.is_inconclusive:
                 failures = failures + 1 if failure else 0
             if failures >= probe.failures:
-                return FailedProbe(probe, f"failed its liveness probe ({failure}{_hint(failure)})")
+                return FailedProbe(probe, f"failed its liveness probe ({failure}{_hint(result)})")
             await asyncio.sleep(began + probe.period_s - now_s() if failure else _next_check_s(probe))
 
     async def _check_readiness(self, probe: Probe) -> None:
@@ -105,9 +106,10 @@ class HealthChecks:
         if not was_ready:
             await self._wait_until_age(probe.initial_delay_s)
         while True:
-            failure = await self._perform(probe)
+            result = await self._perform(probe)
+            failure = result.failure
             before = count.ready
-            if before and is_inconclusive(failure):  # this process lacks resources, which says nothing of the replica
+            if before and result.is_inconclusive:
                 await asyncio.sleep(probe.period_s)
                 continue
             if count.add(not failure):
@@ -116,7 +118,7 @@ class HealthChecks:
                     self._store.mark_ready(row.revision)
                     self._update(ready_since=now_s(), reason="")
             elif failure:
-                self._update(ready_since=None, reason=f"is not ready: {failure}{self._crashes()}{_hint(failure)}")
+                self._update(ready_since=None, reason=f"is not ready: {failure}{self._crashes()}{_hint(result)}")
             if count.ready != before:
                 await self._proxy.refresh()
             if failure and not was_ready:
@@ -124,7 +126,7 @@ class HealthChecks:
             else:
                 await asyncio.sleep(_next_check_s(probe) if count.ready and not failure else probe.period_s)
 
-    async def _perform(self, probe: Probe) -> str:
+    async def _perform(self, probe: Probe) -> ProbeResult:
         if self._environment is None and isinstance(probe.action, Exec):
             self._environment = await self._launch()
         return await perform(probe.action, self._environment or Launch((), {}, ""), self._row.port, probe.timeout_s)
@@ -149,5 +151,5 @@ def _next_check_s(probe: Probe) -> float:
     return probe.period_s if isinstance(probe.action, Exec) else probe.period_s - now_s() % probe.period_s
 
 
-def _hint(failure: str) -> str:
-    return _PORT_HINT if is_refused(failure) else ""
+def _hint(result: ProbeResult) -> str:
+    return _PORT_HINT if result.is_refused else ""

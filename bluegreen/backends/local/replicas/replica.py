@@ -31,7 +31,6 @@ FIRST_BACKOFF_S = 1.0
 MAX_BACKOFF_S = 300.0
 BACKOFF_RESET_AFTER_S = 600.0
 """A replica's crash count is reset if it ran for this many seconds before crashing."""
-_START_FAILED = "failed to start"
 
 
 def restart_delay_s(crashes: int) -> float:
@@ -116,7 +115,7 @@ class ReplicaSupervisor:
         deadline = now_s() + grace_s
         if self._pod.pre_stop is not None and running is not None and process.alive(running):
             try:
-                failure = await perform(self._pod.pre_stop, await self._launch(row), row.port, grace_s)
+                failure = (await perform(self._pod.pre_stop, await self._launch(row), row.port, grace_s)).failure
             except BackendError as error:
                 failure = str(error)
             if failure:
@@ -170,7 +169,7 @@ class ReplicaSupervisor:
             started = process.spawn(start.argv, start.env, folder=start.folder, log=self._log)
         except (OSError, ValueError, BackendError) as error:
             failure = error.strerror if isinstance(error, OSError) else str(error)
-            await self._record_crash(marked, f"{_START_FAILED}: {failure}")
+            await self._record_crash(marked, str(failure), has_run=False)
             return
         self._store.update(marked, pid=started.pid, started=started.started)
 
@@ -215,14 +214,15 @@ class ReplicaSupervisor:
             cause += " (its background processes were killed: the program must stay in the foreground)"
         await self._record_crash(row, cause)
 
-    async def _record_crash(self, row: ReplicaRow, cause: str) -> None:
-        """Record why the replica is not running, and schedule a restart."""
+    async def _record_crash(self, row: ReplicaRow, cause: str, *, has_run: bool = True) -> None:
+        """Record why the replica is not running, and schedule a restart. Without `has_run`, it could not be started."""
         mask = await self._launcher.masking(self._revision.id, self._pod)
         before = (self._row() or row).crashes  # a retry may have reset the count in the meantime
         crashes = 1 if age_s(row.started_at) > BACKOFF_RESET_AFTER_S else before + 1
         cause = mask(cause) or cause
-        if cause.startswith(_START_FAILED):  # no program ran, so the log holds only the output of earlier starts
-            report = reason = cause.replace(":", f" {crashes} times in a row:", 1) if crashes > 1 else cause
+        if not has_run:  # the log holds only the output of earlier starts
+            times = f" {crashes} times in a row" if crashes > 1 else ""
+            report = reason = f"failed to start{times}: {cause}"
             last = ""
         else:
             reason = cause + (f", {crashes} times in a row" if crashes > 1 else "")

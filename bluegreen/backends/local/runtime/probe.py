@@ -4,11 +4,10 @@ from __future__ import annotations
 
 import asyncio
 import errno
-import os
 from contextlib import suppress
 from ssl import SSLError
 
-from attrs import define
+from attrs import define, frozen
 
 from bluegreen.backends.local.runtime.http_probe import ProbeFailed, get
 from bluegreen.backends.local.runtime.pod import Action, Exec, HttpGet, Probe, Sleep, TcpSocket
@@ -20,36 +19,44 @@ HOST = "127.0.0.1"
 _OWN_ERRORS = (errno.EMFILE, errno.ENFILE, errno.ENOMEM, errno.ENOBUFS, errno.EAGAIN, errno.EADDRNOTAVAIL)
 
 
-async def perform(action: Action, launch: Launch, port: int, timeout_s: float) -> str:
-    """Run a probe or preStop action once against the replica on `port`. Return why it failed, or "" on success."""
+@frozen
+class ProbeResult:
+    """The result of one probe or preStop action. `failure` says why it failed, and is "" on success."""
+
+    failure: str = ""
+    error_number: int | None = None
+
+    @property
+    def is_refused(self) -> bool:
+        """True if nothing listens on the replica's port."""
+        return self.error_number == errno.ECONNREFUSED
+
+    @property
+    def is_inconclusive(self) -> bool:
+        """True if this process lacked the resources to run the probe, which says nothing about the replica."""
+        return self.error_number in _OWN_ERRORS
+
+
+async def perform(action: Action, launch: Launch, port: int, timeout_s: float) -> ProbeResult:
+    """Run a probe or preStop action once against the replica on `port`."""
     try:
         async with asyncio.timeout(timeout_s):
             match action:
                 case HttpGet():
-                    return await _get(action, port)
+                    return ProbeResult(await _get(action, port))
                 case TcpSocket():
-                    return await _connect(port)
+                    return ProbeResult(await _connect(port))
                 case Exec(command):
-                    return await _run(expand_all(command, launch.env), launch)
+                    return ProbeResult(await _run(expand_all(command, launch.env), launch))
                 case Sleep(seconds):
                     await asyncio.sleep(seconds)
-                    return ""
+                    return ProbeResult()
     except TimeoutError:
-        return f"{_describe(action, port)}: timed out after {timeout_s:g} s"
+        return ProbeResult(f"{_describe(action, port)}: timed out after {timeout_s:g} s")
     except (ProbeFailed, SSLError) as error:
-        return f"{_describe(action, port)}: {error}"
+        return ProbeResult(f"{_describe(action, port)}: {error}")
     except OSError as error:
-        return f"{_describe(action, port)}: {connect_failure(error)}"
-
-
-def is_refused(failure: str) -> bool:
-    """Return True if a result of `perform` says that nothing listens on the replica's port."""
-    return failure.endswith(os.strerror(errno.ECONNREFUSED))
-
-
-def is_inconclusive(failure: str) -> bool:
-    """Return True if a result of `perform` says that this process lacked the resources to run the probe."""
-    return bool(failure) and failure.endswith(tuple(map(os.strerror, _OWN_ERRORS)))
+        return ProbeResult(f"{_describe(action, port)}: {connect_failure(error)}", error.errno)
 
 
 @define

@@ -31,7 +31,7 @@ def response(status: int, location: str = "") -> str:
 
 
 async def probe(action: HttpGet, port: int) -> str:
-    return await perform(action, Launch((), {}, ""), port, 60)
+    return (await perform(action, Launch((), {}, ""), port, 60)).failure
 
 
 @pytest.mark.parametrize("status", [301, 302, 303, 307, 308])

@@ -44,38 +44,38 @@ def here(tmp_path: Path) -> Launch:
     ("status", "well"), [(200, True), (204, True), (302, True), (399, True), (400, False), (503, False)]
 )
 async def test_http_is_well_from_200_to_399(port: int, tmp_path: Path, status: int, well: bool) -> None:
-    why = await perform(HttpGet(f"/{status}"), here(tmp_path), port, 2)
+    why = (await perform(HttpGet(f"/{status}"), here(tmp_path), port, 2)).failure
     assert (why == "") == well
     assert well or why == f"GET http://127.0.0.1:{port}/{status}: returned HTTP {status}"
 
 
 async def test_http_sends_its_headers_waits_so_long_and_says_who_refused(port: int, tmp_path: Path) -> None:
-    assert await perform(HttpGet("/200", headers=(("X-Key", "right"),)), here(tmp_path), port, 2) == ""
-    assert "403" in await perform(HttpGet("/200", headers=(("X-Key", "wrong"),)), here(tmp_path), port, 2)
+    assert (await perform(HttpGet("/200", headers=(("X-Key", "right"),)), here(tmp_path), port, 2)).failure == ""
+    assert "403" in (await perform(HttpGet("/200", headers=(("X-Key", "wrong"),)), here(tmp_path), port, 2)).failure
     began = time.monotonic()
-    assert "timed out after 0.2 s" in await perform(HttpGet("/200?after=30"), here(tmp_path), port, 0.2)
+    assert "timed out after 0.2 s" in (await perform(HttpGet("/200?after=30"), here(tmp_path), port, 0.2)).failure
     assert time.monotonic() - began < 20
-    assert "/200: " in await perform(HttpGet("200"), here(tmp_path), free_port(), 1)
+    assert "/200: " in (await perform(HttpGet("200"), here(tmp_path), free_port(), 1)).failure
 
 
 async def test_tcp_is_well_when_somebody_listens(port: int, tmp_path: Path) -> None:
-    assert await perform(TcpSocket(), here(tmp_path), port, 1) == ""
+    assert (await perform(TcpSocket(), here(tmp_path), port, 1)).failure == ""
     nobody = free_port()
-    assert f"connecting to port {nobody}:" in await perform(TcpSocket(), here(tmp_path), nobody, 1)
+    assert f"connecting to port {nobody}:" in (await perform(TcpSocket(), here(tmp_path), nobody, 1)).failure
 
 
 async def test_exec_is_well_at_exit_code_0_in_the_replica_s_place_and_environment(tmp_path: Path) -> None:
     (tmp_path / "mark").touch()
     script = 'test -f mark && test "$WORD" = "$0" && test -z "$HOME"'
-    assert await perform(Exec(("sh", "-c", script, "$(WORD)")), here(tmp_path), 1, 2) == ""
-    assert await perform(Exec(("sh", "-c", "exit 7")), here(tmp_path), 1, 2) == "running sh: exit code 7"
-    assert "No such file" in await perform(Exec(("no-such-program",)), here(tmp_path), 1, 2)
+    assert (await perform(Exec(("sh", "-c", script, "$(WORD)")), here(tmp_path), 1, 2)).failure == ""
+    assert (await perform(Exec(("sh", "-c", "exit 7")), here(tmp_path), 1, 2)).failure == "running sh: exit code 7"
+    assert "No such file" in (await perform(Exec(("no-such-program",)), here(tmp_path), 1, 2)).failure
 
 
 @pytest.mark.search
 async def test_exec_that_takes_too_long_is_killed_with_its_children(tmp_path: Path) -> None:
     script = "sleep 300 & echo $! > child; wait"
-    why = await perform(Exec(("sh", "-c", script)), here(tmp_path), 1, 2)
+    why = (await perform(Exec(("sh", "-c", script)), here(tmp_path), 1, 2)).failure
     assert why == "running sh: timed out after 2 s"
     child = int((tmp_path / "child").read_text())
     await asyncio.sleep(1)
@@ -87,7 +87,7 @@ async def test_exec_that_takes_too_long_is_killed_with_its_children(tmp_path: Pa
 
 async def test_sleep_sleeps(tmp_path: Path) -> None:
     began = time.monotonic()
-    assert await perform(Sleep(0.2), here(tmp_path), 1, 2) == ""
+    assert (await perform(Sleep(0.2), here(tmp_path), 1, 2)).failure == ""
     assert 0.2 <= time.monotonic() - began < 20
 
 
@@ -114,3 +114,8 @@ def test_thresholds_count_answers_in_a_row() -> None:
 )
 def test_references_are_expanded_as_kubernetes_does(text: str, expanded: str) -> None:
     assert expand(text, {"A": "1", "B": "2"}) == expanded
+
+
+async def test_only_a_port_without_a_listener_counts_as_refused(port: int, tmp_path: Path) -> None:
+    results = [await perform(HttpGet("/503"), here(tmp_path), number, 60) for number in (port, free_port())]
+    assert [(result.is_refused, result.is_inconclusive) for result in results] == [(False, False), (True, False)]
