@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from datetime import datetime
 from itertools import dropwhile
 
-from bluegreen.core.units import plural as plural
+from bluegreen.core.units import plural as plural  # some modules import it from here
 from bluegreen.core.units import split_duration
 
 INDENT = "    "
