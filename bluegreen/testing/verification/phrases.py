@@ -1,9 +1,11 @@
-"""Format durations, lists and counts for the report that `bluegreen verify` prints."""
+"""Format durations and lists for the report that `bluegreen verify` prints."""
 
 from __future__ import annotations
 
 import math
 from collections.abc import Sequence
+
+from bluegreen.core.units import duration_text
 
 FOREVER = math.inf
 
@@ -12,11 +14,8 @@ def span(seconds: float, *, exactly: bool = False) -> str:
     """Format a duration as in a manifest: `45s`, `2m3s`, `1h`. Round up to whole seconds unless `exactly` is set."""
     if seconds == FOREVER:
         return "forever"
-    total = seconds if exactly else math.ceil(round(seconds, 3))
-    hours, rest = divmod(total, 3600)
-    minutes, rest = divmod(rest, 60)
-    parts = [(hours, "h"), (minutes, "m"), (round(rest, 3), "s")]
-    return "".join(f"{value:g}{unit}" for value, unit in parts if value) or "0s"
+    rounded = round(seconds, 3)
+    return duration_text(rounded if exactly else math.ceil(rounded), "hms")
 
 
 def listed(names: Sequence[str]) -> str:
@@ -31,8 +30,3 @@ def with_verb(names: Sequence[str], singular: str, plural: str) -> str:
     """
     distinct = list(dict.fromkeys(names))
     return f"{listed(distinct)} {singular if len(distinct) == 1 else plural}"
-
-
-def counted(number: int, noun: str) -> str:
-    """Format a count with a singular or plural noun: `1 scenario`, `3 scenarios`."""
-    return f"{number} {noun}{'' if number == 1 else 's'}"

@@ -20,7 +20,9 @@ from bluegreen.backends.local.runtime.process import Launch, Process
 from bluegreen.backends.local.runtime.replica_processes import ReplicaProcesses
 from bluegreen.backends.local.state import logs
 from bluegreen.backends.local.state.store import ReplicaRow, RevisionRow, age_s, now_s
+from bluegreen.core.units import backoff_s
 from bluegreen.errors import BackendError
+from bluegreen.io.processes import exited
 
 log = logging.getLogger("bluegreen")
 
@@ -29,12 +31,11 @@ FIRST_BACKOFF_S = 1.0
 MAX_BACKOFF_S = 300.0
 BACKOFF_RESET_AFTER_S = 600.0
 """A replica's crash count is reset if it ran for this many seconds before crashing."""
-_START_FAILED = "failed to start"
 
 
-def backoff_s(crashes: int) -> float:
+def restart_delay_s(crashes: int) -> float:
     """Return the restart delay after this many consecutive crashes: 0, 1, 2, 4, ... seconds, up to 5 minutes."""
-    return 0.0 if crashes <= 1 else min(FIRST_BACKOFF_S * 2.0 ** min(crashes - 2, 20), MAX_BACKOFF_S)
+    return backoff_s(crashes - 1, FIRST_BACKOFF_S, MAX_BACKOFF_S)
 
 
 class ReplicaSupervisor:
@@ -114,7 +115,7 @@ class ReplicaSupervisor:
         deadline = now_s() + grace_s
         if self._pod.pre_stop is not None and running is not None and process.alive(running):
             try:
-                failure = await perform(self._pod.pre_stop, await self._launch(row), row.port, grace_s)
+                failure = (await perform(self._pod.pre_stop, await self._launch(row), row.port, grace_s)).failure
             except BackendError as error:
                 failure = str(error)
             if failure:
@@ -168,7 +169,7 @@ class ReplicaSupervisor:
             started = process.spawn(start.argv, start.env, folder=start.folder, log=self._log)
         except (OSError, ValueError, BackendError) as error:
             failure = error.strerror if isinstance(error, OSError) else str(error)
-            await self._record_crash(marked, f"{_START_FAILED}: {failure}")
+            await self._record_crash(marked, str(failure), has_run=False)
             return
         self._store.update(marked, pid=started.pid, started=started.started)
 
@@ -177,11 +178,11 @@ class ReplicaSupervisor:
         pod = self._pod if self._launcher.is_declared(self._revision) else self._pod.with_legacy_probes()
         checks = HealthChecks(self._store, self._proxy, pod, row, lambda: self._launch(row))
         prober = asyncio.create_task(checks.run(), name=f"probe {row.revision}-{row.number}")
-        exited = asyncio.create_task(process.exited(running))
-        for task in (prober, exited):
+        exit_wait = asyncio.create_task(exited(running))
+        for task in (prober, exit_wait):
             task.add_done_callback(lambda _: self._changed.set())
         try:
-            while not (exited.done() or prober.done()):
+            while not (exit_wait.done() or prober.done()):
                 self._changed.clear()
                 current = self._row()
                 if current is None or current.leaving:
@@ -189,8 +190,8 @@ class ReplicaSupervisor:
                 await self._changed.wait()
         finally:
             prober.cancel()
-            exited.cancel()
-            await asyncio.wait([prober, exited])
+            exit_wait.cancel()
+            await asyncio.wait([prober, exit_wait])
         if not process.alive(running):
             await self._record_exit(row, running)
             return
@@ -213,14 +214,15 @@ class ReplicaSupervisor:
             cause += " (its background processes were killed: the program must stay in the foreground)"
         await self._record_crash(row, cause)
 
-    async def _record_crash(self, row: ReplicaRow, cause: str) -> None:
-        """Record why the replica is not running, and schedule a restart."""
+    async def _record_crash(self, row: ReplicaRow, cause: str, *, has_run: bool = True) -> None:
+        """Record why the replica is not running, and schedule a restart. Without `has_run`, it could not be started."""
         mask = await self._launcher.masking(self._revision.id, self._pod)
         before = (self._row() or row).crashes  # a retry may have reset the count in the meantime
         crashes = 1 if age_s(row.started_at) > BACKOFF_RESET_AFTER_S else before + 1
         cause = mask(cause) or cause
-        if cause.startswith(_START_FAILED):  # no program ran, so the log holds only the output of earlier starts
-            report = reason = cause.replace(":", f" {crashes} times in a row:", 1) if crashes > 1 else cause
+        if not has_run:  # the log holds only the output of earlier starts
+            times = f" {crashes} times in a row" if crashes > 1 else ""
+            report = reason = f"failed to start{times}: {cause}"
             last = ""
         else:
             reason = cause + (f", {crashes} times in a row" if crashes > 1 else "")
@@ -229,7 +231,7 @@ class ReplicaSupervisor:
             report = f"{reason}; its last output:\n{output}" if output else f"{reason}, with no output"
         if crashes > 1:
             reason = f"crash loop: {reason}"
-        wait_s = backoff_s(crashes)
+        wait_s = restart_delay_s(crashes)
         if wait_s:
             reason += time.strftime(", next start at %H:%M:%S UTC", time.gmtime(time.time() + wait_s))
         reason += f"; last log line: {last}" if last else ""
