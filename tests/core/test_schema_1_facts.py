@@ -59,6 +59,7 @@ def paused(message):
     [
         (HEALTHY, {}),
         (evolve(HEALTHY, message="revision b (active on router edge) has nothing available"), {"outage": True}),
+        (paused("retrying the update of pod labels and annotations for revision b"), {"backend_retries": True}),
         (aborted(""), {"rollback": Rollback.REQUESTED}),
         (aborted("; rolling traffic back to revision a (waiting for router edge)"), {"rollback": Rollback.SWITCHING}),
         (aborted("; all traffic is on revision a. Use retry"), {"rollback": Rollback.DONE}),

@@ -121,7 +121,10 @@ def report_mistakes(plan: Plan) -> None:
     An unexpected exception is probably a bug in the adapter, whose author will look at the status message first.
     """
     seen = plan.snapshot.workloads
-    errors = [plan.workloads.note] if plan.workloads and plan.workloads.note else []
+    errors = list[str]()
+    if plan.workloads and plan.workloads.note:
+        errors.append(plan.workloads.note)
+        plan.found(backend_retries=True)
     if isinstance(seen, Unobserved) and seen.unexpected:
         errors.append(f"unexpected error from the workloads: {seen.error}")
     for layer in plan.snapshot.layers:

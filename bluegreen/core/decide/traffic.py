@@ -10,6 +10,7 @@ from bluegreen.core.decide.decision import Plan
 from bluegreen.core.record import LayerMemory, elapsed
 from bluegreen.core.snapshot import Everything, Observed, RevisionState, RouterState, Shown, Slot
 from bluegreen.core.spec import RevisionId
+from bluegreen.core.units import backoff_s
 
 IMMEDIATE_ROLLBACK_FRACTION = 0.75
 """Fraction of the desired replicas that the stable revision needs available for an immediate rollback."""
@@ -262,4 +263,4 @@ def backoff_expired(plan: Plan, memory: LayerMemory) -> bool:
     """
     if memory.heals < 2 or memory.off_since is None:
         return True
-    return plan.passed(memory.off_since, min(2 ** (memory.heals - 2), HEAL_LIMIT_S))
+    return plan.passed(memory.off_since, backoff_s(memory.heals - 1, 1, HEAL_LIMIT_S))

@@ -145,6 +145,7 @@ class Findings:
     - `needs_operator`: the release is stalled, and does not recover by itself.
     - `approvals_unknown`: the release waits for approvals that cannot be read or trusted.
     - `window_opens`: the release waits for a window that opens at the phase's `until`.
+    - `backend_retries`: the backend is retrying an update of the workloads.
     - `unmet_needs`: the dependencies that are missing, or older than a live revision needs.
     """
 
@@ -154,6 +155,7 @@ class Findings:
     needs_operator: bool = False
     approvals_unknown: bool = False
     window_opens: bool = False
+    backend_retries: bool = False
     unmet_needs: tuple[UnmetNeed, ...] = ()
 
 

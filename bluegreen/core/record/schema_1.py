@@ -115,6 +115,7 @@ def _findings(record: Record) -> Findings:
         needs_operator=is_stalled and why.startswith(("cannot roll ", "cannot start revision ")),
         approvals_unknown=isinstance(phase, Paused) and "cannot count approvals: " in status,
         window_opens=isinstance(phase, Paused) and "; the window opens " in status,
+        backend_retries="retrying the update of pod labels and annotations" in status,
         unmet_needs=tuple(unmet_needs),
     )
 

@@ -2,11 +2,8 @@
 
 from __future__ import annotations
 
-import asyncio
 import os
-import signal
 from collections.abc import Mapping
-from contextlib import suppress
 from tempfile import TemporaryFile
 from typing import IO, Final
 
@@ -14,7 +11,7 @@ from bluegreen.core.json_values import printable
 from bluegreen.core.release_variables import expand_variables, hook_variables
 from bluegreen.core.spec import JSON, NotifyRule, SecretKeyRef
 from bluegreen.errors import PermanentBackendError
-from bluegreen.io.processes import as_bytes, base_environment, environment_bytes
+from bluegreen.io.processes import base_environment, start_child, wait_for_child
 from bluegreen.notifications.delivery import name_receiver
 from bluegreen.notifications.policy.events import TEXT_MAX, text_of
 
@@ -40,33 +37,17 @@ async def run_command(
         text.write(f"{text_of(data)}\n".encode())
         text.seek(0)
         try:
-            process = await asyncio.create_subprocess_exec(
-                *map(as_bytes, expand_variables(rule.command, variables)),
-                stdin=text,
-                stdout=asyncio.subprocess.DEVNULL,
-                stderr=errors,
-                env=environment_bytes({**base_environment(), **own, **variables, **details}),
-                cwd=as_bytes(folder or "."),
-                start_new_session=True,
-            )
+            command = expand_variables(rule.command, variables)
+            environment = {**base_environment(), **own, **variables, **details}
+            process = await start_child(command, environment, folder or ".", stdin=text, stderr=errors)
         except (OSError, ValueError) as error:
             reason = getattr(error, "strerror", None) or "a value contains a NUL character"
             remedy = "check the command in notify, and that the program is executable"
             raise PermanentBackendError(f"cannot start {rule.command[0]}: {reason}", remedy=remedy) from None
-        if code := await _wait(process):
+        if code := await wait_for_child(process):
             ending = f"exited with code {code}" if code > 0 else f"was killed by signal {-code}"
             message = ": ".join(filter(None, (f"{rule.command[0]} {ending}", _last_line(errors))))
             raise PermanentBackendError(message, remedy="check the command in notify")
-
-
-async def _wait(process: asyncio.subprocess.Process) -> int:
-    try:
-        return await process.wait()
-    except asyncio.CancelledError:
-        with suppress(ProcessLookupError, PermissionError):
-            os.killpg(process.pid, signal.SIGKILL)
-        await process.wait()
-        raise
 
 
 def _last_line(errors: IO[bytes]) -> str:

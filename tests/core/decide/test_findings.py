@@ -108,3 +108,10 @@ def test_a_hook_succeeds_only_by_its_own_result():
         ("Gate beforePreview/a said yes", True),
         ("Gate beforePreview/b said yes", False),
     ]
+
+
+def test_a_note_of_the_backend_is_a_retry():
+    play = healthy()
+    seen = play.look().workloads
+    play.alter = lambda snapshot: evolve(snapshot, workloads=evolve(seen, value=evolve(seen.value, note="labelling")))
+    assert play.go(1).record.findings == Findings(backend_retries=True)

@@ -40,7 +40,6 @@ PODS_BEHIND: Final = "bluegreen.dev/pod-metadata-pending"
 """Marks a ReplicaSet whose pods may lack its template's metadata. It lists the keys to remove from them, as JSON."""
 PODS_ERROR: Final = "bluegreen.dev/pod-metadata-error"
 """Why the pods of a marked ReplicaSet could not be updated."""
-RETRYING: Final = "retrying the update of pod labels and annotations"
 _ERROR_LENGTH: Final = 300
 SEEN_S: Final = 3.0
 """Seconds to wait for the ReplicaSet controller to observe a change to a ReplicaSet or its pods."""
@@ -183,7 +182,7 @@ def pod_metadata_problem(replica_sets: Collection[ReplicaSetRevision]) -> str:
     if not errors:
         return ""
     revisions = f"revision{'s' if len(errors) > 1 else ''} {', '.join(errors)}"
-    return f"{RETRYING} for {revisions}: {[*errors.values()][-1]}"
+    return f"retrying the update of pod labels and annotations for {revisions}: {[*errors.values()][-1]}"
 
 
 async def _roles(

@@ -8,10 +8,10 @@ from typing import Final
 from bluegreen.backends.kubernetes.cache.informer import CacheMiss
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.kinds import REPLICA_SET, ROLLOUT_LABEL, Object
-from bluegreen.backends.kubernetes.workloads.pod_metadata import RETRYING, is_behind, sync_ephemeral_metadata
+from bluegreen.backends.kubernetes.workloads.pod_metadata import is_behind, sync_ephemeral_metadata
 from bluegreen.backends.kubernetes.workloads.revisions import ReplicaSetRevision, read_revisions
 from bluegreen.controller.status import status_in
-from bluegreen.controller.status.record_condition import record_text
+from bluegreen.core.record import Record
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.core.units import backoff_s
 from bluegreen.engine.clock import Clock
@@ -35,12 +35,12 @@ class PodMetadataRetries:
         self._tries = 0
         self._due_s: float | None = None
 
-    async def reconcile(self, declared: Object, rollout: Rollout) -> float | None:
+    async def reconcile(self, declared: Object, rollout: Rollout, record: Record | None) -> float | None:
         """Try again if that is due. Return the seconds until the next check, or None if there is nothing to do."""
         current = RevisionId(status_in(declared).get("currentPodHash", ""))
         strategy = rollout.strategy
         # The check costs CPU time. Without roles, only the removal of earlier ones can have failed.
-        may_lag = strategy.active_metadata or strategy.preview_metadata or RETRYING in record_text(declared)
+        may_lag = strategy.active_metadata or strategy.preview_metadata or (record and record.findings.backend_retries)
         try:
             replica_sets = await _own(self._cache, declared) if may_lag and current else []
             if not (replica_sets and await is_behind(self._cache, rollout, replica_sets, current)):

@@ -117,7 +117,7 @@ class Reconciler:
             requeue_s = await self._reconcile(cached)
             restart_s = await self._restarts.reconcile(body, cached.spec.rollout)
             tasks_s = TASKS_S if self._engine.value and self._engine.value.tasks.running() else None
-            metadata_s = await self._pod_metadata.reconcile(body, cached.spec.rollout)
+            metadata_s = await self._pod_metadata.reconcile(body, cached.spec.rollout, cached.stored.record)
             latest = self._store.latest(body)  # the step may have started an attempt that has approvals already
             record = cached.stored.record if latest is body else self._store.stored_record(latest)
             approvals_s = await self._approvals(body).sync(cached.spec.rollout, record)
