@@ -8,7 +8,8 @@ from attrs import frozen
 
 from bluegreen.core.gates import PROMOTION
 from bluegreen.core.notes.retirement import failed_hook
-from bluegreen.core.record import RECOVERING, Degraded, Healthy, Paused, PauseReason, Promoting, Reason, Record
+from bluegreen.core.record import Paused, PauseReason, Promoting, Record
+from bluegreen.core.standing import COMPLETED, GIVEN_UP, Standing, standing_of
 from bluegreen.core.stored_text import AFTER_GATE_PREFIX, APPROVAL_GATE_PREFIX, UNFIT_GATE, WINDOW_GATE
 from bluegreen.views.rollout import RolloutView
 
@@ -48,17 +49,18 @@ def buttons_for(record: Record | None, view: RolloutView | None = None) -> tuple
     if record is None or record.current is None:
         return ()
     phase = record.phase
-    if isinstance(phase, Healthy):
+    standing = standing_of(record)
+    if standing in COMPLETED:
         retry = (_RETRY,) if failed_hook(record) and not record.request else ()
         return (_rollback(record, record.previous, view),) if record.previous else retry
     question = "The release ends. There is no stable revision to take the traffic."
     if record.stable is not None:
         question = f"The release ends, and live traffic stays on or returns to {_described(record.stable, view)}."
     abort = Button("abort", "Abort", "abort", "danger", "", question)
-    if isinstance(phase, Degraded):
-        if record.request or phase.reason is Reason.FROZEN:
-            return (abort,)
-        return (_RETRY, abort) if phase.reason in RECOVERING else (_RETRY,)
+    if standing in GIVEN_UP:
+        return (_RETRY,)
+    if standing is Standing.STALLED:
+        return (_RETRY, abort)
     if isinstance(phase, Paused | Promoting) and not record.approved(phase.gate):
         return (*_gate_buttons(phase.gate, phase.reason), abort)
     return (abort,)

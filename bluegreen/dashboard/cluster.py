@@ -34,7 +34,7 @@ from bluegreen.backends.kubernetes.rollout_client import is_written_by_argo
 from bluegreen.codec import load_record
 from bluegreen.controller.status.parser import status_in
 from bluegreen.controller.status.record_condition import record_in
-from bluegreen.core.record import Promoting, Reason, Record
+from bluegreen.core.record import Degraded, Promoting, Reason, Record
 from bluegreen.core.stored_text import APPROVAL_GATE_PREFIX, WINDOW_GATE
 from bluegreen.dashboard.buttons import Button
 from bluegreen.dashboard.rows import RolloutRow, RowGroup, row_of_record, unreadable_row
@@ -282,7 +282,8 @@ def _of_configmap(body: Object) -> _WatchedRollout:
 
 def _serving(record: Record) -> str:
     """Return the stable revision if it should have all live traffic, or else an empty string."""
-    has_moved = isinstance(record.phase, Promoting) or getattr(record.phase, "reason", None) is Reason.FROZEN
+    phase = record.phase
+    has_moved = isinstance(phase, Promoting) or (isinstance(phase, Degraded) and phase.reason is Reason.FROZEN)
     return "" if has_moved else record.stable or ""
 
 

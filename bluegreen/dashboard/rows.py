@@ -11,7 +11,8 @@ from attrs import evolve, frozen
 
 from bluegreen.core.gates import PROMOTION
 from bluegreen.core.notes.retirement import failed_hook
-from bluegreen.core.record import Degraded, Healthy, Paused, PauseReason, Promoting, Record
+from bluegreen.core.record import Degraded, Paused, PauseReason, Promoting, Record
+from bluegreen.core.standing import AT_GATE, COMPLETED, FAILED, Standing, standing_of
 from bluegreen.core.stored_text import AFTER_GATE_PREFIX, APPROVAL_GATE_PREFIX, WINDOW_GATE
 from bluegreen.dashboard.buttons import Button, buttons_for
 from bluegreen.errors import BluegreenError
@@ -113,13 +114,16 @@ def error_message(error: Exception) -> str:
 
 def _status(record: Record) -> tuple[RowGroup, str]:
     phase = record.phase
-    if isinstance(phase, Healthy):
-        if failed_hook(record):
-            return (RowGroup.PROGRESS, "Retrying") if record.request else (RowGroup.ACTION, "Hook failed")
+    standing = standing_of(record)
+    if standing in COMPLETED and failed_hook(record):
+        return (RowGroup.PROGRESS, "Retrying") if record.request else (RowGroup.ACTION, "Hook failed")
+    if standing in COMPLETED:
         return RowGroup.HEALTHY, "Healthy"
-    if isinstance(phase, Degraded):
-        return (RowGroup.PROGRESS, "Retrying") if record.request else (RowGroup.DEGRADED, "Degraded")
-    if isinstance(phase, Paused | Promoting) and phase.reason:
+    if standing is Standing.RETRYING:
+        return RowGroup.PROGRESS, "Retrying"
+    if standing in FAILED:
+        return RowGroup.DEGRADED, "Degraded"
+    if standing in AT_GATE and isinstance(phase, Paused | Promoting):
         return _wait_status(record, phase)
     return RowGroup.PROGRESS, type(phase).__name__
 

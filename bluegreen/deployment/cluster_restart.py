@@ -12,6 +12,7 @@ from functools import partial
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import NotFound
 from bluegreen.backends.kubernetes.client.kinds import Kind, Object
+from bluegreen.backends.kubernetes.rollout_client import INVALID_SPEC, reason_in
 from bluegreen.deployment import hand_over
 from bluegreen.deployment.progress import ProgressOutput
 from bluegreen.engine.job.end_condition import Ending
@@ -75,6 +76,6 @@ def _ending(current: Object, requested: Object) -> Ending:
         return Ending(Exit.OK)
     message = str(status.get("message", ""))
     was_degraded = (requested.get("status") or {}).get("phase") == "Degraded"  # for example, by an aborted release
-    if status.get("phase") == "Degraded" and (not was_degraded or message.startswith("InvalidSpec")):
+    if status.get("phase") == "Degraded" and (not was_degraded or reason_in(current) == INVALID_SPEC):
         return Ending(Exit.DEGRADED, f"the Rollout is Degraded: {message}")
     return Ending(None, f"{available} of {desired} pods are available" + ("" if replaced else ", and old pods remain"))

@@ -16,15 +16,16 @@ from attrs import evolve
 from bluegreen.backends.dependencies import POLL_S
 from bluegreen.backends.kubernetes.client.kinds import Object
 from bluegreen.backends.kubernetes.rollout_client import RolloutClient, RolloutStatus
-from bluegreen.core.record import Paused, Promoting
+from bluegreen.core.record import Paused, PauseReason, Promoting
 from bluegreen.core.spec import RevisionId, Rollout
+from bluegreen.core.standing import Standing
 from bluegreen.core.stored_text import AFTER_GATE_PREFIX, WINDOW_GATE
 from bluegreen.deployment.progress import ProgressOutput
 from bluegreen.engine.job.end_condition import Ending, Until
 from bluegreen.engine.job.evidence import JobEvidence, rollback_incomplete, stop_reason
 from bluegreen.engine.job.exit_code import Exit
 from bluegreen.engine.job.job import ROLLBACK_TIMEOUT_S, JobOptions, with_retries
-from bluegreen.engine.job.outcome import ROLLBACK_INCOMPLETE, STALLED, SUPERSEDED, JobOutcome
+from bluegreen.engine.job.outcome import ROLLBACK_INCOMPLETE, STALLED, SUPERSEDED, JobOutcome, outcome_for
 from bluegreen.engine.job.report import ReleaseReport, ReleaseResult
 from bluegreen.engine.job.signals import StopSignal
 from bluegreen.engine.job.state import RolloutState
@@ -194,29 +195,26 @@ class HandOver:
             return JobOutcome(result, SUPERSEDED, "another pod template was applied to the Rollout", Exit.DEGRADED)
         if not status.seen:
             return None
-        if status.aborted:
-            if self._is_rolled_back(status):
-                return JobOutcome(ReleaseResult.REFUSED, "aborted", status.message, Exit.DEGRADED)
+        standing = status.standing
+        # A stalled release is Degraded before the abort too, so its phase does not show that the controller has acted.
+        is_unanswered = status.aborted and self._aborted_at is not None and status.is_stalled
+        if standing is Standing.ROLLING_BACK or is_unanswered:
             return _incomplete(status, None)
-        if status.phase == "Healthy":
-            waits = self._options.order.has_dependents and status.has_old_replicas and stopped is None
-            return None if waits else JobOutcome(ReleaseResult.RELEASED, "released", status.message, Exit.OK)
-        if status.held and status.phase != "Degraded":
-            will_pass = status.held.until is not None or self._options.order.waits_at(
-                status.held.gate, self._at_gate[2], is_late=self._is_read_late
-            )
-            waits = will_pass and self._options.until is not Until.PAUSED
-            return None if waits else JobOutcome(ReleaseResult.WAITING, "paused", status.held.message, Exit.PAUSED)
-        if status.phase == "Paused" and not self._is_timed_pause(status):
-            return JobOutcome(ReleaseResult.WAITING, "paused", status.message, Exit.PAUSED)
-        if status.phase == "Degraded":
-            return JobOutcome(ReleaseResult.LATE, STALLED, status.message, Exit.DEGRADED)
-        return None
+        if standing is Standing.RELEASED and self._options.order.has_dependents and status.has_old_replicas:
+            return outcome_for(standing, None, status.message) if stopped else None
+        if standing not in (Standing.WAITING, Standing.TIMED_PAUSE):
+            return outcome_for(standing, None, status.message)
+        if self._will_resume(status) and self._options.until is not Until.PAUSED:
+            return None
+        return outcome_for(Standing.WAITING, None, status.held.message if status.held else status.message)
 
-    def _is_rolled_back(self, status: RolloutStatus) -> bool:
-        """Return True if the controller has acted on the abort. `abort` is set before the phase and traffic change."""
-        unanswered = self._aborted_at is not None and _is_stalled(status)
-        return status.phase == "Degraded" and not unanswered and status.stable in ("", status.active)
+    def _will_resume(self, status: RolloutStatus) -> bool:
+        """Return True if a pause ends without an operator: by a timer, or because a dependency makes progress."""
+        if status.held is None:  # the status does not show `autoPromotionSeconds`
+            return self._evidence.rollout.strategy.auto_promotion_enabled and status.pause == PauseReason.PERSON
+        if status.standing is Standing.TIMED_PAUSE:
+            return True
+        return self._options.order.waits_at(status.held.gate, self._at_gate[2], is_late=self._is_read_late)
 
     def _is_rollback_overdue(self, outcome: JobOutcome | None) -> bool:
         now_s = asyncio.get_running_loop().time()
@@ -233,7 +231,7 @@ class HandOver:
 
     def _must_abort(self, status: RolloutStatus, outcome: JobOutcome | None, stopped: Exit | None) -> bool:
         is_open = outcome is None or outcome.reason in (STALLED, "paused")
-        wanted = stopped is not None or (self._options.abort_on_stop and _is_stalled(status))
+        wanted = stopped is not None or (self._options.abort_on_stop and status.is_stalled)
         return wanted and is_open and status.seen and not status.aborted and status.stable != status.current
 
     async def _abort(self, status: RolloutStatus) -> None:
@@ -251,14 +249,9 @@ class HandOver:
         """If this job aborted the release, return the outcome with the reason for that."""
         if outcome.reason != "aborted" or self._aborted_at is None:
             return outcome
-        if _is_stalled(self._aborted_at):
+        if self._aborted_at.is_stalled:
             return evolve(outcome, reason=STALLED, why=self._aborted_at.message)
         return evolve(outcome, reason=stop_reason(stopped), code=stopped) if stopped else outcome
-
-    def _is_timed_pause(self, status: RolloutStatus) -> bool:
-        """Return True if the job waits for this pause, because `autoPromotionSeconds` will end it."""
-        automatic = self._evidence.rollout.strategy.auto_promotion_enabled and status.pause == "BlueGreenPause"
-        return automatic and self._options.until is not Until.PAUSED
 
     async def _stopped(self, progress: ProgressOutput, stop: StopSignal, code: Exit | None) -> JobOutcome:
         assert code is not None  # `_follow` returns None only after a stop
@@ -279,11 +272,6 @@ def paused_line(name: str, phase: Paused | Promoting) -> str:
     """Describe what a release waits for. The message in the status of a paused Rollout does not say."""
     hint = f"\n{WINDOW_HINT}" if phase.gate == WINDOW_GATE and phase.until else ""
     return f"{name}: {type(phase).__name__} ({phase.reason}): {phase.message}{hint}"
-
-
-def _is_stalled(status: RolloutStatus) -> bool:
-    """Return True if the release makes no progress, but would continue if the cause went away."""
-    return status.phase == "Degraded" and status.message.startswith(("ProgressDeadlineExceeded", "BackendError"))
 
 
 def _continued(code: Exit) -> JobOutcome:

@@ -2,26 +2,15 @@
 
 from __future__ import annotations
 
-from typing import Final
+from attrs import evolve
 
-from bluegreen.core.check_gate import CHECK_PREFIX
-from bluegreen.core.record import RECOVERING, Degraded, Healthy, Reason, Record
+from bluegreen.core.record import Degraded, Healthy, Record
 from bluegreen.core.spec import RevisionId, Rollout
+from bluegreen.core.standing import Serving, Standing, standing_of
 from bluegreen.reports.content import ReportContent
 from bluegreen.reports.outline import IN_PROGRESS, attempt_entries
+from bluegreen.views.results import result_of
 from bluegreen.views.rollout import RolloutView
-
-REASONS: Final = {
-    Reason.ABORTED: "aborted",
-    Reason.GATE_FAILED: "gate_failed",
-    Reason.GATE_DEADLINE: "gate_failed",
-    Reason.LAYER_DEADLINE: "router_failed",
-    Reason.NOT_AVAILABLE: "unavailable",
-    Reason.DIED: "unavailable",
-    Reason.PROGRESS_DEADLINE: "stalled",
-    Reason.BACKEND: "stalled",
-    Reason.FROZEN: "frozen",
-}
 
 
 def latest_attempt(rollout: Rollout, record: Record | None, status: RolloutView) -> ReportContent:
@@ -57,30 +46,18 @@ def latest_attempt(rollout: Rollout, record: Record | None, status: RolloutView)
 
 def _outcome(record: Record, status: RolloutView) -> tuple[str, str, str]:
     """Return the result, the reason and the explanation of the record's attempt."""
-    phase = record.phase
+    targets = {layer.active if layer.converged and not layer.error else None for layer in status.layers}
+    serving = Serving(
+        live=targets.pop() if len(targets) == 1 else None,
+        is_scaled_to_zero=not status.wanted,
+        lacks_replicas=status.phase != Healthy.__name__,
+    )
+    standing = standing_of(evolve(record, request=None), serving)  # a retry has nothing to report until it starts
     why = status.message_text()
-    if isinstance(phase, Degraded):
-        if phase.reason is Reason.FROZEN or phase.reason in RECOVERING:
-            return "waiting" if phase.reason is Reason.FROZEN else "late", REASONS[phase.reason], why
-        if record.stable is not None and not _serves(status, record.stable):
-            return "late", "rollback_incomplete", why
-        return "refused", failure_reason(record, phase), why
-    if isinstance(phase, Healthy):
-        if status.phase != Healthy.__name__:
-            return "late", "unavailable", why
-        if not _serves(status, phase.revision):
-            return "late", "router_failed", why or "not every router is confirmed to route to the released revision"
-        return "released", "gates_waived" if record.waived() else "released", why
-    if status.waits_for_operator and not record.asked and not record.approved(status.gate):
-        return "waiting", "paused", why
+    if standing is Standing.RELEASED and record.waived():
+        return "released", "gates_waived", why
+    if standing is Standing.UNCONFIRMED:
+        why = why or "not every router is confirmed to route to the released revision"
+    if result := result_of(standing, record):
+        return *result, why
     return "late", IN_PROGRESS, status.numbered(status.activity) or why
-
-
-def failure_reason(record: Record, phase: Degraded) -> str:
-    """Return the report's reason for the record's failed attempt."""
-    check_failed = any(gate.gate.startswith(CHECK_PREFIX) and gate.answer == "no" for gate in record.gates)
-    return "check_failed" if check_failed else REASONS[phase.reason]
-
-
-def _serves(status: RolloutView, revision: RevisionId) -> bool:
-    return all(layer.active == revision and layer.converged and not layer.error for layer in status.layers)

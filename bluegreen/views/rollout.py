@@ -28,6 +28,7 @@ from bluegreen.core.snapshot import (
     WorkloadsState,
 )
 from bluegreen.core.spec import JSON, PolicyValue, RevisionId, Rollout, policy_values
+from bluegreen.core.standing import Serving, Standing, confirmed_live, standing_of
 from bluegreen.views.activity import activity_of
 from bluegreen.views.analysis import GateView, gates_in, json_value
 from bluegreen.views.availability import NO_TARGET as NO_TARGET
@@ -261,17 +262,30 @@ def _observed_phase(rollout: Rollout, record: Record | None, snapshot: Snapshot)
     message = message and with_unready_reasons(message, record, snapshot)
     if lost:
         return Degraded.__name__, message
-    if waits_for_replicas(rollout, record):
-        return Healthy.__name__, message
-    if not isinstance(phase, Healthy):
-        return type(phase).__name__, message
+    match standing_of(record, serving_in(rollout, record, snapshot)):
+        case Standing.SUSPENDED:
+            return Healthy.__name__, message
+        case Standing.UNAVAILABLE:
+            return Progressing.__name__, message
+        case Standing.UNOBSERVED:
+            return "Unknown", message or f"cannot read the state of the replicas or a router: {_errors(snapshot)[0]}"
+        case _:
+            return type(phase).__name__, message
+
+
+def serving_in(rollout: Rollout, record: Record, snapshot: Snapshot) -> Serving:
+    """Return what a snapshot shows about live traffic."""
+    return Serving(
+        live=confirmed_live(snapshot),
+        is_scaled_to_zero=not rollout.replicas,
+        lacks_replicas=bool(replica_shortfall(rollout, record, snapshot) or unserved_routers(rollout, snapshot)),
+        has_unread_parts=bool(_errors(snapshot)),
+    )
+
+
+def _errors(snapshot: Snapshot) -> list[str]:
     parts = (snapshot.workloads, *(layer.seen for layer in snapshot.layers))
-    errors = [part.error for part in parts if isinstance(part, Unobserved)]
-    if shortfall:
-        return Progressing.__name__, message
-    if errors:
-        return "Unknown", message or f"cannot read the state of the replicas or a router: {errors[0]}"
-    return Healthy.__name__, message
+    return [part.error for part in parts if isinstance(part, Unobserved)]
 
 
 def images_of(template: Mapping[str, JSON] | None) -> tuple[str, ...]:
@@ -389,8 +403,3 @@ def name_of(state: WorkloadsState, revision: RevisionId) -> str:
     """Return a revision's display name: `revision 2 (3f2a91c0de)`."""
     known = next((candidate for candidate in state.revisions if candidate.id == revision), None)
     return f"revision {known.ordinal} ({known.id})" if known else f"revision {revision}"
-
-
-def waits_for_replicas(rollout: Rollout, record: Record) -> bool:
-    """Return True if the release cannot progress because the rollout is scaled to zero replicas."""
-    return rollout.replicas == 0 and isinstance(record.phase, Progressing | Promoting) and record.current is not None

@@ -15,12 +15,14 @@ from bluegreen.backends.kubernetes.workloads.pod_template import template_hash, 
 from bluegreen.backends.kubernetes.workloads.workload_ref import KINDS
 from bluegreen.codec import load_record
 from bluegreen.core.notes.retirement import is_hook_running
-from bluegreen.core.record import Paused, Record
+from bluegreen.core.record import RECOVERING, Paused, Record
 from bluegreen.core.spec import JSON, Rollout
+from bluegreen.core.standing import Standing
 from bluegreen.core.stored_text import AFTER_GATE_PREFIX, APPROVAL_GATE_PREFIX, UNFIT_GATE, WINDOW_GATE
 from bluegreen.errors import CommandError, RecordError
 
 HEALTHY: Final = "Healthy"
+INVALID_SPEC: Final = "InvalidSpec"
 RECORD_CONDITION: Final = "bluegreen.dev/Record"
 _WORKLOAD_GENERATION: Final = "rollout.argoproj.io/workload-generation"
 
@@ -50,6 +52,27 @@ class RolloutStatus:
     held: Paused | None = None
     has_old_replicas: bool = False
     runs_retirement_hook: bool = False
+    reason: str = ""
+    """Why the rollout is in its phase, such as `InvalidSpec` or `ProgressDeadlineExceeded`."""
+
+    @property
+    def is_stalled(self) -> bool:
+        """Whether the release makes no progress, but would continue if the cause went away."""
+        return self.phase == "Degraded" and self.reason in RECOVERING
+
+    @property
+    def standing(self) -> Standing:
+        """The standing that the controller has published. Argo's fields tell only some of them apart."""
+        if self.aborted:  # a client sets `abort` before the phase and the traffic change
+            is_back = self.phase == "Degraded" and self.stable in ("", self.active)
+            return Standing.ROLLED_BACK if is_back else Standing.ROLLING_BACK
+        if self.phase == HEALTHY:
+            return Standing.RELEASED
+        if self.phase == "Degraded":
+            return Standing.STALLED
+        if self.held:
+            return Standing.TIMED_PAUSE if self.held.until else Standing.WAITING
+        return Standing.WAITING if self.phase == "Paused" else Standing.RUNNING
 
     @staticmethod
     def of(obj: Object, workload: Object | None = None) -> RolloutStatus:
@@ -75,6 +98,7 @@ class RolloutStatus:
             held=_held(record),
             runs_retirement_hook=record is not None and is_hook_running(record),
             has_old_replicas=status.get("replicas", 0) > status.get("updatedReplicas", 0),
+            reason=reason_in(obj),
         )
 
 
@@ -84,6 +108,14 @@ def conditions_by_type(obj: Object) -> dict[str, Object]:
     raw = status.get("conditions") if isinstance(status, Mapping) else None
     conditions = (item for item in (raw if isinstance(raw, list) else ()) if isinstance(item, Mapping))
     return {condition["type"]: condition for condition in conditions if isinstance(condition.get("type"), str)}
+
+
+def reason_in(obj: Object) -> str:
+    """Return the reason for a Rollout's phase. Without conditions, that is the word with which its message starts."""
+    conditions = conditions_by_type(obj)
+    if condition := conditions.get(INVALID_SPEC) or conditions.get("Progressing"):
+        return str(condition.get("reason", ""))
+    return str((obj.get("status") or {}).get("message", "")).partition(":")[0]
 
 
 def is_written_by_argo(obj: Object) -> bool:

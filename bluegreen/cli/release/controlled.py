@@ -16,8 +16,9 @@ from bluegreen.cli.release.next_steps import continuation_hints, retry_hint
 from bluegreen.cli.release.release_command import BEGIN_S
 from bluegreen.cli.release.retirement_notices import failure_notices
 from bluegreen.core.notes.retirement import GATE_PREFIX
-from bluegreen.core.record import RECOVERING, Degraded, Healthy, Paused, PauseReason, Promoting, Reason
+from bluegreen.core.record import Healthy, Paused, PauseReason, Promoting
 from bluegreen.core.spec import RevisionId
+from bluegreen.core.standing import GIVEN_UP, standing_of
 from bluegreen.core.stored_text import WINDOW_GATE
 from bluegreen.deployment.commands import OperatorCommand, send_command
 from bluegreen.deployment.controlled.follow import Follower, status_lines
@@ -110,9 +111,7 @@ async def _conclude(
     _print_hints(common, screen, handle, current)
     for notice in failure_notices(common, handle.name, current.record):
         screen.echo(notice)
-    phase = current.record.phase
-    can_retry = isinstance(phase, Degraded) and phase.reason not in RECOVERING | {Reason.FROZEN}
-    if ending.code is Exit.DEGRADED and can_retry and not ending.reason:
+    if ending.code is Exit.DEGRADED and standing_of(current.record) in GIVEN_UP and not ending.reason:
         screen.echo(retry_hint(common, handle.name, str(current.record.current)))
     await _print_data(screen, handle, current)
     return ending.code or Exit.OK

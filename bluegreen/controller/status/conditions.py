@@ -9,6 +9,7 @@ from typing import Any, Final
 from attrs import frozen
 
 from bluegreen.backends.kubernetes.client.kinds import Object
+from bluegreen.backends.kubernetes.rollout_client import INVALID_SPEC as INVALID_SPEC
 from bluegreen.backends.kubernetes.rollout_client import RECORD_CONDITION
 from bluegreen.backends.kubernetes.workloads.pods import REFUSED
 from bluegreen.controller.status.parser import conditions_in, format_time
@@ -18,7 +19,6 @@ from bluegreen.core.record import Record
 from bluegreen.core.snapshot import Observed, Snapshot
 from bluegreen.core.spec import Rollout
 
-INVALID_SPEC: Final = "InvalidSpec"
 REPLICA_FAILURE: Final = "ReplicaFailure"
 RECORD: Final = RECORD_CONDITION
 """The type of the condition that holds the record in its message."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from enum import StrEnum
-from typing import Final, assert_never
+from typing import Final
 
 from attrs import frozen
 
@@ -12,9 +12,10 @@ from bluegreen.controller.status.replica_counts import ReplicaCounts
 from bluegreen.core import stored_text
 from bluegreen.core.decide.traffic import router_names
 from bluegreen.core.outages import lost_revision_text, with_unready_reasons
-from bluegreen.core.record import Degraded, Healthy, Paused, Progressing, Promoting, Reason, Record
+from bluegreen.core.record import Degraded, Promoting, Reason, Record
 from bluegreen.core.snapshot import Snapshot, Unobserved
 from bluegreen.core.spec import Rollout
+from bluegreen.core.standing import COMPLETED, FAILED, Serving, Standing, standing_of
 
 ABORTED: Final = "RolloutAborted"
 """Argo's reason for a Degraded rollout whose attempt has ended, whatever the cause."""
@@ -62,32 +63,29 @@ def phase_status(
     write, followed by bluegreen's own message. A paused rollout only gets Argo's text, because scripts compare it
     exactly. The exceptions are approvals and the gate `unfit`, which Argo does not have.
     """
-    phase = record.phase
+    missing = _missing_replicas(rollout, counts)
+    serving = Serving(counts.active, not rollout.replicas, lacks_replicas=bool(missing or counts.unserved))
+    standing = standing_of(record, serving)
     detail = _detail(record, snapshot)
-    if isinstance(phase, Degraded) and not record.request:
-        return _degraded(phase, detail)
+    if standing in FAILED:
+        reason = _degraded_reason(standing, record)
+        return PhaseStatus(ArgoPhase.DEGRADED, f"{reason}: {detail}", reason, detail)
     if snapshot is not None and not record.request and lost_revision_text(rollout, record, snapshot):
         return PhaseStatus(ArgoPhase.DEGRADED, f"{Reason.NOT_AVAILABLE}: {detail}", str(Reason.NOT_AVAILABLE), detail)
     if rollout.paused:
         return PhaseStatus(ArgoPhase.PAUSED, "manually paused", PAUSED, detail)
-    if isinstance(phase, Degraded) and record.request:
+    if standing is Standing.RETRYING and record.request:
         message = f"{record.request.what} was requested: the next attempt is about to start"
         return PhaseStatus(ArgoPhase.PROGRESSING, message, RETRIED, message)
     if requests.pause:
         awaited = f": {detail}" if requests.pause.needs_approve else ""
         return PhaseStatus(ArgoPhase.PAUSED, f"{requests.pause.reason}{awaited}", PAUSED, detail)
-    if isinstance(phase, Progressing | Promoting) and not rollout.replicas:  # clients should not wait for it
+    # Clients should not wait for a suspended release.
+    if standing is Standing.SUSPENDED or (standing is Standing.RELEASED and not restarts):
         return PhaseStatus(ArgoPhase.HEALTHY, detail, AVAILABLE, detail)
-    waiting_for = (
-        "rollout is restarting"
-        if restarts
-        else _missing_replicas(rollout, counts) or _waiting_for(rollout, record, counts)
-    )
-    message = ": ".join(filter(None, (waiting_for, detail)))
-    if not waiting_for:
-        return PhaseStatus(ArgoPhase.HEALTHY, message, AVAILABLE, detail)
-    reason = "ReplicaSetNotAvailable" if isinstance(phase, Healthy) else "ReplicaSetUpdated"
-    return PhaseStatus(ArgoPhase.PROGRESSING, message, reason, detail)
+    waiting_for = "rollout is restarting" if restarts else missing or _waiting_for(rollout, record, standing, counts)
+    reason = "ReplicaSetNotAvailable" if standing in COMPLETED else "ReplicaSetUpdated"
+    return PhaseStatus(ArgoPhase.PROGRESSING, ": ".join(filter(None, (waiting_for, detail))), reason, detail)
 
 
 def _detail(record: Record, snapshot: Snapshot | None) -> str:
@@ -105,10 +103,10 @@ def _detail(record: Record, snapshot: Snapshot | None) -> str:
     return with_unready_reasons(detail, record, snapshot) if snapshot else detail
 
 
-def _degraded(phase: Degraded, detail: str) -> PhaseStatus:
-    reasons = {Reason.PROGRESS_DEADLINE: TIMED_OUT, Reason.FROZEN: FROZEN, Reason.BACKEND: str(Reason.BACKEND)}
-    reason = reasons.get(phase.reason, ABORTED)
-    return PhaseStatus(ArgoPhase.DEGRADED, f"{reason}: {detail}", reason, detail)
+def _degraded_reason(standing: Standing, record: Record) -> str:
+    if standing is Standing.STALLED and isinstance(record.phase, Degraded):
+        return TIMED_OUT if record.phase.reason is Reason.PROGRESS_DEADLINE else str(record.phase.reason)
+    return FROZEN if standing is Standing.FROZEN else ABORTED
 
 
 def _missing_replicas(rollout: Rollout, counts: ReplicaCounts) -> str:
@@ -117,18 +115,12 @@ def _missing_replicas(rollout: Rollout, counts: ReplicaCounts) -> str:
     return "updated replicas are still becoming available" if counts.current < counts.updated else ""
 
 
-def _waiting_for(rollout: Rollout, record: Record, counts: ReplicaCounts) -> str:
-    match record.phase:
-        case Healthy():  # nothing is pending, unless the traffic was switched from outside
-            if counts.active != record.current:
-                return "active service cutover pending"
-            return f"live traffic on {router_names(counts.unserved)} reaches no replica" if counts.unserved else ""
-        case Progressing() | Paused() | Degraded():
-            return "active service cutover pending"
-        case Promoting():
-            if counts.active != record.current:
-                return "active service cutover pending"
-            analysed = rollout.strategy.post_promotion_analysis is not None
-            return f"waiting for {'analysis' if analysed else 'post-promotion verification'} to complete"
-        case _:
-            assert_never(record.phase)
+def _waiting_for(rollout: Rollout, record: Record, standing: Standing, counts: ReplicaCounts) -> str:
+    """Return Argo's text for a rollout that has all its replicas, but is not released."""
+    has_traffic = counts.active == record.current
+    if has_traffic and standing is Standing.UNAVAILABLE:
+        return f"live traffic on {router_names(counts.unserved)} reaches no replica"
+    if has_traffic and isinstance(record.phase, Promoting):
+        analysed = rollout.strategy.post_promotion_analysis is not None
+        return f"waiting for {'analysis' if analysed else 'post-promotion verification'} to complete"
+    return "active service cutover pending"

@@ -6,18 +6,17 @@ import asyncio
 from functools import partial
 from typing import Final
 
-from bluegreen.controller.status.conditions import INVALID_SPEC
-from bluegreen.controller.status.parser import conditions_in, status_in
+from bluegreen.backends.kubernetes.rollout_client import INVALID_SPEC, conditions_by_type
 from bluegreen.core import stored_text
 from bluegreen.core.notes.retirement import has_pending_hooks, is_hook_running, scheduled
-from bluegreen.core.record import RECOVERING, Degraded, Healthy, Paused, Promoting, Reason, Record
-from bluegreen.core.spec import HookPoint
+from bluegreen.core.record import Degraded, Healthy, Paused, Promoting
+from bluegreen.core.standing import FAILED, Serving, Standing, standing_of
 from bluegreen.deployment import hand_over
 from bluegreen.deployment.controlled.receipt import Receipt
 from bluegreen.deployment.controlled.rollout_object import NotManaged, RolloutObject
 from bluegreen.deployment.progress import ProgressOutput
 from bluegreen.deployment.stores.base import NoSuchRollout, RolloutHandle
-from bluegreen.engine.job.end_condition import NOT_DONE, Ending, Goal, Until
+from bluegreen.engine.job.end_condition import NOT_DONE, Ending, Goal, Until, exit_code_of, runs_abort_hooks
 from bluegreen.engine.job.exit_code import Exit
 from bluegreen.engine.job.job import with_retries
 from bluegreen.engine.job.signals import StopSignal
@@ -119,7 +118,7 @@ def status_lines(current: RolloutObject) -> list[str]:
     if isinstance(phase, Paused | Promoting) and phase.reason and status.phase != Degraded.__name__:
         return [hand_over.paused_line(name, phase)]
     lines = [": ".join(filter(None, (name, status.phase, status.message)))]
-    if isinstance(phase, Degraded) and status.message.startswith(INVALID_SPEC):
+    if isinstance(phase, Degraded) and status.reason == INVALID_SPEC:
         lines.append(f"{name}: Degraded ({phase.reason}): {phase.message or phase.why}")
     return lines
 
@@ -130,11 +129,16 @@ def ending_of(goal: Goal, current: RolloutObject) -> Ending:
     status = current.status
     if goal.rollback:
         return _rollback_ending(goal, current)
-    if status.message.startswith(INVALID_SPEC) and status.seen:
+    if status.reason == INVALID_SPEC and status.seen:
         return Ending(Exit.DEGRADED)
     if record.request or not status.seen:
         return NOT_DONE
-    code = _code_of_phase(goal.until, current)
+    has_failed = standing_of(record) in FAILED
+    if has_failed and runs_abort_hooks(record):
+        return NOT_DONE
+    if not has_failed and status.phase != Healthy.__name__ and record.stable is not None and not _is_available(current):
+        return NOT_DONE
+    code = exit_code_of(goal.until, record, _serving(current))
     if code is not None and goal.revision not in (None, record.current):
         return Ending(Exit.DEGRADED, f"Revision {goal.revision} was superseded by revision {record.current}.")
     if code is Exit.OK and goal.until is Until.RETIRED and _is_retiring(current):
@@ -142,23 +146,19 @@ def ending_of(goal: Goal, current: RolloutObject) -> Ending:
     return Ending(code)
 
 
-def _code_of_phase(until: Until, current: RolloutObject) -> Exit | None:
+def _serving(current: RolloutObject) -> Serving:
+    """Return what the object shows about live traffic. Its status fields describe one router, and its record all."""
     record = current.record
-    phase = record.phase
-    if isinstance(phase, Degraded):
-        rolls_back = record.stable is not None and phase.reason not in RECOVERING | {Reason.FROZEN}
-        return None if (rolls_back and not _is_rolled_back(phase)) or _runs_abort_hooks(record) else Exit.DEGRADED
-    if current.status.phase == Healthy.__name__:
-        return Exit.OK
-    if record.stable is not None and not _is_available(current):
-        return None
-    if isinstance(phase, Healthy):  # with `spec.paused`, or during a restart
-        return Exit.OK if current.status.active == record.current else None
-    if record.asked or not isinstance(phase, Paused | Promoting) or phase.reason is None:
-        return None
-    if until is Until.PAUSED or (until is Until.PROMOTED and isinstance(phase, Promoting)):
-        return Exit.OK
-    return Exit.PAUSED if phase.until is None else None
+    match record.phase:
+        case Healthy():
+            return Serving(current.status.active)
+        case Degraded() as phase:
+            return Serving(record.stable if _is_rolled_back(phase) else None)
+        case phase:
+            has_moved = isinstance(phase, Promoting) and phase.reason is not None
+            # The controller reports an unfinished release as Healthy only if it has no replicas to wait for.
+            is_scaled_to_zero = current.status.phase == Healthy.__name__
+            return Serving(record.current if has_moved else None, is_scaled_to_zero)
 
 
 def _rollback_ending(goal: Goal, current: RolloutObject) -> Ending:
@@ -166,13 +166,14 @@ def _rollback_ending(goal: Goal, current: RolloutObject) -> Ending:
     is_live = current.status.active == goal.revision
     if record.current != goal.revision:
         return NOT_DONE if is_live else Ending(Exit.OK)
-    if record.request or not isinstance(record.phase, Degraded):
+    standing = standing_of(record, _serving(current))
+    if standing not in FAILED:
         return Ending(Exit.DEGRADED, f"Revision {goal.revision} is being released, and is not being rolled back.")
-    if _runs_abort_hooks(record):
+    if runs_abort_hooks(record):
         return NOT_DONE
     if record.stable is None and is_live:
         return Ending(Exit.DEGRADED, f"There is no stable revision, so revision {goal.revision} keeps the traffic.")
-    is_done = record.stable is None or (_is_rolled_back(record.phase) and _is_available(current))
+    is_done = record.stable is None or (standing is Standing.ROLLED_BACK and _is_available(current))
     return Ending(Exit.OK) if is_done else NOT_DONE
 
 
@@ -181,16 +182,10 @@ def _is_rolled_back(phase: Degraded) -> bool:
     return stored_text.ALL_TRAFFIC_ON in phase.message.removeprefix(phase.why)
 
 
-def _runs_abort_hooks(record: Record) -> bool:
-    return any(key.run.startswith(f"{HookPoint.ON_ABORT}/") for key in record.asked)
-
-
 def _is_available(current: RolloutObject) -> bool:
-    return any((item["type"], item.get("status")) == ("Available", "True") for item in conditions_in(current.body))
+    return conditions_by_type(current.body).get("Available", {}).get("status") == "True"
 
 
 def _is_retiring(current: RolloutObject) -> bool:
     """Return True if an old revision of a finished release still has replicas, and is due to be scaled down."""
-    status = status_in(current.body)
-    has_old_replicas = status.get("replicas", 0) > status.get("updatedReplicas", 0)
-    return bool(has_old_replicas) and any(old.delay_s is not None for old in current.record.retained)
+    return current.status.has_old_replicas and any(old.delay_s is not None for old in current.record.retained)

@@ -31,22 +31,20 @@ from bluegreen.core.decide.restrictions import window_name
 from bluegreen.core.decide.traffic import router_names
 from bluegreen.core.notes.retirement import declared_hooks, scheduled, unfinished_hooks
 from bluegreen.core.record import (
-    RECOVERING,
     Degraded,
     Healthy,
     Paused,
-    Progressing,
     Promoting,
-    Reason,
     Record,
     Retained,
 )
 from bluegreen.core.snapshot import NOTHING, Observed, Slot, Snapshot
 from bluegreen.core.spec import HookPoint, RevisionId, Rollout
+from bluegreen.core.standing import FAILED, Serving, Standing, confirmed_live, is_switching, standing_of
 from bluegreen.engine.job.exit_code import Exit
 from bluegreen.engine.job.state import RolloutState
 from bluegreen.engine.observation import awaits_calendars
-from bluegreen.views.rollout import name_of, replica_shortfall, waits_for_replicas
+from bluegreen.views.rollout import name_of, replica_shortfall, serving_in
 from bluegreen.views.unknown_replicas import unknown_live_revision
 
 
@@ -188,7 +186,7 @@ def release_failed(record: Record, snapshot: Snapshot) -> bool:
     """
     workloads = snapshot.workloads
     declared = workloads.value.template if isinstance(workloads, Observed) else record.current
-    return isinstance(record.phase, Degraded) and record.current == declared and record.request is None
+    return record.current == declared and standing_of(record) in FAILED
 
 
 def _rests_beside_unknown(record: Record, snapshot: Snapshot) -> bool:
@@ -206,12 +204,16 @@ def _rests_beside_unknown(record: Record, snapshot: Snapshot) -> bool:
 
 def _release_ending(until: Until, rollout: Rollout, decision: Decision, snapshot: Snapshot, now: datetime) -> Ending:
     record = decision.record
-    phase = decision.record.phase
-    if isinstance(phase, Degraded) and phase.reason in RECOVERING:
+    phase = record.phase
+    serving = serving_in(rollout, record, snapshot)
+    standing = standing_of(record, serving)
+    if standing is Standing.STALLED:  # the engine never stops trying
         return Ending(Exit.DEGRADED)
-    if record.asked or _is_busy(until, decision):
+    if record.asked or _is_busy(until, decision) or (standing in FAILED and _abort_hook_pending(decision)):
         return NOT_DONE
-    code = _code_of_phase(until, rollout, decision, snapshot)
+    if isinstance(phase, Paused) and phase.gate == window_name(rollout) and awaits_calendars(snapshot):
+        return NOT_DONE  # the window may turn out to be open
+    code = exit_code_of(until, record, serving)
     if code is not None and until is Until.RETIRED and isinstance(phase, Healthy | Degraded):
         return _scale_down_ending(code, rollout, decision, snapshot, now)
     if code is Exit.OK and until is Until.RETIRED and _stopping(snapshot):  # a new revision with 0 replicas
@@ -231,26 +233,22 @@ def _is_busy(until: Until, decision: Decision) -> bool:
     return bool(remaining) or any(not write.object.startswith("revision:") for write in decision.record.outstanding)
 
 
-def _code_of_phase(until: Until, rollout: Rollout, decision: Decision, snapshot: Snapshot) -> Exit | None:
-    record = decision.record
-    match record.phase:
-        case Degraded():
-            return Exit.DEGRADED if _is_rolled_back(record, snapshot) and not _abort_hook_pending(decision) else None
-        case Paused(gate=gate) if gate == window_name(rollout) and awaits_calendars(snapshot):
-            return None
-        case Paused(until=at):
-            waits = Exit.PAUSED if at is None else None
-            return Exit.OK if until is Until.PAUSED else waits
-        case Promoting() if waits_for_replicas(rollout, record):
-            return Exit.OK
-        case Promoting(revision, until=at, reason=reason):
-            if until in (Until.PAUSED, Until.PROMOTED) and _all_route_to(snapshot, revision):
-                return Exit.OK
-            return Exit.PAUSED if reason is not None and at is None else None
-        case Healthy(revision):
-            return Exit.OK if _all_route_to(snapshot, revision) else None
-        case Progressing():
-            return Exit.OK if waits_for_replicas(rollout, record) else None
+def exit_code_of(until: Until, record: Record, serving: Serving) -> Exit | None:
+    """Return the exit code for where the attempt stands, or None if a command with this `--until` keeps following."""
+    standing = standing_of(record, serving)
+    if standing in (Standing.RELEASED, Standing.SUSPENDED):
+        return Exit.OK
+    if standing in (Standing.ROLLING_BACK, Standing.CHECKING):
+        return None
+    if standing in FAILED:
+        return Exit.DEGRADED
+    if until is Until.PAUSED and isinstance(record.phase, Paused):
+        return Exit.OK
+    is_promoted = isinstance(record.phase, Promoting) and serving.live == record.phase.revision
+    if until in (Until.PAUSED, Until.PROMOTED) and is_promoted:
+        return Exit.OK
+    # The record is the engine's answer to the approval, so an approval that has left the gate closed is not enough.
+    return Exit.PAUSED if standing in (Standing.WAITING, Standing.APPROVED) else None
 
 
 def _rollback_ending(goal: Goal, decision: Decision, snapshot: Snapshot) -> Ending:
@@ -260,15 +258,17 @@ def _rollback_ending(goal: Goal, decision: Decision, snapshot: Snapshot) -> Endi
     succeeded when the aborted revision has no live traffic.
     """
     record = decision.record
-    stable = decision.record.stable
-    writes_pending = any(write.object.startswith("layer:") for write in record.outstanding)
-    hooks_running = any(key.run.startswith(f"{HookPoint.ON_ABORT}/") for key in record.asked)
-    if writes_pending or hooks_running or any(isinstance(action, Point) for action in decision.actions):
+    stable = record.stable
+    if (
+        is_switching(record)
+        or runs_abort_hooks(record)
+        or any(isinstance(action, Point) for action in decision.actions)
+    ):
         return NOT_DONE
     if unobserved := [layer.name for layer in snapshot.layers if not isinstance(layer.seen, Observed)]:
         return Ending(None, f"cannot observe router {', '.join(unobserved)}")
     active = {layer.seen.value.active for layer in snapshot.layers if isinstance(layer.seen, Observed)}
-    if goal.revision not in active and (stable is None or _all_route_to(snapshot, stable)):
+    if goal.revision not in active and stable in (None, confirmed_live(snapshot)):
         return Ending(Exit.OK)
     if stable is None:
         reason = f"there is no stable revision to roll back to, so revision {goal.revision} keeps the live traffic"
@@ -278,14 +278,9 @@ def _rollback_ending(goal: Goal, decision: Decision, snapshot: Snapshot) -> Endi
     return NOT_DONE
 
 
-def _is_rolled_back(record: Record, snapshot: Snapshot) -> bool:
-    """Return True if every router sends live traffic to the stable revision again after a failed release.
-
-    Also return True if no rollback will happen: there is no stable revision, or the release is frozen until a user
-    decides.
-    """
-    frozen = isinstance(record.phase, Degraded) and record.phase.reason is Reason.FROZEN
-    return record.stable is None or frozen or _all_route_to(snapshot, record.stable)
+def runs_abort_hooks(record: Record) -> bool:
+    """Return True if an onAbort hook is running."""
+    return any(key.run.startswith(f"{HookPoint.ON_ABORT}/") for key in record.asked)
 
 
 def _abort_hook_pending(decision: Decision) -> bool:
@@ -335,8 +330,3 @@ def _held_open(rollout: Rollout, record: Record, old: Retained, snapshot: Snapsh
     busy = any(router.busy(old.revision) for router in routers)
     unbounded = rollout.policy.drain_max_seconds is None
     return busy and unbounded and now >= since + timedelta(seconds=old.delay_s or 0)
-
-
-def _all_route_to(snapshot: Snapshot, revision: str) -> bool:
-    states = [layer.seen.value if isinstance(layer.seen, Observed) else None for layer in snapshot.layers]
-    return all(state is not None and state.active == revision and state.converged for state in states)

@@ -10,6 +10,7 @@ from attrs import define, evolve
 from bluegreen.core.record import Record
 from bluegreen.core.snapshot import Observed
 from bluegreen.core.spec import RevisionId, Rollout
+from bluegreen.core.standing import confirmed_live
 from bluegreen.engine.job.exit_code import Exit
 from bluegreen.engine.job.outcome import (
     CHECK_FAILED,
@@ -19,7 +20,6 @@ from bluegreen.engine.job.outcome import (
     JobOutcome,
     check_gate_passed,
     is_rolling_back,
-    live_revision,
     outcome_of,
     traffic_text,
 )
@@ -215,7 +215,7 @@ class JobEvidence:
             outcome.why,
             reason=outcome.reason,
             exit_code=int(outcome.code),
-            live=live or (live_revision(self.state.observation.snapshot) if self.state else None),
+            live=live or (confirmed_live(self.state.observation.snapshot) if self.state else None),
             gates=gates_in(self.record),
             status=status,
             started_at=self.started_at,

@@ -7,13 +7,14 @@ from typing import Final
 from attrs import frozen
 
 from bluegreen.core.check_gate import CheckGate
-from bluegreen.core.record import RECOVERING, Degraded, Healthy, Paused, Promoting, Reason, Record
+from bluegreen.core.record import Record
 from bluegreen.core.snapshot import Observed, Snapshot
 from bluegreen.core.spec import RevisionId, Rollout
+from bluegreen.core.standing import COMPLETED, GIVEN_UP, Standing, is_switching, standing_of
 from bluegreen.engine.job.exit_code import Exit
 from bluegreen.engine.job.report import ReleaseResult
-from bluegreen.reports.latest import failure_reason
-from bluegreen.views.rollout import waits_for_replicas
+from bluegreen.views.results import result_of
+from bluegreen.views.rollout import serving_in
 
 SUPERSEDED: Final = "superseded"
 STALLED: Final = "stalled"
@@ -36,27 +37,33 @@ def outcome_of(revision: RevisionId, rollout: Rollout, record: Record, snapshot:
     if not isinstance(snapshot.workloads, Observed):
         return None
     declared = snapshot.workloads.value.template
-    phase = record.phase
-    completed = record.stable == revision and (declared != revision or isinstance(phase, Healthy))
-    if completed and _is_serving(revision, rollout, record, snapshot):
-        return JobOutcome(ReleaseResult.RELEASED, "released", phase.message if declared == revision else "", Exit.OK)
+    serving = serving_in(rollout, record, snapshot)
+    standing = standing_of(record, serving)
+    why = record.phase.message
+    # The job has succeeded even if its revision is short of some replicas, or if the next one is declared already.
+    completed = record.stable == revision and (declared != revision or standing in COMPLETED)
+    available = any(state.id == revision and state.available for state in snapshot.workloads.value.revisions)
+    if completed and serving.live == revision and (available or not rollout.replicas) and not is_switching(record):
+        return outcome_for(Standing.RELEASED, record, why if declared == revision else "")
     if declared != revision:
         return _superseded(revision, declared, record, snapshot)
     if record.current != revision or record.request is not None:
         return None
-    if isinstance(phase, Degraded):
-        return _failed(phase, record, snapshot)
-    if _waits_for_operator(record) or waits_for_replicas(rollout, record):
-        return JobOutcome(ReleaseResult.WAITING, "paused", phase.message, Exit.PAUSED)
-    return None
+    if standing in GIVEN_UP and (is_switching(record) or serving.has_unread_parts):
+        return None  # the failed revision may have live traffic, or may still get it
+    if standing is Standing.ROLLING_BACK or standing in COMPLETED:
+        return None
+    if standing is Standing.SUSPENDED:
+        standing = Standing.WAITING  # an operator must scale the rollout up
+    return outcome_for(standing, record, why)
 
 
-def live_revision(snapshot: Snapshot) -> RevisionId | None:
-    """Return the revision that every router is confirmed to send live traffic to, or None."""
-    states = [layer.seen.value if isinstance(layer.seen, Observed) else None for layer in snapshot.layers]
-    targets = {state.active if state and state.converged else None for state in states}
-    target = targets.pop() if len(targets) == 1 else None
-    return target if isinstance(target, str) else None
+def outcome_for(standing: Standing, record: Record | None, why: str) -> JobOutcome | None:
+    """Return the outcome of a job that ends at this standing, or None if the attempt continues by itself."""
+    if (result := result_of(standing, record)) is None:
+        return None
+    code = {Standing.RELEASED: Exit.OK, Standing.WAITING: Exit.PAUSED}.get(standing, Exit.DEGRADED)
+    return JobOutcome(ReleaseResult(result[0]), result[1], why, code)
 
 
 def traffic_text(snapshot: Snapshot) -> str:
@@ -75,25 +82,13 @@ def traffic_text(snapshot: Snapshot) -> str:
 
 def is_rolling_back(revision: RevisionId, record: Record) -> bool:
     """Return True if the attempt to release `revision` has failed in a way that rolls traffic back."""
-    failed = isinstance(record.phase, Degraded) and record.phase.reason not in RECOVERING | {Reason.FROZEN}
-    return failed and record.current == revision and record.request is None
+    return record.current == revision and standing_of(record) in GIVEN_UP
 
 
 def check_gate_passed(revision: RevisionId, record: Record) -> bool:
     """Return True if the check gate of `revision` has passed in the current attempt."""
     key = (CheckGate(revision).name, revision, record.attempt, "yes")
     return any((gate.gate, gate.revision, gate.attempt, gate.answer) == key for gate in record.gates)
-
-
-def _is_serving(revision: RevisionId, rollout: Rollout, record: Record, snapshot: Snapshot) -> bool:
-    assert isinstance(snapshot.workloads, Observed)  # checked by `outcome_of`
-    available = any(state.id == revision and state.available for state in snapshot.workloads.value.revisions)
-    return live_revision(snapshot) == revision and (available or not rollout.replicas) and not _is_switching(record)
-
-
-def _is_switching(record: Record) -> bool:
-    """Return True if a traffic switch that was requested may still take effect."""
-    return any(write.object.startswith("layer:") for write in record.outstanding)
 
 
 def _superseded(revision: RevisionId, declared: RevisionId, record: Record, snapshot: Snapshot) -> JobOutcome:
@@ -104,22 +99,3 @@ def _superseded(revision: RevisionId, declared: RevisionId, record: Record, snap
     if routed or revision in record.may_show:
         return JobOutcome(ReleaseResult.LATE, SUPERSEDED, f"{why}; {traffic_text(snapshot)}", Exit.DEGRADED)
     return JobOutcome(ReleaseResult.REFUSED, SUPERSEDED, why, Exit.DEGRADED)
-
-
-def _failed(phase: Degraded, record: Record, snapshot: Snapshot) -> JobOutcome | None:
-    if phase.reason in RECOVERING:
-        return JobOutcome(ReleaseResult.LATE, STALLED, phase.message, Exit.DEGRADED)
-    if phase.reason is Reason.FROZEN:
-        return JobOutcome(ReleaseResult.WAITING, "frozen", phase.message, Exit.DEGRADED)
-    if _is_switching(record) or not all(isinstance(layer.seen, Observed) for layer in snapshot.layers):
-        return None
-    if record.stable is not None and live_revision(snapshot) != record.stable:
-        return None
-    return JobOutcome(ReleaseResult.REFUSED, failure_reason(record, phase), phase.message, Exit.DEGRADED)
-
-
-def _waits_for_operator(record: Record) -> bool:
-    phase = record.phase
-    if not isinstance(phase, Paused | Promoting) or phase.reason is None:
-        return False
-    return phase.until is None and not record.asked and not record.approved(phase.gate)
