@@ -25,10 +25,6 @@ How a state is expanded
     record_loss              what is left after the record is lost, and which revisions must still pass their gates
     liveness                 runs a single engine from each new world, without faults
 
-Two rollouts, of which one declares `after` for the other
-    dependency_graph         searches the dependency, and the reads of it
-    pair_search              searches the dependent rollout against that graph
-
 Read `bounds` and `states` first, then the modules above in order. `canonical_records` defines which records are
 equivalent for `decide`. `counterexample` writes the path to a violation as a runnable test script. `coverage` counts
 the situations that the search reached.
@@ -54,7 +50,7 @@ What the model leaves out (simulations cover most of these)
     - External changes that edit the preview or add replicas.
     - A record that is lost while writes are in flight. A restore gives every object a new version.
     - The operator commands pause, resume, scale and approve. A search can start just after scaling (`scaled_from`).
-    - The rollouts in `after`, which are assumed to be ready. Only `pair_search` models one.
+    - The rollouts in `after`, which are assumed to be ready.
     - The details of an analysis, apart from its verdict.
 """
 

@@ -22,8 +22,8 @@ from attrs import evolve
 from bluegreen.core.gates import Stage
 from bluegreen.core.spec import BlueGreen, Rollout, RolloutPolicy, RouterSpec
 from bluegreen.testing.explorer.bounds import BEGINS, COMMANDS, FAULTS, Check, Scope
-from bluegreen.testing.explorer.pair_search import PairSearch
 from bluegreen.testing.explorer.search import Explored, Search, SearchProgress
+from tests.testing.explorer.pair_search import PairSearch
 from tests.testing.explorer.phase_diagram import update_diagram
 from tests.testing.explorer.scopes import bad_days, pairs
 

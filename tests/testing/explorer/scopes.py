@@ -10,9 +10,9 @@ from bluegreen.core.gates import Stage
 from bluegreen.core.spec import ApprovalRule, Dependency, Hook, HookPoint, Rollout
 from bluegreen.testing.explorer import Check, Scope, Search
 from bluegreen.testing.explorer.bounds import FAULTS
-from bluegreen.testing.explorer.pair_search import PairScope
 from bluegreen.testing.explorer.search import Explored
 from tests.support.worlds import rollout
+from tests.testing.explorer.pair_search import PairScope
 
 CALM: dict[str, Any] = {**dict.fromkeys(FAULTS, 0), "commands": ()}
 

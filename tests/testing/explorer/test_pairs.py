@@ -12,8 +12,8 @@ from attrs import evolve
 
 from bluegreen.core.restrictions import dependencies
 from bluegreen.testing.explorer import Search
-from bluegreen.testing.explorer.pair_search import PairScope, PairSearch
 from tests.support.plants import plant
+from tests.testing.explorer.pair_search import PairScope, PairSearch
 from tests.testing.explorer.scopes import api, pairs, web
 
 pytestmark = pytest.mark.search

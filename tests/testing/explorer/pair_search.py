@@ -25,10 +25,10 @@ from bluegreen.core.restrictions.dependencies import gate_name
 from bluegreen.errors import IllegalCommand
 from bluegreen.testing.explorer.bounds import Scope
 from bluegreen.testing.explorer.canonical_records import NOW
-from bluegreen.testing.explorer.dependency_graph import DependencyGraph, Exposure, RestingState, Undo
 from bluegreen.testing.explorer.states import ALL_REVISIONS, InternTable, WorldState
 from bluegreen.testing.explorer.successors import WORLD_SHIFT, StateGraph
 from bluegreen.testing.invariants.trace_queries import has_failed
+from tests.testing.explorer.dependency_graph import DependencyGraph, Exposure, RestingState, Undo
 
 
 @frozen
