@@ -1,4 +1,5 @@
 """Presents the result of a backtest.
 
-`summary` formats the figures, for the command line and for `page`, the HTML report. `timeline` draws the page's charts.
+`content` is the input. `summary` formats its figures, for the command line and for `page`, the HTML report. `timeline`
+draws the page's charts.
 """

@@ -6,19 +6,17 @@ import os
 import tempfile
 from collections.abc import Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import Final
 from xml.etree.ElementTree import Element
 
 from bluegreen.errors import CommandError
 from bluegreen.reports.backtest import summary
+from bluegreen.reports.backtest.content import AnalysisBacktest, BacktestContent, MetricBacktest
 from bluegreen.reports.backtest.timeline import draw_timeline
 from bluegreen.reports.gates import Grade
 from bluegreen.reports.html import add_icon, add_table, new_page, page_text
 from bluegreen.reports.markup import add, tone_of
 from bluegreen.reports.outline import Grid
-
-if TYPE_CHECKING:
-    from bluegreen.testing.backtest import AnalysisBacktest, Backtest, MetricBacktest
 
 PERIODS_MAX: Final = 100
 """The number of failed periods that the report lists for one analysis. The charts show all of them."""
@@ -37,7 +35,7 @@ def check_path(path: str | os.PathLike[str]) -> None:
         raise CommandError(f"cannot write the report {target}: {error.strerror}; choose another path") from error
 
 
-def write(result: Backtest, path: str | os.PathLike[str], checks: Sequence[summary.LimitCheck] = ()) -> None:
+def write(result: BacktestContent, path: str | os.PathLike[str], checks: Sequence[summary.LimitCheck] = ()) -> None:
     """Write the report to `path` in UTF-8, and create missing parent directories.
 
     Raises `CommandError` if the name does not end with `.html` or `.htm`, and `OSError` if writing fails.
@@ -55,7 +53,7 @@ def _html_path(path: str | os.PathLike[str]) -> Path:
     return Path(name)
 
 
-def render(result: Backtest, checks: Sequence[summary.LimitCheck] = ()) -> str:
+def render(result: BacktestContent, checks: Sequence[summary.LimitCheck] = ()) -> str:
     """Return the report as an HTML document."""
     title = f"{result.rollout}: backtest" if result.rollout else "Backtest"
     root, main = new_page(title)
@@ -72,7 +70,7 @@ def render(result: Backtest, checks: Sequence[summary.LimitCheck] = ()) -> str:
     return page_text(root)
 
 
-def _header(main: Element, title: str, result: Backtest, checks: Sequence[summary.LimitCheck]) -> None:
+def _header(main: Element, title: str, result: BacktestContent, checks: Sequence[summary.LimitCheck]) -> None:
     tone = "quiet" if not checks else "good" if all(check.passed for check in checks) else "bad"
     header = add(main, "header", css=f"card verdict {tone}")
     add(header, "h1", title)
@@ -96,7 +94,7 @@ def _remark(parent: Element, grade: Grade, label: str, message: str) -> None:
     add(remark, "span", message)
 
 
-def _analysis(main: Element, result: Backtest, analysis: AnalysisBacktest) -> None:
+def _analysis(main: Element, result: BacktestContent, analysis: AnalysisBacktest) -> None:
     section = add(main, "section", css="card")
     facts = add(section, "dl", css="figures")
     for label, value, detail in (
@@ -127,7 +125,7 @@ def _analysis(main: Element, result: Backtest, analysis: AnalysisBacktest) -> No
         add_table(details, Grid(("Period", "Runs", "Metrics"), rows))
 
 
-def _metric(section: Element, result: Backtest, analysis: AnalysisBacktest, metric: MetricBacktest) -> None:
+def _metric(section: Element, result: BacktestContent, analysis: AnalysisBacktest, metric: MetricBacktest) -> None:
     heading = add(section, "div", css="heading")
     add(heading, "h3", metric.name)
     add(heading, "span", f"{metric.source} · {summary.covered(analysis)}", "note")

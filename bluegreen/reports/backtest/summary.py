@@ -4,14 +4,17 @@ from __future__ import annotations
 
 import math
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING
 
 from attrs import frozen
 
+from bluegreen.reports.backtest.content import (
+    AnalysisBacktest,
+    BacktestContent,
+    FailedPeriod,
+    InjectionBacktest,
+    MetricBacktest,
+)
 from bluegreen.views.text import format_duration
-
-if TYPE_CHECKING:
-    from bluegreen.testing.backtest import AnalysisBacktest, Backtest, FailedPeriod, InjectionBacktest, MetricBacktest
 
 
 @frozen
@@ -22,7 +25,9 @@ class LimitCheck:
     message: str
 
 
-def checks_of(result: Backtest, max_false_rollbacks: float | None, min_detection: float | None) -> list[LimitCheck]:
+def checks_of(
+    result: BacktestContent, max_false_rollbacks: float | None, min_detection: float | None
+) -> list[LimitCheck]:
     """Compare each analysis with the limits that are not None. A rate that could not be measured never passes."""
     checks = list[LimitCheck]()
     if max_false_rollbacks is not None:

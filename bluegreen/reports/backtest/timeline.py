@@ -12,18 +12,16 @@ from collections.abc import Iterable, Iterator, Sequence
 from datetime import UTC, datetime
 from itertools import groupby, pairwise
 from statistics import median_low
-from typing import TYPE_CHECKING, Final, TypeAlias
+from typing import Final, TypeAlias
 from xml.etree.ElementTree import Element
 
 from attrs import define, field, frozen
 
+from bluegreen.reports.backtest.content import TimeSeries
 from bluegreen.reports.chart import PLOT_HEIGHT, ValueAxis, axis_for, draw_grid, draw_threshold
 from bluegreen.reports.markup import add
 from bluegreen.reports.series import LARGEST
 from bluegreen.reports.text import cleaned
-
-if TYPE_CHECKING:
-    from bluegreen.testing.history.series import TimeSeries
 
 COLUMNS: Final = 800
 LINES_MAX: Final = 4

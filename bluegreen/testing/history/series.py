@@ -2,33 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from typing import Final
 
 from attrs import field, frozen
+
+from bluegreen.reports.backtest.content import TimeSeries as TimeSeries
 
 SERIES_MAX: Final = 2_000
 """Maximum number of series in the history of one metric."""
 POINTS_MAX: Final = 10_000_000
 """Maximum number of samples in the history of one metric. Each takes 16 bytes."""
-
-
-@frozen
-class TimeSeries:
-    """The samples of one time series.
-
-    - `name`: the CSV column's heading, or the series' labels as text.
-    - `times`: seconds since the epoch, strictly increasing. A gap has no entry.
-    - `values`: one for each time. NaN and infinity are kept.
-    - `labels`: the series' labels in Prometheus.
-    - `query`: which of the metric's named queries returned the series, or "" if the metric has one query.
-    """
-
-    name: str
-    times: Sequence[float] = field(repr=False)
-    values: Sequence[float] = field(repr=False)
-    labels: Mapping[str, str] = field(factory=dict[str, str])
-    query: str = ""
 
 
 @frozen
