@@ -18,7 +18,6 @@ from typing import Any, Final
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import Forbidden, NotFound, Refused
 from bluegreen.backends.kubernetes.client.kinds import Kind, Object
-from bluegreen.backends.kubernetes.workloads.replicaset_template import owner_reference
 from bluegreen.errors import BackendError, Conflict, PermanentBackendError, Problem, SpecError
 
 REOPEN: Final = "stop this engine, and open a new backend with the new object as its owner"
@@ -51,6 +50,13 @@ def read_owner(given: object, namespace: str) -> Object:
 
 def _field(value: object, name: str) -> Any:
     return value.get(name) if isinstance(value, Mapping) else getattr(value, name, None)
+
+
+def owner_reference(owner: Object) -> dict[str, Any]:
+    """Return the `ownerReferences` entry that makes Kubernetes delete an object together with `owner`."""
+    metadata = owner["metadata"]
+    named = {"apiVersion": owner["apiVersion"], "kind": owner["kind"], "name": metadata["name"], "uid": metadata["uid"]}
+    return {**named, "controller": True, "blockOwnerDeletion": True}
 
 
 def owned_by(owner: Object | None, existing: Object | None = None) -> dict[str, Any]:

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from typing import Any, Final
 
 from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, INSTANCE, Kind, Object
-from bluegreen.backends.kubernetes.workloads.replicaset_template import owner_reference
+from bluegreen.backends.kubernetes.owners import owner_reference
 from bluegreen.backends.kubernetes.workloads.revisions import ARGO_REVISION
 from bluegreen.controller.analysis_runs.status import RETENTION
 from bluegreen.core.analysis import RunContext, resolve_args

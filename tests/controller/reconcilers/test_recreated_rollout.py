@@ -6,8 +6,8 @@ import copy
 import pytest
 
 from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, OWN_ROLLOUT, REPLICA_SET, ROLLOUT, ROLLOUT_LABEL
+from bluegreen.backends.kubernetes.owners import owner_reference
 from bluegreen.backends.kubernetes.workloads.deleted_owners import split_by_owner
-from bluegreen.backends.kubernetes.workloads.replicaset_template import owner_reference
 from tests.controller.reconcilers.test_service_cleanup import NAME, play
 from tests.controller.simulated.api import SimulatedApi
 from tests.controller.simulated.server import Server

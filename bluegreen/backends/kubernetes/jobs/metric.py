@@ -21,7 +21,7 @@ from bluegreen.backends.kubernetes.jobs.manifest import (
     problems,
     with_images,
 )
-from bluegreen.backends.kubernetes.workloads.replicaset_template import owner_reference
+from bluegreen.backends.kubernetes.owners import owner_reference
 from bluegreen.core.release_variables import image_variables
 from bluegreen.core.spec import JSON, Rollout
 from bluegreen.errors import BackendError, PermanentBackendError, Problem

@@ -27,10 +27,11 @@ from bluegreen.backends.kubernetes.client.kinds import (
     labels_of,
     new_write,
 )
+from bluegreen.backends.kubernetes.owners import owner_reference
 from bluegreen.backends.kubernetes.workloads.deleted_owners import is_deleted, refuse_deleted_owner, split_by_owner
 from bluegreen.backends.kubernetes.workloads.pod_metadata import sync_pod_metadata
 from bluegreen.backends.kubernetes.workloads.pod_template import revision_name, template_hash
-from bluegreen.backends.kubernetes.workloads.replicaset_template import owner_reference, replicaset_labels
+from bluegreen.backends.kubernetes.workloads.replicaset_template import replicaset_labels
 from bluegreen.backends.kubernetes.workloads.revisions import (
     ARGO_REVISION,
     MANAGED_BY,

@@ -17,6 +17,7 @@ from bluegreen.backends.kubernetes.client.kinds import (
     Object,
     new_write,
 )
+from bluegreen.backends.kubernetes.owners import owner_reference
 from bluegreen.backends.kubernetes.workloads.pod_metadata import ephemeral_metadata, ephemeral_note
 from bluegreen.backends.kubernetes.workloads.pod_template import (
     template_text,
@@ -109,10 +110,3 @@ async def add_anti_affinity(
     return with_anti_affinity(
         template, how, ({selected} if selected else {other.id for other in others if other.replicas}) - {own}
     )
-
-
-def owner_reference(owner: Object) -> dict[str, Any]:
-    """Return the `ownerReferences` entry that makes Kubernetes delete an object together with `owner`."""
-    metadata = owner["metadata"]
-    named = {"apiVersion": owner["apiVersion"], "kind": owner["kind"], "name": metadata["name"], "uid": metadata["uid"]}
-    return {**named, "controller": True, "blockOwnerDeletion": True}

@@ -12,8 +12,8 @@ from bluegreen.backends.kubernetes.cache.informer import Informers
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.kinds import DEPLOYMENT, HASH_LABEL, REPLICA_SET, ROLLOUT, SERVICE
 from bluegreen.backends.kubernetes.configmap_records import ConfigMapRecords
+from bluegreen.backends.kubernetes.owners import owner_reference
 from bluegreen.backends.kubernetes.routers.service_router import ServiceRouter
-from bluegreen.backends.kubernetes.workloads.replicaset_template import owner_reference
 from bluegreen.backends.kubernetes.workloads.replicasets import ReplicaSets
 from bluegreen.backends.router_context import RouterContext
 from bluegreen.core.snapshot import EVERYTHING
