@@ -45,6 +45,7 @@ from bluegreen.errors import (
     RecordFromTheFuture,
 )
 from bluegreen.ports.functions import as_providers
+from bluegreen.ports.metrics import MetricProvider, NoData, Reading
 
 __all__ = [
     "EVERYTHING",
@@ -202,39 +203,6 @@ class Records(Protocol):
         """Save the record and the Rollout durably in one compare-and-swap, and return the new concurrency token.
 
         Raises `RecordConflict` unless the stored token (like resourceVersion) equals `if_version`. Tokens never repeat.
-        """
-        ...
-
-
-@frozen
-class NoData:
-    """A provider's result when the query is valid but matches no data. This is neither zero nor an error.
-
-    `result` is the provider's representation of an empty result, such as `[]`, which conditions can test for.
-    """
-
-    result: JSON = None
-
-
-@frozen
-class Reading:
-    """A metric query's result, together with the labels of its time series.
-
-    `labels` mirrors `result`: if `result` is a list of values, `labels` is a list with one mapping for each value.
-    """
-
-    result: JSON
-    labels: JSON = None
-
-
-class MetricProvider(Protocol):
-    """The interface for a source of measurements, such as Prometheus."""
-
-    async def measure(self, query: Mapping[str, JSON]) -> JSON | NoData | Reading:
-        """Take one measurement. Numbers may be NaN or infinite. The same query may be repeated at any time.
-
-        Raises `BackendError` for a transient error and `PermanentBackendError` for a permanent one. The query may
-        contain secrets, so never put any part of it into an error or a log.
         """
         ...
 

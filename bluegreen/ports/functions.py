@@ -7,15 +7,13 @@ import inspect
 import traceback
 from collections.abc import Callable, Mapping
 from pathlib import Path
-from typing import TYPE_CHECKING, TypeAlias, cast
+from typing import TypeAlias, cast
 
 from attrs import field, frozen
 
 from bluegreen.core.spec import JSON
 from bluegreen.errors import BackendError
-
-if TYPE_CHECKING:
-    from bluegreen.ports import MetricProvider
+from bluegreen.ports.metrics import MetricProvider
 
 MetricSource: TypeAlias = "MetricProvider | Callable[[Mapping[str, JSON]], object] | Callable[[], object]"
 """A metric provider, or a plain or coroutine function that takes the metric's query and returns the measurement."""
