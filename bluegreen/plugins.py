@@ -4,14 +4,12 @@ from __future__ import annotations
 
 import os
 import sys
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Iterable
 from functools import lru_cache
-from inspect import getattr_static, isfunction
-from types import MethodType
 from typing import TYPE_CHECKING, Any
 
 from bluegreen.core.gates import Gate
-from bluegreen.core.spec import GateSpec, RolloutPolicy, SecretKeyRef
+from bluegreen.core.spec import GateSpec, RolloutPolicy
 from bluegreen.errors import BluegreenError, Problem, SpecError
 
 if TYPE_CHECKING:
@@ -32,28 +30,6 @@ class NoSuchPlugin(BluegreenError, LookupError):
 def installed(group: str) -> tuple[str, ...]:
     """Return the sorted names of the plugins installed in an entry point group."""
     return tuple(sorted({entry_point.name for entry_point in entry_points(group=group)}))
-
-
-def check_of(plugin: Any) -> Callable[[Mapping[str, Any]], Iterable[Any]] | None:
-    """Return the `check` method with which a metric provider plugin validates a query, or None if it has none.
-
-    Queries are validated before any provider is constructed, so `check` should be a static or class method. If it is an
-    instance method, it is called on an instance whose `__init__` has not run.
-    """
-    method = getattr_static(plugin, "check", None)
-    if isinstance(plugin, type) and isfunction(method):
-        return MethodType(method, object.__new__(plugin))
-    return getattr(plugin, "check", None)
-
-
-def secret_refs_of(plugin: Any, query: Mapping[str, Any]) -> Mapping[SecretKeyRef, bool]:
-    """Return the Secret keys that a metric provider plugin needs for `query`, but that the query does not name.
-
-    An example is a default Secret that holds the provider's API token. The result maps each key to True if it is
-    required, and to False if it is optional.
-    """
-    refs = getattr(plugin, "secret_refs", None)
-    return refs(query) if refs else {}
 
 
 def find(group: str, name: str) -> Any:

@@ -10,7 +10,8 @@ from attrs import evolve
 
 from bluegreen.core.snapshot import Nothing, RouterState, Shown, Slot, Target
 from bluegreen.core.spec import ProbeSpec, RevisionId
-from bluegreen.ports import Router, Watched
+from bluegreen.ports import Router
+from bluegreen.ports.abilities import Closable, RarelyPolledRouter, SlowAdapter, has_ability, is_watched
 
 TIMES: Final = 5
 """Number of consecutive probes that the expected revision must answer."""
@@ -59,8 +60,8 @@ class Probed:
     ) -> None:
         self._router = router
         self._settle_s = settle_s
-        self.call_timeout_s: float = getattr(router, "call_timeout_s", 0.0)
-        self.resync_s: float | None = getattr(router, "resync_s", None)
+        self.call_timeout_s: float = router.call_timeout_s if has_ability(router, SlowAdapter) else 0.0
+        self.resync_s: float | None = router.resync_s if has_ability(router, RarelyPolledRouter) else None
         self._probes = {Slot.ACTIVE: _SlotProbe(url, header, {})}
         if preview_url or preview_headers:
             self._probes[Slot.PREVIEW] = _SlotProbe(preview_url or url, header, preview_headers or {})
@@ -111,15 +112,15 @@ class Probed:
 
     async def close(self) -> None:
         """Close the wrapped router, if it has a `close` method."""
-        if close := getattr(self._router, "close", None):
-            await close()
+        if has_ability(self._router, Closable):
+            await self._router.close()
 
     async def changed(self) -> None:
         """Wait until the wrapped router changes.
 
         While probes have not yet confirmed a switch, wait at most `AGAIN_S` seconds, so that the caller probes again.
         """
-        inner = self._router.changed() if isinstance(self._router, Watched) else asyncio.sleep(POLL_S)
+        inner = self._router.changed() if is_watched(self._router) else asyncio.sleep(POLL_S)
         if not any(probe.waiting for probe in self._probes.values()):
             return await inner
         try:

@@ -14,6 +14,7 @@ from bluegreen.core.spec import Rollout
 from bluegreen.errors import Problem, SpecError
 from bluegreen.plugins import ROUTERS, NoSuchPlugin, find, installed
 from bluegreen.ports import Router, Secrets
+from bluegreen.ports.abilities import Closable, has_ability
 
 T = TypeVar("T")
 
@@ -60,6 +61,6 @@ def with_probe(router: Router, rollout: Rollout) -> Router:
 async def close_all(routers: Iterable[Router]) -> None:
     """Close each router that has a `close` method, and ignore errors."""
     for router in routers:
-        if close := getattr(router, "close", None):
+        if has_ability(router, Closable):
             with suppress(Exception):
-                await close()
+                await router.close()

@@ -10,6 +10,7 @@ from types import SimpleNamespace
 from typing import Any, cast
 
 from bluegreen import deprecated_names
+from bluegreen.ports.abilities import SimulatedLoop, has_ability
 
 
 @deprecated_names.members(lived_s="uptime_s")
@@ -26,8 +27,8 @@ class Clock:
     ) -> None:
         self._monotonic = monotonic or _loop().time
         self._monotonic_start = self._monotonic()
-        if wall is None and monotonic is None:  # in virtual time, a later engine must start at a later time
-            wall = getattr(_loop(), "wall_time", None)
+        if wall is None and monotonic is None and has_ability(loop := _loop(), SimulatedLoop):
+            wall = loop.wall_time  # in virtual time, a later engine must start at a later time
         self.started_at: datetime = wall() if wall else datetime.now(UTC)
         """The time at which this clock was created."""
 

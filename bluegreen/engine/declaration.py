@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Protocol
 
 from attrs import frozen
 
@@ -14,6 +13,7 @@ from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.engine.driver import Driver
 from bluegreen.errors import IllegalCommand, Problem, RecordConflict, SpecError
 from bluegreen.ports import Backend, Stored
+from bluegreen.ports.abilities import DeclaringWorkloads, RevisionDeclarer, has_ability
 
 
 @frozen
@@ -25,22 +25,9 @@ class Declaration:
     before: Stored
 
 
-class RevisionDeclarer(Protocol):
-    """The optional `declarer` of a `Workloads` adapter, for revisions that depend on more than their pod template.
-
-    `previous` is the stored rollout. `applied` is False if `rollout` is a modification of it.
-    """
-
-    async def declare(self, rollout: Rollout, previous: Rollout | None, *, applied: bool) -> Rollout:
-        """Fix how the rollout's revision runs, and return the rollout to store. Its pod template may differ."""
-
-    async def identify(self, rollout: Rollout, previous: Rollout | None, *, applied: bool) -> Rollout:
-        """Return what `declare` would return, without fixing anything."""
-
-
 def declarer_of(backend: Backend) -> RevisionDeclarer | None:
     """Return the backend's declarer, if it has one."""
-    return getattr(backend.workloads, "declarer", None)
+    return backend.workloads.declarer if has_ability(backend.workloads, DeclaringWorkloads) else None
 
 
 async def revision_to_apply(backend: Backend, rollout: Rollout, stored: Stored) -> RevisionId:

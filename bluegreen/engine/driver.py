@@ -36,10 +36,11 @@ from bluegreen.engine.release_log import ReleaseLog
 from bluegreen.engine.save_pace import SavePace
 from bluegreen.engine.tasks import Tasks
 from bluegreen.engine.unexpected_errors import UnexpectedErrors
-from bluegreen.engine.waiting import resync_s, wait_for_change, watched
+from bluegreen.engine.waiting import resync_s, wait_for_change
 from bluegreen.errors import RecordConflict, RecordError, SpecError, error_text
 from bluegreen.notifications.policy.notifier import PolicyNotifier
 from bluegreen.ports import Backend
+from bluegreen.ports.abilities import is_watched
 
 POLL_BUSY_S = 1.0
 """Polling interval, in seconds, while work is in progress on a backend that cannot be watched."""
@@ -172,7 +173,7 @@ class Driver:
         self.missed_s = POLL_SETTLED_S
         """Polling interval, in seconds, for a backend that reports changes, in case a notification was missed."""
         ports = (backend.workloads, backend.records, *backend.routers)
-        self._all_watched = all(watched(port) for port in ports)
+        self._all_watched = all(is_watched(port) for port in ports)
         self._resync_s = resync_s(backend) if self._all_watched else None
         self._version: str | None = None
         self.ended = False

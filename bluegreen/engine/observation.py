@@ -28,6 +28,7 @@ from bluegreen.engine.tasks import Tasks
 from bluegreen.engine.unexpected_errors import UnexpectedErrors
 from bluegreen.errors import error_text, is_permanent, is_unexpected
 from bluegreen.ports import Backend, Router, Stored
+from bluegreen.ports.abilities import ProbingRouter, SlowAdapter, has_ability
 
 T = TypeVar("T")
 _Reader: TypeAlias = Callable[[Rollout], Awaitable[tuple[object, ...]]]
@@ -39,12 +40,8 @@ LOOK_TIMEOUT_S = 5.0
 
 
 def call_timeout_s(adapter: object, default_s: float) -> float:
-    """Return the timeout for one call of an adapter, in seconds.
-
-    An adapter whose requests may take longer than `default_s`, and have their own timeouts, has the attribute
-    `call_timeout_s`. For all others, a short timeout keeps one hanging router from delaying a rollback on the rest.
-    """
-    return max(default_s, getattr(adapter, "call_timeout_s", 0.0))
+    """Return the timeout for one call of an adapter, in seconds. An adapter can only extend `default_s`."""
+    return max(default_s, adapter.call_timeout_s) if has_ability(adapter, SlowAdapter) else default_s
 
 
 def may_be_restricted(record: Record | None, template: RevisionId | None, layers: Iterable[LayerSeen]) -> bool:
@@ -206,7 +203,9 @@ class WorldReader:
 
 def _observer(router: Router, rollout: Rollout) -> Callable[[], Awaitable[RouterState]]:
     """Return the method that observes a router. Without replicas, no probe could ever confirm its route."""
-    return router.observe if rollout.replicas else getattr(router, "_observe_without_probes", router.observe)
+    if not rollout.replicas and has_ability(router, ProbingRouter):
+        return router._observe_without_probes
+    return router.observe
 
 
 def _with_code_of(own: Rollout, stored: Stored) -> Stored:

@@ -16,6 +16,7 @@ from bluegreen.engine.driver import POLL_BUSY_S, POLL_SETTLED_S, Driver, LastSee
 from bluegreen.engine.observation import LOOK_TIMEOUT_S, WorldReader
 from bluegreen.engine.unexpected_errors import UnexpectedErrors
 from bluegreen.errors import RecordError, error_text, is_permanent
+from bluegreen.ports.abilities import SupervisedRecords, has_ability
 from bluegreen.views.rollout import RolloutView, view_of
 from bluegreen.views.text import format_duration
 
@@ -80,10 +81,10 @@ class StatusReader:
     async def _supervisor(self) -> int | str | None:
         """Return the process that reconciles the rollout. The built-in record stores know about other processes."""
         found: int | str | None = None
-        if find := getattr(self._driver.backend.records, "find_supervisor", None):
+        if has_ability(records := self._driver.backend.records, SupervisedRecords):
             with suppress(Exception):  # for example, the account may not read Leases
                 async with asyncio.timeout(LOOK_TIMEOUT_S):
-                    found = await find()
+                    found = await records.find_supervisor()
         return found or self._own_id()
 
     def _own_id(self) -> int | None:

@@ -21,8 +21,8 @@ from bluegreen.engine.providers import find_provider
 from bluegreen.engine.secrets import secrets_of
 from bluegreen.engine.unexpected_errors import UnexpectedErrors
 from bluegreen.errors import BackendError, PermanentBackendError, error_text, is_permanent
-from bluegreen.plugins import secret_refs_of
 from bluegreen.ports import Backend, MetricProvider, NoData, Reading
+from bluegreen.ports.abilities import secret_refs_of
 from bluegreen.ports.functions import call_function
 from bluegreen.ports.hook_secrets import collect_secrets
 from bluegreen.ports.masking import in_result, redacted

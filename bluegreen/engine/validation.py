@@ -24,8 +24,9 @@ from bluegreen.core.spec.identity import unverifiable_approvals
 from bluegreen.core.stored_text import UNFIT_GATE
 from bluegreen.engine.providers import FUNCTION, ProviderMissing, find_provider
 from bluegreen.errors import IllegalCommand, Problem, SpecError, StaleCommand, did_you_mean
-from bluegreen.plugins import METRICS, NoSuchPlugin, check_of, find, installed
+from bluegreen.plugins import METRICS, NoSuchPlugin, find, installed
 from bluegreen.ports import Backend
+from bluegreen.ports.abilities import ListProvider, check_of, has_ability
 from bluegreen.ports.functions import FunctionProvider, is_callable_with_one_argument_or_none
 
 Path = tuple[str | int, ...]
@@ -148,7 +149,7 @@ def _metric_problems(metric: Metric, analysis: Analysis, backend: Backend, runni
             check = check_of(provider)
             if check and not inspect.iscoroutinefunction(check):
                 yield from _under(path, iter(check(metric.query)))
-            gives_list = provider.gives_list(metric.query) is True
+            gives_list = has_ability(provider, ListProvider) and provider.gives_list(metric.query) is True
     yield from _condition_problems(metric, gives_list=gives_list)
 
 

@@ -3,23 +3,14 @@
 from __future__ import annotations
 
 import asyncio
-from typing import TypeGuard
 
-from bluegreen.ports import Backend, Watched
-
-
-def watched(port: object) -> TypeGuard[Watched]:
-    """Return True if a backend component, such as a router, can report changes by implementing `Watched`."""
-    return callable(getattr(port, "changed", None))  # equivalent to `isinstance`, and ten times faster
+from bluegreen.ports import Backend
+from bluegreen.ports.abilities import RarelyPolledRouter, has_ability, is_watched
 
 
 def resync_s(backend: Backend) -> float | None:
-    """Return the seconds between the steps of an engine that has no timer pending, or None for the usual interval.
-
-    A router has the attribute `resync_s` if it and the rest of its backend report changes so reliably that polling can
-    be rare. This applies only if all routers have it.
-    """
-    intervals = [getattr(router, "resync_s", None) or 0.0 for router in backend.routers]
+    """Return the seconds between the steps of an engine that has no timer pending, or None for the usual interval."""
+    intervals = [router.resync_s if has_ability(router, RarelyPolledRouter) else 0.0 for router in backend.routers]
     return min(intervals, default=0.0) or None
 
 
@@ -39,7 +30,7 @@ async def wait_for_change(backend: Backend | None, wake: asyncio.Event, seconds:
     readers = (backend._calendars, backend._dependencies) if backend else ()
     ports = (backend.workloads, backend.records, *backend.routers, *readers) if backend else ()
     waits = [asyncio.ensure_future(woken())]
-    waits += [asyncio.ensure_future(port.changed()) for port in ports if watched(port)]
+    waits += [asyncio.ensure_future(port.changed()) for port in ports if is_watched(port)]
     pending = set(waits)
     deadline = asyncio.get_running_loop().time() + seconds
     try:

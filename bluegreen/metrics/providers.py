@@ -12,6 +12,7 @@ from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.metrics.context import Context, services_of
 from bluegreen.plugins import METRICS, NoSuchPlugin, find, installed
 from bluegreen.ports import MetricProvider, Workloads
+from bluegreen.ports.abilities import Closable, has_ability
 
 
 class Providers(Mapping[str, MetricProvider]):
@@ -58,7 +59,7 @@ class Providers(Mapping[str, MetricProvider]):
     async def close(self) -> None:
         """Close the providers that this mapping created. Those passed in as `own` stay open."""
         for provider in (*self._replaced, *self._instances.values()):
-            if hasattr(provider, "close"):
+            if has_ability(provider, Closable):
                 with suppress(Exception):
                     await provider.close()
 

@@ -6,6 +6,8 @@ Every method must be safe to call again after it failed or was cancelled at any 
 at once. An adapter raises `Conflict` if the concurrency token (like resourceVersion) passed to it is out of date,
 `PermanentBackendError` if an operator must act, and `BackendError` for transient errors. Any other exception is treated
 as transient.
+
+`abilities` lists what an adapter may offer beyond its port.
 """
 
 from __future__ import annotations

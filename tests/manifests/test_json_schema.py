@@ -26,7 +26,8 @@ from bluegreen.manifests.json_schema.routers import ROUTER_TYPES
 from bluegreen.manifests.schema.fields import Field, Reader, Unreadable, fields
 from bluegreen.manifests.schema.readers import anything
 from bluegreen.manifests.syntax.problems import ProblemList
-from bluegreen.plugins import METRICS, ROUTERS, check_of, find, installed
+from bluegreen.plugins import METRICS, ROUTERS, find, installed
+from bluegreen.ports.abilities import check_of
 from bluegreen.ports.options import OptionReader
 from tests.manual.markdown import PAGES, ROOT, blocks
 

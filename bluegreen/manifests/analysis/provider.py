@@ -14,7 +14,16 @@ from bluegreen.errors import did_you_mean
 from bluegreen.manifests.schema.fields import Field, Unreadable, mapping
 from bluegreen.manifests.schema.pod import job
 from bluegreen.manifests.syntax.problems import shortened
-from bluegreen.plugins import METRICS, NoSuchPlugin, check_of, find, installed, secret_refs_of
+from bluegreen.plugins import METRICS, NoSuchPlugin, find, installed
+from bluegreen.ports.abilities import (
+    DefaultFailureCondition,
+    DefaultSuccessCondition,
+    ListProvider,
+    SlowProvider,
+    check_of,
+    has_ability,
+    secret_refs_of,
+)
 
 FUNCTION = "function"
 """The name of the provider that calls a Python function in a program that imports bluegreen. It has no plugin."""
@@ -73,7 +82,8 @@ def provider(at: Field) -> ProviderQuery:
         plugin = find(METRICS, name)
     except NoSuchPlugin as error:
         query.fail(str(error), "install the provider's dependencies", key=True)
-    success, failure = (str(getattr(plugin, f"{outcome}_CONDITION", "")) for outcome in ("SUCCESS", "FAILURE"))
+    success = str(plugin.SUCCESS_CONDITION) if has_ability(plugin, DefaultSuccessCondition) else ""
+    failure = str(plugin.FAILURE_CONDITION) if has_ability(plugin, DefaultFailureCondition) else ""
     return _validate_query(ProviderQuery(query, name, success, failure), plugin)
 
 
@@ -123,8 +133,6 @@ def _validate_query(provider_query: ProviderQuery, plugin: Any) -> ProviderQuery
         with suppress(Unreadable):
             job(evolve(provider_query.at, value=_with_samples(provider_query.at.value)))
     at = provider_query.at
-    takes_s = getattr(plugin, "takes_s", None)
-    gives_list = getattr(plugin, "gives_list", None)
     check = check_of(plugin)
     try:
         for problem in check(at.value) if check else ():
@@ -132,9 +140,9 @@ def _validate_query(provider_query: ProviderQuery, plugin: Any) -> ProviderQuery
         if at.valid:
             return evolve(
                 provider_query,
-                takes_s=float(takes_s(at.value)) if takes_s else 0.0,
+                takes_s=float(plugin.takes_s(at.value)) if has_ability(plugin, SlowProvider) else 0.0,
                 secrets=tuple(ref for ref, needed in secret_refs_of(plugin, at.value).items() if needed),
-                gives_list=bool(gives_list and gives_list(at.value)),
+                gives_list=has_ability(plugin, ListProvider) and bool(plugin.gives_list(at.value)),
             )
     except Exception as error:
         at.error(

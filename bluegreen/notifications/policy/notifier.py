@@ -21,6 +21,7 @@ from bluegreen.core.spec.notify import notify_secrets
 from bluegreen.errors import PermanentBackendError
 from bluegreen.notifications.delivery import SECRETS_MAX, DeliveryQueue, DeliveryResult, Message
 from bluegreen.ports import Backend, Secrets
+from bluegreen.ports.abilities import SelectableWorkloads, SimulatedLoop, has_ability
 from bluegreen.ports.masking import redacted
 
 if TYPE_CHECKING:
@@ -98,12 +99,13 @@ class PolicyNotifier:
         """Queue the notifications for a decision that the engine has saved. This never waits and never raises."""
         if not (rollout.policy.notify and self.enabled):
             return
-        if hasattr(asyncio.get_running_loop(), "wall_time"):
+        if has_ability(asyncio.get_running_loop(), SimulatedLoop):
             return  # virtual time is only used in tests, which must not notify real receivers
         try:
             from bluegreen.notifications.policy.events import RecordChange, events_in
 
-            selector = getattr(self._backend.workloads, "_cli_selector", None) or (rollout.name,)
+            workloads = self._backend.workloads
+            selector = workloads._cli_selector if has_ability(workloads, SelectableWorkloads) else (rollout.name,)
             for event in events_in(RecordChange(rollout, before, after, seen, now, selector)):
                 self._submit(event)
         except Exception:

@@ -15,7 +15,7 @@ from bluegreen.core.json_values import encoded
 from bluegreen.core.snapshot import check_types
 from bluegreen.core.spec import JSON
 from bluegreen.errors import BackendError, Conflict, PermanentBackendError
-from bluegreen.ports import Watched
+from bluegreen.ports.abilities import is_watched
 from bluegreen.ports.masking import redacted
 
 T = TypeVar("T")
@@ -217,7 +217,7 @@ async def no_change_is_missed(
 
     Raises `ConformanceError` if `changed()` does not return in time. An adapter without that method passes.
     """
-    if not isinstance(adapter, Watched):
+    if not is_watched(adapter):
         return
     for what, change in changes:
         await observe()

@@ -18,8 +18,8 @@ from attrs import field, frozen
 from bluegreen import deprecated_names
 from bluegreen.core.spec import JSON
 from bluegreen.errors import BackendError, PermanentBackendError, Problem
-from bluegreen.plugins import check_of
 from bluegreen.ports import MetricProvider, NoData, Reading
+from bluegreen.ports.abilities import Closable, check_of, has_ability
 from bluegreen.testing.conformance.calls import Calls, ConformanceError, must, must_be_storable, must_fail_cleanly
 from bluegreen.testing.conformance.cancellation import (
     AWAITS_MAX,
@@ -212,7 +212,7 @@ class _OpenProvider:
         await self.close()
 
     async def close(self) -> None:
-        if hasattr(self._provider, "close"):
+        if has_ability(self._provider, Closable):
             await self._provider.close()
 
     async def answer(self, query: Mapping[str, JSON]) -> JSON | NoData | Reading:

@@ -201,11 +201,3 @@ class PortProxy:
             return await self._proxy.call(f"{self._name} {name}", lambda: attribute(*arguments, **options))
 
         return call
-
-    async def changed(self) -> None:
-        """Wait until the wrapped backend component reports a change.
-
-        Other methods are forwarded by `__getattr__`. This one must be defined, because engines look for it on the
-        class rather than on the instance.
-        """
-        await self._proxy.call(f"{self._name} changed", self.port.changed)

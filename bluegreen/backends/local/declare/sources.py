@@ -19,6 +19,7 @@ from bluegreen.core.spec import JSON, Rollout, SecretKeyRef
 from bluegreen.core.spec.notify import notify_secrets
 from bluegreen.errors import PermanentBackendError
 from bluegreen.ports import Secrets
+from bluegreen.ports.abilities import secret_refs_of
 
 DEFAULT_DIRECTORY: Final = "secrets"
 """The name of the secrets directory next to the manifest, which is used if no other is given."""
@@ -119,7 +120,7 @@ def rollout_secrets(rollout: Rollout) -> Iterator[SecretKeyRef]:
         for metric in analysis.metrics:
             yield from secret_refs(metric.query)
             with suppress(plugins.NoSuchPlugin):
-                yield from plugins.secret_refs_of(plugins.find(plugins.METRICS, metric.provider), metric.query)
+                yield from secret_refs_of(plugins.find(plugins.METRICS, metric.provider), metric.query)
 
 
 def _directory(path: Path) -> DirectorySecrets | None:
