@@ -176,6 +176,8 @@ class Driver:
         self._all_watched = all(is_watched(port) for port in ports)
         self._resync_s = resync_s(backend) if self._all_watched else None
         self._version: str | None = None
+        self.loop_task: asyncio.Task[None] | None = None
+        """The task that runs the loop, from `start` until the engine's `async with` block ends."""
         self.ended = False
         self.begun = 0
         """The number of the last step that started."""
@@ -304,9 +306,15 @@ class Driver:
         """Let `step` return while a slow action is running, as in `run`. The caller must step again when it is due."""
         self._actor.detaches = True
 
-    def begin(self) -> None:
-        """Reset the stop flags, so that `run` can be called, or called again."""
+    def start(self) -> None:
+        """Run the loop in the background, as `loop_task`. A loop that was stopped can be started again."""
         self._stopping = self.ended = False
+        self.loop_task = self.tasks.spawn(self.run(), name=f"driver of {self.reader.rollout.name}")
+
+    @property
+    def is_running(self) -> bool:
+        """Whether the loop has been started and has not ended."""
+        return self.loop_task is not None and not self.ended
 
     def stop(self) -> None:
         """Make `run` return after the current step."""

@@ -67,7 +67,6 @@ class Engine:
         self.clock = clock or Clock()
         """The engine's clock. Pass `engine.clock.now()` to `Step.due_s`."""
         self._driver = Driver(rollout, backend, observers, with_uptime(self.clock))
-        self._driving: asyncio.Task[None] | None = None
         self._revisions: tuple[RevisionState, ...] = ()
         self._status = StatusReader(self._driver, lambda: self._is_running)
         self._failed_at: datetime | None = None
@@ -91,23 +90,22 @@ class Engine:
     @property
     def _is_running(self) -> bool:
         """Whether this engine's reconcile loop is running."""
-        return self._driving is not None and not self._driver.ended
+        return self._driver.is_running
 
     # Reconciling.
 
     async def __aenter__(self) -> Self:
-        if self._driving is not None:
+        if self._driver.loop_task is not None:
             raise RuntimeError("this engine is already running: enter it only once, and use one engine per rollout")
         await self.tasks.__aenter__()
-        self._driver.begin()
-        self._driving = self.tasks.spawn(self._driver.run(), name=f"driver of {self.rollout.name}")
+        self._driver.start()
         return self
 
     async def __aexit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        driving = self._driving
-        self._driving = None
+        driving = self._driver.loop_task
+        self._driver.loop_task = None
         try:
             self.stop()
             if driving is not None:
@@ -357,3 +355,8 @@ class Engine:
         state = await self.backend.workloads.observe(stored.rollout or self.rollout)
         self._revisions = state.revisions
         return stored.record, state.template
+
+
+def driver_of(engine: Engine) -> Driver:
+    """Return the engine's reconcile loop, for code in this library that needs more than the public methods."""
+    return engine._driver

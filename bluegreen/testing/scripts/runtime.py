@@ -134,7 +134,7 @@ class ScriptRuntime(Harness):
 
     async def wake(self, who: str) -> None:
         """Wake the idle engine named `who`, so that it runs its next reconcile step now."""
-        self.process(who).engine._driver.wake.set()
+        self.process(who).driver.wake.set()
         await settle()
 
     # Time and operator commands.

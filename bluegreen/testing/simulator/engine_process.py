@@ -1,7 +1,5 @@
 """A simulated engine process. It can be killed at any await, and any of its calls can fail or stall."""
 
-# A real process is killed from outside and cannot clean up. Simulating that needs the engine's private attributes.
-
 from __future__ import annotations
 
 import asyncio
@@ -15,6 +13,7 @@ from bluegreen.core.snapshot import ActionFailure, LayerSeen, Observed, Outcome
 from bluegreen.core.spec import Rollout
 from bluegreen.engine import Engine
 from bluegreen.engine.clock import Clock
+from bluegreen.engine.engine import driver_of
 from bluegreen.engine.events import Acted, Acting, Event
 from bluegreen.engine.observation import Observation, WorldReader
 from bluegreen.engine.tasks import Tasks
@@ -59,9 +58,10 @@ class EngineProcess:
         self.proxy.current_action = lambda: self._action
         self.proxy.on_late_action = lambda action: observer(Acted(action))
         self.engine = Engine(rollout, backend, observers=[observer, self._on_event], clock=clock)
-        self.engine._driver.notifier.enabled = False
+        self.driver = driver_of(self.engine)
+        self.driver.notifier.enabled = False
         self.reader = SimulatedReader(rollout, backend, clock, self.engine.tasks)
-        self.engine._driver.reader = self.reader
+        self.driver.reader = self.reader
         self._task = asyncio.create_task(self._run(), name=who)
 
     @property
@@ -71,16 +71,16 @@ class EngineProcess:
 
     async def _run(self) -> None:
         async with self.engine:
-            assert self.engine._driving is not None
-            await asyncio.wait([self.engine._driving])
+            assert self.driver.loop_task is not None
+            await asyncio.wait([self.driver.loop_task])
 
     def kill(self) -> None:
         """Kill the process at its next await. It cannot finish its work or start another call."""
         self._killed = True
         self._trace.note(KILLED_NOTE, self.who)
         self.proxy.dead = True
-        if self.engine._driving is not None:
-            self.engine._driving.cancel()
+        if self.driver.loop_task is not None:
+            self.driver.loop_task.cancel()
 
     def mend(self) -> None:
         """Stop injecting faults into this simulated engine process."""
@@ -90,7 +90,7 @@ class EngineProcess:
 
     def trust_watches(self) -> None:
         """Poll only rarely and rely on watches to report changes, which makes a long idle period cheap to simulate."""
-        self.engine._driver.missed_s = IDLE_POLL_S
+        self.driver.missed_s = IDLE_POLL_S
 
     async def wait(self) -> None:
         """Wait until the process has ended, and re-raise any exception from the engine."""

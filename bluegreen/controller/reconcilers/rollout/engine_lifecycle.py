@@ -27,6 +27,7 @@ from bluegreen.core.snapshot import ApprovalDecision
 from bluegreen.core.spec import JSON, Rollout
 from bluegreen.engine import Engine
 from bluegreen.engine.clock import Clock
+from bluegreen.engine.engine import driver_of
 from bluegreen.engine.events import Observer
 from bluegreen.errors import PermanentBackendError
 from bluegreen.ports import Backend, MetricProvider, Records
@@ -119,7 +120,7 @@ async def open_engine(
         dependencies = DependencyReader(ClusterDependencies(api, caches).read)
         backend = Backend(*parts, _approvals=approvals, _calendars=calendars, _dependencies=dependencies)
         engine = Engine(rollout, backend, observers=observers, clock=clock)
-        engine._driver.detach_slow_actions()
+        driver_of(engine).detach_slow_actions()
         async with engine.tasks:
             yield engine
 
