@@ -1,8 +1,9 @@
-"""Stores a rollout as the desired state, optionally with a hold for the caller's check."""
+"""Stores what a caller asks for: a command, or a rollout with an optional hold for the caller's check."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
+from datetime import datetime
 
 from attrs import frozen
 
@@ -84,6 +85,30 @@ async def declare(
             )
         rollout = without_hold(rollout)
     return Declaration(rollout, revision, stored)
+
+
+async def run_command(driver: Driver, command: Callable[[Record, datetime], Record]) -> None:
+    """Run a command, such as promote, on the record and save the result.
+
+    If the reconcile loop is running, wait until it has completed a step with the updated record.
+    """
+
+    def change(stored: Stored) -> tuple[Record | None, Rollout | None]:
+        if stored.record is None:
+            raise IllegalCommand(f"rollout {driver.reader.rollout.name!r} has no record yet: apply it first")
+        return command(stored.record, driver.clock.now()), stored.rollout
+
+    await update_stored(driver, change)
+    if driver.is_running:
+        await driver.included(lambda _step: True)
+
+
+async def update_stored(driver: Driver, change: Callable[[Stored], tuple[Record | None, Rollout | None]]) -> None:
+    """Save the record and the rollout that `change` returns, and try again if another process saves first."""
+    while True:
+        stored = await driver.backend.records.load()
+        if await try_save(driver, stored, *change(stored)):
+            return
 
 
 async def try_save(driver: Driver, stored: Stored, record: Record | None, rollout: Rollout | None) -> bool:

@@ -15,15 +15,15 @@ from bluegreen.core.record import Degraded, Healthy, Paused, Phase, Record
 from bluegreen.core.snapshot import Observed, RevisionState
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.engine.clock import Clock, with_uptime
-from bluegreen.engine.declaration import Declaration, declare, declarer_of, try_save
+from bluegreen.engine.declaration import Declaration, declare, declarer_of, run_command
 from bluegreen.engine.draft import Draft
 from bluegreen.engine.driver import Driver, Step
 from bluegreen.engine.events import Observer
 from bluegreen.engine.status import StatusReader
 from bluegreen.engine.tasks import Tasks
 from bluegreen.engine.validation import must_have_gate, validate
-from bluegreen.errors import IllegalCommand, RolloutDegraded, SpecError, WaitTimedOut
-from bluegreen.ports import Backend, Stored
+from bluegreen.errors import RolloutDegraded, SpecError, WaitTimedOut
+from bluegreen.ports import Backend
 from bluegreen.views.rollout import RolloutView
 
 P = TypeVar("P", bound=Phase)
@@ -177,48 +177,29 @@ class Engine:
 
     async def promote(self, revision: RevisionId, *, by: str) -> None:
         """End the pause before promotion. See `commands.promote`."""
-        await self._command(lambda record, now: commands.promote(record, revision, by, now))
+        await run_command(self._driver, lambda record, now: commands.promote(record, revision, by, now))
 
     async def promote_full(self, revision: RevisionId, *, by: str) -> None:
         """Skip the gates of the current attempt, except approvals and windows. See `commands.promote_full`."""
-        await self._command(lambda record, now: commands.promote_full(record, revision, by, now))
+        await run_command(self._driver, lambda record, now: commands.promote_full(record, revision, by, now))
 
     async def approve(self, revision: RevisionId, *, gate: str, by: str, why: str = "") -> None:
         """Approve one gate. See `commands.approve`. Raises `IllegalCommand` if the rollout has no such gate."""
         stored = await self.backend.records.load()
         must_have_gate(stored.rollout or self.rollout, gate, stored.record)
-        await self._command(lambda record, now: commands.approve(record, revision, by, now, gate=gate, why=why))
+        await run_command(
+            self._driver, lambda record, now: commands.approve(record, revision, by, now, gate=gate, why=why)
+        )
 
     async def abort(self, revision: RevisionId, *, by: str, why: str = "") -> None:
         """Abort the release and roll traffic back. See `commands.abort`."""
-        await self._command(lambda record, now: commands.abort(record, revision, by, now, why=why))
+        await run_command(self._driver, lambda record, now: commands.abort(record, revision, by, now, why=why))
 
     async def retry(self, revision: RevisionId, *, by: str) -> None:
         """Request a new attempt of a failed revision or `afterRetirement` hook. See `commands.retry`."""
         if (declarer := declarer_of(self.backend)) and (rollout := (await self.backend.records.load()).rollout):
             await declarer.declare(rollout, rollout, applied=False)  # the cause may have been this process's PATH
-        await self._command(lambda record, now: commands.retry(record, revision, by, now))
-
-    async def _command(self, command: Callable[[Record, datetime], Record]) -> None:
-        """Run a command, such as promote, on the record and save the result.
-
-        If the reconcile loop is running, wait until it has completed a step with the updated record.
-        """
-
-        def change(stored: Stored) -> tuple[Record | None, Rollout | None]:
-            if stored.record is None:
-                raise IllegalCommand(f"rollout {self.rollout.name!r} has no record yet: apply it first")
-            return command(stored.record, self.clock.now()), stored.rollout
-
-        await self._update_stored(change)
-        if self._is_running:
-            await self._driver.included(lambda _step: True)
-
-    async def _update_stored(self, change: Callable[[Stored], tuple[Record | None, Rollout | None]]) -> None:
-        while True:
-            stored = await self.backend.records.load()
-            if await try_save(self._driver, stored, *change(stored)):
-                return
+        await run_command(self._driver, lambda record, now: commands.retry(record, revision, by, now))
 
     # Waiting.
 
@@ -360,3 +341,8 @@ class Engine:
 def driver_of(engine: Engine) -> Driver:
     """Return the engine's reconcile loop, for code in this library that needs more than the public methods."""
     return engine._driver
+
+
+async def apply_with_hold(engine: Engine, rollout: Rollout, by: str, *, hold: bool) -> Declaration:
+    """Do what `Engine.apply` does, and return what was stored and replaced. `declare` describes `hold`."""
+    return await engine._apply(rollout, by, hold=hold)

@@ -18,8 +18,8 @@ from bluegreen.core.gates import PROMOTION
 from bluegreen.core.record import Degraded, Healthy, Paused, Promoting, Record
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.engine.clock import Clock
-from bluegreen.engine.declaration import revision_to_apply
-from bluegreen.engine.engine import Engine
+from bluegreen.engine.declaration import revision_to_apply, run_command, update_stored
+from bluegreen.engine.engine import Engine, apply_with_hold, driver_of
 from bluegreen.engine.job import check as checks
 from bluegreen.engine.job.check import Check
 from bluegreen.engine.job.end_condition import NOT_DONE, Ending, Goal, Until
@@ -116,7 +116,7 @@ class ReleaseJob:
         # Note the revision first, so that a job that is stopped during the save still knows what to abort.
         evidence.revision = await revision_to_apply(engine.backend, rollout, stored)
         self._join(self.before or stored, evidence.revision)
-        declaration = await engine._apply(rollout, self.options.by, hold=evidence.has_check)
+        declaration = await apply_with_hold(engine, rollout, self.options.by, hold=evidence.has_check)
         revision = evidence.revision = declaration.revision
         if declaration.rollout != declaration.before.rollout:  # otherwise an earlier try may have saved it
             self._join(declaration.before, revision)
@@ -129,7 +129,7 @@ class ReleaseJob:
             self.retried = "the manifest has changed"
         if self.retried:
             self._attempt += 1
-            await engine._command(lambda record, now: self._retry(record, revision, now))
+            await run_command(driver_of(engine), lambda record, now: self._retry(record, revision, now))
         evidence.applied = True
 
     def _retry(self, record: Record, revision: RevisionId, now: datetime) -> Record:
@@ -336,7 +336,7 @@ class ReleaseJob:
                     rollout = stored.rollout or engine.rollout
                     return stored.record and command(stored.record, rollout, engine.clock.now()), stored.rollout
 
-                await engine._update_stored(change)
+                await update_stored(driver_of(engine), change)
 
         await with_retries(save)
         self.wake()
