@@ -36,10 +36,11 @@ from bluegreen.engine.release_log import ReleaseLog
 from bluegreen.engine.save_pace import SavePace
 from bluegreen.engine.tasks import Tasks
 from bluegreen.engine.unexpected_errors import UnexpectedErrors
-from bluegreen.engine.waiting import resync_s, wait_for_change, watched
+from bluegreen.engine.waiting import resync_s, wait_for_change
 from bluegreen.errors import RecordConflict, RecordError, SpecError, error_text
 from bluegreen.notifications.policy.notifier import PolicyNotifier
 from bluegreen.ports import Backend
+from bluegreen.ports.abilities import is_watched
 
 POLL_BUSY_S = 1.0
 """Polling interval, in seconds, while work is in progress on a backend that cannot be watched."""
@@ -172,9 +173,11 @@ class Driver:
         self.missed_s = POLL_SETTLED_S
         """Polling interval, in seconds, for a backend that reports changes, in case a notification was missed."""
         ports = (backend.workloads, backend.records, *backend.routers)
-        self._all_watched = all(watched(port) for port in ports)
+        self._all_watched = all(is_watched(port) for port in ports)
         self._resync_s = resync_s(backend) if self._all_watched else None
         self._version: str | None = None
+        self.loop_task: asyncio.Task[None] | None = None
+        """The task that runs the loop, from `start` until the engine's `async with` block ends."""
         self.ended = False
         self.begun = 0
         """The number of the last step that started."""
@@ -303,9 +306,15 @@ class Driver:
         """Let `step` return while a slow action is running, as in `run`. The caller must step again when it is due."""
         self._actor.detaches = True
 
-    def begin(self) -> None:
-        """Reset the stop flags, so that `run` can be called, or called again."""
+    def start(self) -> None:
+        """Run the loop in the background, as `loop_task`. A loop that was stopped can be started again."""
         self._stopping = self.ended = False
+        self.loop_task = self.tasks.spawn(self.run(), name=f"driver of {self.reader.rollout.name}")
+
+    @property
+    def is_running(self) -> bool:
+        """Whether the loop has been started and has not ended."""
+        return self.loop_task is not None and not self.ended
 
     def stop(self) -> None:
         """Make `run` return after the current step."""
