@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from attrs import evolve, frozen
@@ -15,6 +16,7 @@ from bluegreen.dashboard.source import READ_TIMEOUT_S, RolloutSource
 from bluegreen.dashboard.supervisor import FallbackSupervisor
 from bluegreen.deployment.commands import send_command
 from bluegreen.deployment.stores.base import RolloutHandle
+from bluegreen.engine.follow import Countdown, PolledSource, follow
 from bluegreen.engine.job.end_condition import Goal
 from bluegreen.errors import BackendError, CommandError, StaleCommand
 
@@ -125,12 +127,11 @@ async def _current_record(handle: RolloutHandle) -> Record | None:
 async def _confirmation(handle: RolloutHandle, receipt: Receipt, sent: str) -> PressResult:
     from bluegreen.deployment.controlled.rollout_object import RolloutObject
 
-    now_s = asyncio.get_running_loop().time
-    deadline_s = now_s() + CONFIRM_S
-    while True:
-        current = await RolloutObject.read(handle)
+    answer = Countdown(CONFIRM_S)
+
+    async def judge(current: RolloutObject) -> PressResult | None:
         if (confirmation := await receipt.confirmation(current)) is not None:
             return PressResult(f"{sent} {confirmation}".strip())
-        if now_s() > deadline_s:
-            return PressResult(receipt.delay_notice(current), True)
-        await asyncio.sleep(0.2)
+        return PressResult(receipt.delay_notice(current), True) if answer.is_over else None
+
+    return await follow(PolledSource(partial(RolloutObject.read, handle), interval_s=0.2), judge)

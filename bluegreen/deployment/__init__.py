@@ -5,7 +5,7 @@ run         the steps of one release: prepare, apply, reconcile or follow, repor
 order       releases several rollouts in the order of their `after` lists
 follow      reconciles the rollout, or follows the process that does and takes over when it exits
 hand_over   leaves the release to the controller, if the cluster has a Rollout object
-commands    promote, abort, approve and retry on any backend
+commands    sends promote, abort, approve and retry on any backend; `operator_command` defines them
 controlled  the same commands for a Rollout object, as requests to its controller
 observe     reads a rollout without changing it
 progress    where progress is shown

@@ -5,7 +5,6 @@ Only `spec.restartAt` and the object's status are used, as with `kubectl argo ro
 
 from __future__ import annotations
 
-import asyncio
 from datetime import UTC, datetime, timedelta
 from functools import partial
 
@@ -15,6 +14,7 @@ from bluegreen.backends.kubernetes.client.kinds import Kind, Object
 from bluegreen.backends.kubernetes.rollout_client import INVALID_SPEC, reason_in
 from bluegreen.deployment import hand_over
 from bluegreen.deployment.progress import ProgressOutput
+from bluegreen.engine.follow import Countdown, PolledSource, follow
 from bluegreen.engine.job.end_condition import Ending
 from bluegreen.engine.job.exit_code import Exit
 from bluegreen.engine.job.job import with_retries
@@ -29,32 +29,27 @@ async def restart_pods(
     at = f"{datetime.now(UTC) + timedelta(seconds=1):%Y-%m-%dT%H:%M:%SZ}"
     requested = await api.patch(kind, namespace, name, {"spec": {"restartAt": at}})
     progress.echo(f"Set spec.restartAt of Rollout {name} to {at}. Its controller replaces the pods.")
-    loop = asyncio.get_running_loop()
-    deadline_s = loop.time() + hand_over.ANSWER_S
-    shown = ""
-    current = requested
-    while True:
+    answer = Countdown(hand_over.ANSWER_S)
+    unobserved = f"no controller has observed Rollout {name}, so no pod was restarted. Start the controller"
+    waits_for = ""
+
+    async def judge(current: Object) -> Ending | None:
+        nonlocal waits_for
         if not _is_observed(current, requested):
-            reason = f"no controller has observed Rollout {name}, so no pod was restarted. Start the controller"
-            if stop.received or loop.time() > deadline_s:
-                return Ending(stop.received or Exit.TIMED_OUT, reason)
-        elif (ending := _ending(current, requested)).code is not None:
-            return ending
-        elif stop.received:
-            return Ending(stop.received, f"the restart has not finished ({ending.reason}). The controller continues it")
-        elif ending.reason != shown:
-            shown = ending.reason
-            progress.echo(f"{name}: Waiting: {shown}")
-        if await stop.sleep(hand_over.FOLLOW_S):
-            continue
-        reading = asyncio.create_task(with_retries(partial(api.get, kind, namespace, name)))
-        try:
-            await stop.or_(reading)
-            current = reading.result() if reading.done() else current
-        except NotFound:
-            return Ending(Exit.DEGRADED, f"Rollout {name} was deleted")
-        finally:
-            reading.cancel()
+            return Ending(stop.received or Exit.TIMED_OUT, unobserved) if answer.is_over else None
+        ending = _ending(current, requested)
+        if ending.code is None and ending.reason != waits_for:
+            waits_for = ending.reason
+            progress.echo(f"{name}: Waiting: {waits_for}")
+        return ending.if_final()
+
+    source = PolledSource(partial(with_retries, partial(api.get, kind, namespace, name)), requested)
+    try:
+        ending = await follow(source, judge, stop)
+    except NotFound:
+        return Ending(Exit.DEGRADED, f"Rollout {name} was deleted")
+    unfinished = f"the restart has not finished ({waits_for}). The controller continues it"
+    return ending or Ending(stop.received, unfinished if waits_for else unobserved)
 
 
 def _is_observed(current: Object, requested: Object) -> bool:

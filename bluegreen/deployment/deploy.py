@@ -13,8 +13,9 @@ from typing import Literal, TypeAlias
 
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.deployment.manifest import only_rollout, read_manifest, select_rollouts, show_warnings, with_image
+from bluegreen.deployment.operator_command import user
 from bluegreen.deployment.progress import LoggedProgress
-from bluegreen.deployment.run import release_manifest, user
+from bluegreen.deployment.run import release_manifest
 from bluegreen.deployment.stores.base import ManifestObject, RolloutStore
 from bluegreen.deployment.stores.given import GivenBackendStore
 from bluegreen.deployment.stores.selection import KUBERNETES, LOCAL, open_store

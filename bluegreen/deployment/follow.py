@@ -5,20 +5,19 @@ from __future__ import annotations
 import asyncio
 import os
 from collections.abc import Awaitable, Callable
-from datetime import datetime
 from typing import TypeAlias
 
-from attrs import define
+from attrs import define, evolve
 
-from bluegreen.core.decide import Decision
 from bluegreen.core.python_gates import with_code_of
-from bluegreen.core.record import Record
 from bluegreen.core.spec import Rollout
 from bluegreen.deployment.observe import RolloutReader
 from bluegreen.deployment.progress import ProgressOutput
 from bluegreen.deployment.stores.base import RolloutHandle
-from bluegreen.engine import Engine
+from bluegreen.engine.clock import Clock
+from bluegreen.engine.engine import Engine, driver_of
 from bluegreen.engine.events import Decided, Event, Failed, Resting, Saved, SaveLost, SnapshotTaken
+from bluegreen.engine.follow import FOLLOW_S, PolledSource, follow
 from bluegreen.engine.job.end_condition import NOT_DONE, EndCondition, Ending, release_failed
 from bluegreen.engine.job.exit_code import Exit
 from bluegreen.engine.job.job import ReleaseJob
@@ -27,120 +26,9 @@ from bluegreen.engine.job.state import RolloutState
 from bluegreen.errors import DriverBusy, RecordConflict, RecordError, driver_words
 from bluegreen.io.file_watch import FileWatch
 from bluegreen.notifications.policy.notifier import shared_notify_queue
-from bluegreen.views.rollout import view_of
-
-FOLLOW_S = 0.5
-"""The interval, in seconds, at which a follower observes the rollout and a supervisor rechecks time-based goals."""
 
 SaveCommand: TypeAlias = Callable[[Engine], Awaitable[EndCondition]]
 """A function that saves a command and returns the goal to wait for."""
-
-
-class ProgressObserver:
-    """An engine observer that prints a rollout's progress and detects when the command can exit.
-
-    - `ended` is a future for the exit code. Its result is None if the rollout's backend settings have changed, so that
-      the caller must reconnect.
-    - `ending` says whether the latest observation lets the command exit, and with which code.
-    - `failed` is True if the release had failed at the latest observation.
-
-    `goal` is the state that the command waits for. If it is None, the observer never produces an exit code.
-    """
-
-    def __init__(self, screen: ProgressOutput, goal: EndCondition | None, connected: Rollout) -> None:
-        self.ended: asyncio.Future[Exit | None] = asyncio.get_running_loop().create_future()
-        self.ending = NOT_DONE
-        self.failed = False
-        self.last: tuple[Record, Rollout] | None = None
-        self._goal = goal
-        self._screen = screen
-        self._connected = connected
-        self._observation: SnapshotTaken | None = None
-        self._decision: Decision | None = None
-        self._idle = False
-        self._waits_for = ""
-
-    def __call__(self, event: Event) -> None:
-        """Handle one engine event."""
-        self._idle = isinstance(event, Resting)
-        match event:
-            case SnapshotTaken():
-                self._observation = event
-                self._decision = None
-            case Decided(decision):
-                self._decision = decision
-            case Saved(record) if self._decision is not None and record is self._decision.record:
-                self._show()
-            case SaveLost():
-                self._decision = None
-            case Resting():
-                self._show()
-                self.check_goal(self._observation.at if self._observation else None)
-            case Failed(_, error, action=None):
-                self._decision = None  # The last observation is no longer current.
-                self._report_failure(error)
-            case _:  # A failed action appears in the next snapshot's `troubles`.
-                pass
-
-    def _report_failure(self, error: Exception) -> None:
-        if isinstance(error, RecordError) and not isinstance(error, RecordConflict) and not self.ended.done():
-            self.ended.set_exception(error)
-        self._screen.failure(f"error: {str(error) or type(error).__name__}")
-
-    def _show(self, now: datetime | None = None) -> None:
-        observation = self._observation
-        decision = self._decision
-        if observation is None or decision is None:
-            return
-        self.last = (decision.record, observation.rollout)
-        self._screen.show(
-            view_of(observation.rollout, decision.record, observation.snapshot, now or observation.at, os.getpid())
-        )
-
-    def check_goal(self, now: datetime | None) -> None:
-        """Check whether the command can exit, based on the latest observation. Do nothing while the engine is busy."""
-        observation = self._observation
-        decision = self._decision
-        if observation is None or decision is None or now is None or not self._idle:
-            return
-        if _settings(observation.rollout) != _settings(self._connected):
-            self._end(None)
-        elif self._goal is not None:
-            state = RolloutState.after_step(observation.rollout, observation.snapshot, decision, now, os.getpid())
-            ending = self._goal.ending(state)
-            if ending.code is not None:
-                self._show(now)
-            self._conclude(ending, release_failed(decision.record, observation.snapshot))
-
-    def on_state(self, state: RolloutState) -> None:
-        """Print the state of a rollout that another process is reconciling, and check whether the command can exit."""
-        ending = self._goal.ending(state) if self._goal is not None else NOT_DONE
-        self._screen.show(state.view(decided=ending.code is not None))
-        if state.decision is not None:
-            self._conclude(ending, release_failed(state.decision.record, state.observation.snapshot))
-
-    def _conclude(self, ending: Ending, failed: bool) -> None:
-        shown = self._screen.last.message if self._screen.last else ""
-        if ending.code is None and ending.reason not in ("", self._waits_for, shown):
-            self._waits_for = ending.reason
-            self._screen.note(f"Waiting: {ending.reason}")
-        self.ending = ending
-        self.failed = failed
-        if ending.code is not None:
-            self._end(ending.code)
-
-    def _end(self, code: Exit | None) -> None:
-        if not self.ended.done():
-            self.ended.set_result(code)
-
-
-def _settings(rollout: Rollout) -> object:
-    """Return the parts of the rollout's spec that a backend reads only once, when it connects.
-
-    If they change, the command must connect to the backend again.
-    """
-    strategy = rollout.strategy
-    return (rollout.policy, rollout.services, strategy.active_service, strategy.preview_service)
 
 
 @shared_notify_queue()
@@ -156,105 +44,202 @@ async def run_or_follow(
     """Reconcile the rollout until it reaches `goal`, and return the exit code with its reason.
 
     If another process is already reconciling the rollout, only watch it, and take over if that process exits. A signal
-    or a timeout (`stop`) ends the wait early, with its own exit code.
+    or a timeout (`stop`) ends the wait early, with its own exit code. Without a goal, nothing else ends it but a
+    deletion.
 
     `save` is an optional callback that is called once, at the start. It saves a user's command, such as promote, and
     returns the goal to wait for. Connection errors other than `DriverBusy` propagate.
     """
     session = CommandSession(handle, screen, stop, goal, save)
     while session.save is not None or await handle.exists():
+        session.ending = NOT_DONE
+        session.failed = False
+        reconciled = None
         try:
-            watch = await session.reconcile(rollout)
+            reconciled = await session.reconcile(rollout)
         except DriverBusy as busy:
             if session.save is not None and await handle.is_being_deleted():
                 raise
-            watch = await session.follow(rollout, busy.driver)
+            await session.watch(rollout, busy.driver)
         if await handle.is_being_deleted():
             continue
         stored = await handle.stored()
         rollout = with_code_of(rollout, stored.rollout) if stored.rollout else rollout
         # A command saved after the last observation must be handled before exiting, or nothing would act on it.
-        unseen = watch.last is not None and (stored.record, rollout) != watch.last
-        if watch.ending.code is not None and not unseen:
-            return watch.ending
+        seen = reconciled.observation.stored if reconciled else None
+        unseen = seen is not None and (stored.record, rollout) != (seen.record, seen.rollout)
+        if session.ending.code is not None and not unseen:
+            return session.ending
         if stop.received is not None:
             timed_out = stop.received is Exit.TIMED_OUT
-            return Ending(Exit.DEGRADED if timed_out and watch.failed else stop.received, watch.ending.reason)
+            return Ending(Exit.DEGRADED if timed_out and session.failed else stop.received, session.ending.reason)
     return Ending(Exit.DEGRADED, f"{handle.name} was deleted while this command was running")
 
 
 @define
 class CommandSession:
-    """The state of one CLI command while it waits for a release, whether it reconciles the rollout or only watches."""
+    """The state of one CLI command while it waits for a release, whether it reconciles the rollout or only watches.
+
+    `ending` says whether the latest observation lets the command exit, and `failed` whether the release had failed.
+    """
 
     handle: RolloutHandle
     screen: ProgressOutput
     stop: StopSignal
     goal: EndCondition | None
     save: SaveCommand | None
-    followed: int | str | None = None
+    ending: Ending = NOT_DONE
+    failed: bool = False
+    _watched: int | str | None = None
+    _waits_for: str = ""
 
-    async def reconcile(self, rollout: Rollout) -> ProgressObserver:
-        """Run the engine until the command is done or stopped, or the rollout is being deleted.
+    async def reconcile(self, rollout: Rollout) -> RolloutState | None:
+        """Run the engine until the command is done or stopped, must connect again, or the rollout is being deleted.
 
-        Raises `DriverBusy` if another process is already reconciling the rollout.
+        Returns the state after the engine's last step. Raises `DriverBusy` if another process reconciles the rollout.
         """
+        steps = SupervisorSource(self.handle, rollout, self.screen, is_endless=self.goal is None and self.save is None)
+
+        async def judge(state: RolloutState | None) -> bool | None:
+            if state is not None and not steps.is_outdated:
+                self._note(state, is_shown=True)
+            return self.ending.code is not None or steps.is_outdated or await self.handle.is_being_deleted() or None
+
         async with self.handle.connect_as_driver(rollout) as backend:
-            if self.followed is not None:
-                previous = driver_words(self.followed)
+            if self._watched is not None:
+                previous = driver_words(self._watched)
                 self.screen.echo(f"{self.handle.name} is no longer run by {previous}. This command takes over.")
-                self.followed = None
-            saver = Engine(rollout, backend)
-            async with saver.tasks:  # This process takes the measurements, so `apply` checks that it has the providers.
-                watch = await self._begin(rollout, saver)
-            async with Engine(rollout, backend, observers=[watch]) as engine:
-                if isinstance(self.goal, ReleaseJob):
-                    self.goal.wake = engine._driver.wake.set
-                await self._wait_until_ended(watch, engine)
-        if watch.ended.done():
-            watch.ended.result()  # Raises if the record is unusable.
-        return watch
+                self._watched = None
+            engine = Engine(rollout, backend, observers=[steps])
+            async with (
+                engine.tasks
+            ):  # This process takes the measurements, so `apply` checks that it has the providers.
+                await self._save_once(engine)
+            if isinstance(self.goal, ReleaseJob):
+                self.goal.wake = driver_of(engine).wake.set
+            if self.stop.received is not None:
+                return None
+            async with engine:
+                await follow(steps, judge, self.stop)
+            if self.ending.code is not None and steps.unread:  # a stopping engine finishes the step that it has begun
+                self._note(steps.unread, is_shown=True)
+        return steps.rested
 
-    async def _wait_until_ended(self, watch: ProgressObserver, engine: Engine) -> None:
-        """Wait until the command is done or stopped, or the rollout is being deleted.
-
-        A goal may depend on the time, so it is polled. A command without one sleeps until the rollout's files change.
-        """
-        while not (watch.ended.done() or self.stop.received):
-            with FileWatch(self.handle.watched_paths() if self.goal is None else ()) as files:
-                if await self.handle.is_being_deleted():
-                    return
-                await self.stop.or_(watch.ended, FOLLOW_S)
-                if not (files.changed.done() or watch.ended.done()):
-                    watch.ended.add_done_callback(files.wake)
-                    await self.stop.or_(files.changed)
-                    watch.ended.remove_done_callback(files.wake)
-            watch.check_goal(engine.clock.now())
-
-    async def follow(self, rollout: Rollout, driver: int | str | None) -> ProgressObserver:
+    async def watch(self, rollout: Rollout, driver: int | str | None) -> None:
         """Print the progress of a rollout that another process, identified by `driver`, is reconciling.
 
         Returns when that process exits, this command is done or stopped, or the rollout is being deleted.
         """
-        if driver != self.followed:
-            self.screen.echo(
-                f"{self.handle.name} is already run by {driver_words(driver)}. This command shows its progress."
-            )
-            self.followed = driver
-        async with self.handle.connect(rollout) as backend:
-            watch = await self._begin(rollout, Engine(rollout, backend))
-            reader = RolloutReader(self.handle, rollout, backend)
-            while not (self.stop.received or await self.handle.is_being_deleted()):
-                state = await reader.read()
-                watch.on_state(state)
-                if watch.ended.done() or state.driver is None:
-                    break
-                await self.stop.sleep(FOLLOW_S)
-        return watch
 
-    async def _begin(self, rollout: Rollout, engine: Engine) -> ProgressObserver:
-        """Save the user's command, such as promote, unless it is saved already. Return a new progress printer."""
+        async def read() -> RolloutState | None:
+            return None if await self.handle.is_being_deleted() else await reader.read()
+
+        async def judge(state: RolloutState | None) -> bool | None:
+            if state is not None:
+                self._note(state, is_shown=False)
+            return state is None or state.driver is None or self.ending.code is not None or None
+
+        async with self.handle.connect(rollout) as backend:
+            await self._save_once(Engine(rollout, backend))
+            if driver != self._watched:
+                name = self.handle.name
+                self.screen.echo(f"{name} is already run by {driver_words(driver)}. This command shows its progress.")
+                self._watched = driver
+            reader = RolloutReader(self.handle, rollout, backend)
+            await follow(PolledSource(read), judge, self.stop)
+
+    async def _save_once(self, engine: Engine) -> None:
         if self.save is not None:
             self.goal = await self.save(engine)
             self.save = None
-        return ProgressObserver(self.screen, self.goal, rollout)
+
+    def _note(self, state: RolloutState, *, is_shown: bool) -> None:
+        """Update `ending` and `failed` from an observation, and print what the command waits for."""
+        ending = self.goal.ending(state) if self.goal is not None else NOT_DONE
+        if ending.code is not None or not is_shown:
+            self.screen.show(state.view(decided=ending.code is not None))
+        if state.decision is None:
+            return
+        shown = self.screen.last.message if self.screen.last else ""
+        if ending.code is None and ending.reason not in ("", self._waits_for, shown):
+            self._waits_for = ending.reason
+            self.screen.note(f"Waiting: {ending.reason}")
+        self.ending = ending
+        self.failed = release_failed(state.decision.record, state.observation.snapshot)
+
+
+class SupervisorSource:
+    """Observes the engine that a command runs. It prints every step, and is the `ViewSource` of the completed ones.
+
+    A goal may depend on the time, so the state of an idle engine is read again every `FOLLOW_S`. A supervisor without a
+    goal (`is_endless`) sleeps until the rollout's files change, or until it must connect again or exit.
+    """
+
+    def __init__(self, handle: RolloutHandle, connected: Rollout, screen: ProgressOutput, *, is_endless: bool) -> None:
+        self.rested: RolloutState | None = None
+        """The state after the last completed step."""
+        self.unread: RolloutState | None = None
+        """That state, until it has been read."""
+        self.is_outdated = False
+        """Whether settings have changed that a backend reads only when it connects."""
+        self._handle = handle
+        self._connected = connected
+        self._screen = screen
+        self._is_endless = is_endless
+        self._observed: SnapshotTaken | None = None
+        self._decided: RolloutState | None = None
+        self._is_idle = False
+        self._error: RecordError | None = None
+        self._news: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+
+    def __call__(self, event: Event) -> None:
+        """Handle one engine event. A failed action needs no case, because it is in the next snapshot's `troubles`."""
+        self._is_idle = isinstance(event, Resting)
+        state = self._decided
+        match event:
+            case SnapshotTaken():
+                self._observed = event
+                self._decided = None
+            case Decided(decision) if seen := self._observed:
+                self._decided = RolloutState.after_step(seen.rollout, seen.snapshot, decision, seen.at, os.getpid())
+            case Saved(record) if state and record is state.observation.stored.record:
+                self._screen.show(state.view())
+            case SaveLost():
+                self._decided = None
+            case Resting() if state:
+                self._screen.show(state.view())
+                self.rested = self.unread = state
+                self.is_outdated |= _settings(state.observation.rollout) != _settings(self._connected)
+                if self.is_outdated or not self._is_endless:
+                    self._wake()
+            case Failed(_, error, action=None):
+                self._decided = None  # The last observation is no longer current.
+                self._screen.failure(f"error: {str(error) or type(error).__name__}")
+                if isinstance(error, RecordError) and not isinstance(error, RecordConflict):
+                    self._error = error
+                    self._wake()
+
+    def _wake(self) -> None:
+        if not self._news.done():
+            self._news.set_result(None)
+
+    async def read(self) -> RolloutState | None:
+        """Return None while the engine is busy with a step. Raises `RecordError` if the record is unusable."""
+        if self._error is not None:
+            raise self._error
+        self._news = asyncio.get_running_loop().create_future()
+        if state := self.unread:
+            self.unread = None
+            return state
+        return evolve(self._decided, at=Clock().now()) if self._is_idle and self._decided else None
+
+    async def changed(self) -> None:
+        with FileWatch(self._handle.watched_paths() if self._is_endless else ()) as files:
+            await asyncio.wait([self._news], timeout=FOLLOW_S)
+            if not await self._handle.is_being_deleted():  # that may have begun before the watch
+                await asyncio.wait([self._news, files.changed], return_when=asyncio.FIRST_COMPLETED)
+
+
+def _settings(rollout: Rollout) -> object:
+    strategy = rollout.strategy
+    return (rollout.policy, rollout.services, strategy.active_service, strategy.preview_service)

@@ -9,6 +9,7 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from datetime import UTC, datetime
+from functools import partial
 from typing import Final
 
 from attrs import evolve
@@ -21,6 +22,7 @@ from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.core.standing import Standing
 from bluegreen.core.stored_text import AFTER_GATE_PREFIX, WINDOW_GATE
 from bluegreen.deployment.progress import ProgressOutput
+from bluegreen.engine.follow import Countdown, PolledSource, follow
 from bluegreen.engine.job.end_condition import Ending, Until
 from bluegreen.engine.job.evidence import JobEvidence, rollback_incomplete, stop_reason
 from bluegreen.engine.job.exit_code import Exit
@@ -32,8 +34,6 @@ from bluegreen.engine.job.state import RolloutState
 from bluegreen.errors import BackendError, BluegreenError, Conflict, PermanentBackendError
 from bluegreen.views.text import WINDOW_HINT
 
-FOLLOW_S: Final = 0.5
-"""The interval, in seconds, at which the status of a Rollout object is read."""
 ANSWER_S = 120.0
 """How long, in seconds, to wait for a controller to observe a change before assuming that none is running.
 
@@ -87,7 +87,7 @@ class HandOver:
         self._declared = await self._client.declare(self._document)
         self._evidence.applied = True
         try:
-            outcome = await self._follow(progress, stop) or await self._stopped(progress, stop, stop.received)
+            outcome = await self._until_outcome(progress, stop) or await self._stopped(progress, stop, stop.received)
         except asyncio.CancelledError as cancelled:
             cancelled.add_note((await self._stopped(progress, stop, Exit.INTERRUPTED)).why)
             raise
@@ -101,62 +101,60 @@ class HandOver:
         paused = outcome.code is Exit.PAUSED and self._options.until is Until.PAUSED
         return Ending(Exit.OK if paused else outcome.code), self._evidence.report_of(outcome, datetime.now(UTC), live)
 
-    async def _follow(
+    async def _until_outcome(
         self, progress: ProgressOutput, stop: StopSignal, stopped: Exit | None = None
     ) -> JobOutcome | None:
         """Return the outcome, or None if `stop` comes first. If the job was `stopped`, abort an unfinished release."""
-        name = self._evidence.rollout.name
-        deadline_s = asyncio.get_running_loop().time() + ANSWER_S
-        while await self._read(progress, stop):
-            status = self._status
-            if status is None:
-                return _DELETED
-            await self._read_dependencies(status)
-            outcome = self._outcome(status, stopped)
-            if self._must_abort(status, outcome, stopped):
-                try:
-                    await self._abort(status)
-                except PermanentBackendError as error:
-                    if stopped or outcome is None:
-                        raise
-                    return _not_aborted(outcome, error, progress)
-            elif outcome is not None and outcome.reason != ROLLBACK_INCOMPLETE:
-                return self._with_cause(outcome, stopped)
-            if self._is_rollback_overdue(outcome):
-                return _incomplete(status, stopped)
-            # The controller does not start a release while it runs a hook.
-            deadline_s = asyncio.get_running_loop().time() + ANSWER_S if status.runs_retirement_hook else deadline_s
-            if not self._was_seen and asyncio.get_running_loop().time() > deadline_s:
-                why = f"No controller has observed Rollout {name}. Start the controller, or delete the Rollout."
-                progress.echo(why)
-                code = stopped or Exit.TIMED_OUT
-                return JobOutcome(ReleaseResult.LATE, stop_reason(code), why, code)
-            if await stop.sleep(FOLLOW_S) is not None:
-                break
-        return None
+        source = PolledSource(partial(with_retries, self._client.status))
+        return await follow(source, partial(self._judge, progress, stopped, Countdown(ANSWER_S)), stop)
 
-    async def _read(self, progress: ProgressOutput, stop: StopSignal) -> bool:
-        """Read and show the status, which is None for a deleted Rollout. Return False if `stop` comes first."""
+    async def _judge(
+        self, progress: ProgressOutput, stopped: Exit | None, answer: Countdown, status: RolloutStatus | None
+    ) -> JobOutcome | None:
+        """Show a status and act on it. Return the outcome if the job ends with it."""
         assert self._declared is not None  # set by `run`
-        reading = asyncio.create_task(with_retries(self._client.status))
-        try:
-            await stop.or_(reading)
-        finally:
-            reading.cancel()
-        if not reading.done():
-            return False
-        status = reading.result()
         status = self._status = status if status and status.uid == self._declared.uid else None
-        if status and status.seen and not self._is_superseded(status):
+        if status is None:
+            return _DELETED
+        self._note(progress, status)
+        await self._read_dependencies(status)
+        outcome = self._outcome(status, stopped)
+        if self._must_abort(status, outcome, stopped):
+            try:
+                await self._abort(status)
+            except PermanentBackendError as error:
+                if stopped or outcome is None:
+                    raise
+                return _not_aborted(outcome, error, progress)
+        elif outcome is not None and outcome.reason != ROLLBACK_INCOMPLETE:
+            return self._with_cause(outcome, stopped)
+        if self._is_rollback_overdue(outcome):
+            return _incomplete(status, stopped)
+        if status.runs_retirement_hook:  # the controller does not start a release meanwhile
+            answer.restart()
+        if self._was_seen or not answer.is_over:
+            return None
+        name = self._evidence.rollout.name
+        why = f"No controller has observed Rollout {name}. Start the controller, or delete the Rollout."
+        progress.echo(why)
+        code = stopped or Exit.TIMED_OUT
+        return JobOutcome(ReleaseResult.LATE, stop_reason(code), why, code)
+
+    def _note(self, progress: ProgressOutput, status: RolloutStatus) -> None:
+        """Remember the revision of this job's release, and show its progress."""
+        name = self._evidence.rollout.name
+        line = self._shown
+        if status.seen and not self._is_superseded(status):
             self._was_seen = True
             self._evidence.revision = RevisionId(status.current) if status.current else self._evidence.revision
-            line = f"{self._evidence.rollout.name}: {status.phase}" + (f": {status.message}" if status.message else "")
+            line = f"{name}: {status.phase}" + (f": {status.message}" if status.message else "")
             if status.held and status.phase != "Degraded":
-                line = paused_line(self._evidence.rollout.name, status.held)
-            self._show(progress, line)
-        elif status and not status.seen and status.runs_retirement_hook:
-            self._show(progress, f"{self._evidence.rollout.name}: waiting for an afterRetirement hook to finish")
-        return True
+                line = paused_line(name, status.held)
+        elif not status.seen and status.runs_retirement_hook:
+            line = f"{name}: waiting for an afterRetirement hook to finish"
+        if line != self._shown:
+            self._shown = line
+            progress.echo(line)
 
     async def _read_dependencies(self, status: RolloutStatus) -> None:
         """Observe the rollout with its dependencies while it is paused at an `after` gate, at most every `POLL_S`."""
@@ -172,11 +170,6 @@ class HandOver:
                 state = await self._observe()
         self._is_read_late = limit.expired()
         self._at_gate = (gate, clock(), state)
-
-    def _show(self, progress: ProgressOutput, line: str) -> None:
-        if line != self._shown:
-            self._shown = line
-            progress.echo(line)
 
     def _is_superseded(self, status: RolloutStatus) -> bool:
         declared = self._declared
@@ -254,13 +247,13 @@ class HandOver:
         return evolve(outcome, reason=stop_reason(stopped), code=stopped) if stopped else outcome
 
     async def _stopped(self, progress: ProgressOutput, stop: StopSignal, code: Exit | None) -> JobOutcome:
-        assert code is not None  # `_follow` returns None only after a stop
+        assert code is not None  # `follow` returns None only after a stop
         if not self._options.abort_on_stop:
             rolling_back = self._status is not None and self._rollback_since_s is not None
             return _incomplete(self._status, code) if rolling_back else _continued(code)
         with StopSignal(self._rollback_limit_s, stop.signals) as limit:
             try:
-                outcome = await self._follow(progress, limit, code)
+                outcome = await self._until_outcome(progress, limit, code)
             except PermanentBackendError as error:
                 return _not_aborted(_continued(code), error, progress)
         if outcome is None and self._rollback_since_s is not None:

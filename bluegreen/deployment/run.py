@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import getpass
-import os
 from collections.abc import AsyncGenerator, Sequence
 from contextlib import asynccontextmanager
 from functools import partial
@@ -134,11 +132,3 @@ def _has_work_due(job: ReleaseJob) -> bool:
         old.delay_s is not None and elapsed(old.since or record.phase.since, now).total_seconds() >= old.delay_s
         for old in record.retained
     )
-
-
-def user() -> str:
-    """Return the name of the user who runs this program."""
-    try:
-        return getpass.getuser()
-    except (OSError, KeyError):
-        return f"user {os.getuid()}"

@@ -19,6 +19,7 @@ from bluegreen.engine.declaration import Declaration, declare, declarer_of, run_
 from bluegreen.engine.draft import Draft
 from bluegreen.engine.driver import Driver, Step
 from bluegreen.engine.events import Observer
+from bluegreen.engine.follow import EngineSource, follow
 from bluegreen.engine.status import StatusReader
 from bluegreen.engine.tasks import Tasks
 from bluegreen.engine.validation import must_have_gate, validate
@@ -32,8 +33,6 @@ T = TypeVar("T")
 
 STOP_TIMEOUT_S = 5.0
 """Seconds that a stopping engine may take to finish its current step."""
-POLL_INTERVAL_S = 0.2
-"""Seconds between reads while waiting for a rollout that another process reconciles."""
 
 
 @deprecated_names.members(trouble="last_error")
@@ -68,13 +67,13 @@ class Engine:
         """The engine's clock. Pass `engine.clock.now()` to `Step.due_s`."""
         self._driver = Driver(rollout, backend, observers, with_uptime(self.clock))
         self._revisions: tuple[RevisionState, ...] = ()
-        self._status = StatusReader(self._driver, lambda: self._is_running)
+        self._status = StatusReader(self._driver)
         self._failed_at: datetime | None = None
         """When the declared revision became Degraded, if it already was at the last `apply`. Otherwise None."""
 
     def __repr__(self) -> str:
         seen = self._driver.last_seen
-        state = "running" if self._is_running else "not running"
+        state = "running" if self._driver.is_running else "not running"
         phase = f", last seen {self._status.phase_of(seen)[0]}" if seen and seen.record else ""
         return f"<{type(self).__name__} {self.rollout.namespace}/{self.rollout.name}: {state}{phase}>"
 
@@ -86,11 +85,6 @@ class Engine:
         that block also waits for `async def` observers.
         """
         return self._driver.tasks
-
-    @property
-    def _is_running(self) -> bool:
-        """Whether this engine's reconcile loop is running."""
-        return self._driver.is_running
 
     # Reconciling.
 
@@ -171,7 +165,7 @@ class Engine:
         failed = isinstance(phase, Degraded) and phase.revision == declaration.revision
         self._failed_at = phase.since if failed and phase else None
         self._driver.reader.rollout = self.rollout = declaration.rollout
-        if self._is_running:
+        if self._driver.is_running:
             await self._driver.included(lambda step: step.template is not None)
         return declaration
 
@@ -197,8 +191,7 @@ class Engine:
 
     async def retry(self, revision: RevisionId, *, by: str) -> None:
         """Request a new attempt of a failed revision or `afterRetirement` hook. See `commands.retry`."""
-        if (declarer := declarer_of(self.backend)) and (rollout := (await self.backend.records.load()).rollout):
-            await declarer.declare(rollout, rollout, applied=False)  # the cause may have been this process's PATH
+        await declare_again(self.backend)
         await run_command(self._driver, lambda record, now: commands.retry(record, revision, by, now))
 
     # Waiting.
@@ -256,22 +249,26 @@ class Engine:
         """
         last: Phase | None = None
         steps_before = self._driver.begun
+
+        async def judge(state: tuple[Record | None, RevisionId | None]) -> T | None:
+            nonlocal last
+            record, template = state
+            last = record.phase if record else None
+            if record is None or template is None or record.request is not None:
+                return None
+            result = reached(record) if record.current == template else None
+            failed = last if fails and isinstance(last, Degraded) and last.revision == template else None
+            if (result is not None or failed) and self._may_be_outdated(record.phase, steps_before):
+                self._driver.wake.set()
+                return None
+            if result is None and failed:
+                raise RolloutDegraded(failed, earlier=failed.since == self._failed_at)
+            return result
+
         limit = asyncio.timeout(timeout_s)
         try:
             async with limit:
-                while True:
-                    record, template = await self._read_state()
-                    last = record.phase if record else None
-                    if record is not None and template is not None and record.request is None:
-                        result = reached(record) if record.current == template else None
-                        failed = last if fails and isinstance(last, Degraded) and last.revision == template else None
-                        if (result is not None or failed) and self._may_be_outdated(record.phase, steps_before):
-                            self._driver.wake.set()
-                        elif result is not None:
-                            return result
-                        elif failed:
-                            raise RolloutDegraded(failed, earlier=failed.since == self._failed_at)
-                    await (self._driver.next() if self._is_running else asyncio.sleep(POLL_INTERVAL_S))
+                return await follow(EngineSource(self._driver, self._read_state), judge)
         except TimeoutError:
             if not limit.expired():
                 raise
@@ -286,7 +283,11 @@ class Engine:
         Only Healthy, Degraded and Paused are confirmed in this way. In those phases the loop is idle, and may be slow
         to notice a change by another process. The other phases are short-lived, so an extra step could miss them.
         """
-        return self._is_running and self._driver.done <= steps_before and isinstance(phase, Healthy | Degraded | Paused)
+        return (
+            self._driver.is_running
+            and self._driver.done <= steps_before
+            and isinstance(phase, Healthy | Degraded | Paused)
+        )
 
     # Status.
 
@@ -326,7 +327,7 @@ class Engine:
 
         If this engine is running, both come from its last reconcile step. Otherwise they are read from the backend.
         """
-        if self._is_running:
+        if self._driver.is_running:
             last = self._driver.last
             seen = last.look.snapshot.workloads if last else None
             self._revisions = seen.value.revisions if isinstance(seen, Observed) else self._revisions
@@ -336,6 +337,12 @@ class Engine:
         state = await self.backend.workloads.observe(stored.rollout or self.rollout)
         self._revisions = state.revisions
         return stored.record, state.template
+
+
+async def declare_again(backend: Backend) -> None:
+    """Fix anew how the stored rollout's revision runs, before a retry. The cause may have been a process's PATH."""
+    if (declarer := declarer_of(backend)) and (rollout := (await backend.records.load()).rollout):
+        await declarer.declare(rollout, rollout, applied=False)
 
 
 def driver_of(engine: Engine) -> Driver:

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-import asyncio
 import os
 from collections.abc import Awaitable, Callable
 from contextlib import nullcontext
 from typing import Final
 
 from bluegreen.core.spec import RevisionId, Rollout
-from bluegreen.engine.engine import POLL_INTERVAL_S, Engine
+from bluegreen.engine.engine import Engine, driver_of
+from bluegreen.engine.follow import EngineSource, follow
 from bluegreen.engine.job.check import require_arguments
 from bluegreen.engine.job.end_condition import Ending
 from bluegreen.engine.job.job import ROLLBACK_TIMEOUT_S, STOP_GRACE_S, JobOptions, ReleaseJob, with_retries
@@ -53,17 +53,16 @@ async def release(
         require_arguments(check, "revision")
     options = JobOptions(by, check, abort_on_stop, rollback_timeout_s)
     job = ReleaseJob(rollout, options, lambda: nullcontext(engine), engine.clock)
-    job.wake = engine._driver.wake.set
+    job.wake = driver_of(engine).wake.set
+
+    async def judge(state: RolloutState | None) -> Ending | None:
+        return job.ending(state).if_final() if state else None
 
     async def wait(stop: StopSignal) -> Ending:
         if job.needs_apply:
             await with_retries(lambda: job.apply(engine))
-        while stop.received is None:
-            state = await with_retries(lambda: _observe(engine))
-            if state is not None and (ending := job.ending(state)).code is not None:
-                return ending
-            await _next_step(engine, stop)
-        return Ending(stop.received)
+        source = EngineSource(driver_of(engine), lambda: with_retries(lambda: _observe(engine)), _RECHECK_S)
+        return await follow(source, judge, stop) or Ending(stop.received)
 
     with StopSignal(timeout_s, library_signals(sigterm=abort_on_stop)) as stop:
         await job.run(wait, stop, STOP_GRACE_S if abort_on_stop else 0.0)
@@ -76,8 +75,8 @@ async def release(
 
 async def _observe(engine: Engine) -> RolloutState | None:
     """Return the last step of a running engine, or else read the backend."""
-    driver = engine._driver
-    if not engine._is_running:
+    driver = driver_of(engine)
+    if not driver.is_running:
         return RolloutState(await driver.reader.observe(), engine.clock.now(), None)
     if driver.failure is not None:
         raise driver.failure
@@ -86,14 +85,3 @@ async def _observe(engine: Engine) -> RolloutState | None:
     return RolloutState.after_step(
         step.look.rollout, step.look.snapshot, step.decision, engine.clock.now(), os.getpid()
     )
-
-
-async def _next_step(engine: Engine, stop: StopSignal) -> None:
-    if not engine._is_running:
-        await stop.sleep(POLL_INTERVAL_S)
-        return
-    step = asyncio.ensure_future(engine._driver.next())
-    try:
-        await stop.or_(step, _RECHECK_S)
-    finally:
-        step.cancel()

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import os
-from collections.abc import AsyncGenerator, Callable
+from collections.abc import AsyncGenerator
 from contextlib import suppress
 from typing import Final
 
@@ -25,11 +25,10 @@ CURRENT_FOR_S: Final = 1.0
 
 
 class StatusReader:
-    """Observes one engine's rollout without deciding anything. `is_running` says whether the engine's loop runs."""
+    """Observes one engine's rollout without deciding anything."""
 
-    def __init__(self, driver: Driver, is_running: Callable[[], bool]) -> None:
+    def __init__(self, driver: Driver) -> None:
         self._driver = driver
-        self._is_running = is_running
         # The loop's reader times how long a router has been unreadable, so it must see only the loop's reads.
         self._reader = WorldReader(driver.reader.rollout, driver.backend, driver.clock, driver.tasks)
         self._unexpected = UnexpectedErrors()
@@ -38,9 +37,9 @@ class StatusReader:
         """Load the record, observe the workloads and routers, and return the view. Errors from loading propagate."""
         driver = self._driver
         self._reader.rollout = driver.reader.rollout
-        observation = await self._reader.observe(driver.troubles() if self._is_running() else ())
+        observation = await self._reader.observe(driver.troubles() if self._driver.is_running else ())
         record = observation.stored.record
-        if not self._is_running():
+        if not self._driver.is_running:
             driver.saw(record, observation)
         supervisor = await self._supervisor()
         return view_of(observation.rollout, record, observation.snapshot, driver.clock.now(), supervisor)
@@ -62,7 +61,7 @@ class StatusReader:
             if previous is None or evolve(view, at=previous.at) != previous:
                 previous = view
                 yield view
-            if self._is_running() and not failed:
+            if self._driver.is_running and not failed:
                 await self._driver.stepped_after(done, POLL_SETTLED_S)
             else:
                 # `Watched.changed` serves one waiter, which may be another engine on the same backend.
@@ -88,7 +87,7 @@ class StatusReader:
         return found or self._own_id()
 
     def _own_id(self) -> int | None:
-        return os.getpid() if self._is_running() else None
+        return os.getpid() if self._driver.is_running else None
 
     def sentence(self, phase: Phase | None) -> str:
         """Describe `phase`, or else what the engine last read or saved. This does no I/O."""
@@ -100,13 +99,13 @@ class StatusReader:
         if seen is None:
             return f"this engine has not read the rollout's status yet{error or ': call `await engine.status()`'}"
         age_s = self._driver.clock.uptime_s() - seen.at_s
-        is_current = age_s <= CURRENT_FOR_S or (self._is_running() and not last_error)
+        is_current = age_s <= CURRENT_FOR_S or (self._driver.is_running and not last_error)
         when = f"when this engine last read it, {format_duration(int(age_s))} ago"
         if seen.record is None and not is_current:
             return f"the rollout had no record {when}{error}"
         if seen.record is None:
             advice = ", and no engine seems to be running: start one with `async with engine:`"
-            return f"the rollout has no record yet{error if self._is_running() else advice}"
+            return f"the rollout has no record yet{error if self._driver.is_running else advice}"
         name, message = self.phase_of(seen)
         return f"the rollout {f'is {name}' if is_current else f'was {name} {when}'}{_after_colon(message)}{error}"
 

@@ -18,7 +18,7 @@ from bluegreen.core.gates import Answer, CannotSay, Gate, No, Release, Stage, Wa
 from bluegreen.core.record import PauseReason
 from bluegreen.core.snapshot import Key, Outcome
 from bluegreen.core.spec import BlueGreen, Hook, HookPoint, RolloutPolicy
-from bluegreen.deployment.follow import ProgressObserver, run_or_follow
+from bluegreen.deployment.follow import CommandSession, run_or_follow
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.engine.job.end_condition import Ending, Goal, Until
 from bluegreen.engine.job.signals import StopSignal
@@ -43,12 +43,16 @@ async def driven(
     world: memory.World, wanted: Rollout, until: Until, hooks: Hooks | None = None
 ) -> tuple[Exit | None, float]:
     """Drives until the watch ends it: with what code, and how many seconds it took."""
-    watch = ProgressObserver(Screen(), Goal(until), wanted)
-    engine = Engine(wanted, memory.backend_for(world, hooks=hooks), observers=[watch])
-    await engine.apply(wanted)
+    await Engine(wanted, memory.backend_for(world, hooks=hooks)).apply(wanted)
     began = world.time()
-    async with engine:
-        return await watch.ended, world.time() - began
+    command = session(world, Goal(until), hooks)
+    await command.reconcile(wanted)
+    return command.ending.code, world.time() - began
+
+
+def session(world: memory.World, goal: Goal | None, hooks: Hooks | None = None) -> CommandSession:
+    """A command that waits for the goal."""
+    return CommandSession(cast(RolloutHandle, Handle(world, hooks=hooks)), Screen(), StopSignal(), goal, None)
 
 
 def ends(strategy: BlueGreen, until: Until) -> tuple[Exit | None, float, memory.World]:
@@ -118,13 +122,14 @@ def test_no_release_is_said_to_wait_for_a_person_while_its_traffic_cannot_be_see
         await driven(world, rollout(MANUAL), Until.RETIRED)
         await driven(world, rollout(MANUAL, "shop:v2"), Until.HEALTHY)
         world.blind("layer service", "the proxy is down")
-        watch = ProgressObserver(Screen(), Goal(Until.HEALTHY), rollout(MANUAL, "shop:v2"))
-        async with Engine(rollout(MANUAL, "shop:v2"), memory.backend_for(world), observers=[watch]):
-            await asyncio.sleep(100)
-            assert not watch.ended.done()
-            assert "cannot observe router service: " in watch.ending.reason
-            world.mend()
-            assert await watch.ended is Exit.PAUSED
+        command = session(world, Goal(Until.HEALTHY))
+        running = asyncio.create_task(command.reconcile(rollout(MANUAL, "shop:v2")))
+        await asyncio.sleep(100)
+        assert not running.done()
+        assert "cannot observe router service: " in command.ending.reason
+        world.mend()
+        await running
+        assert command.ending.code is Exit.PAUSED
 
     run(main())
 
@@ -211,6 +216,7 @@ class Handle:
     parting: Callable[[], Awaitable[object]] | None = None
     held_by: int | None = None
     name: str = "shop"
+    hooks: Hooks | None = None
 
     async def driver(self) -> int | None:
         """Who holds the lock."""
@@ -219,7 +225,7 @@ class Handle:
     @asynccontextmanager
     async def connect_as_driver(self, wanted: Rollout) -> AsyncGenerator[Backend]:
         """The backend; the lock is held for as long as the block lasts."""
-        yield memory.backend_for(self.world)
+        yield memory.backend_for(self.world, hooks=self.hooks)
         parting, self.parting = self.parting, None
         if parting is not None:
             await parting()
@@ -231,6 +237,10 @@ class Handle:
     async def is_being_deleted(self) -> bool:
         """Nobody deletes it."""
         return False
+
+    def watched_paths(self) -> tuple[()]:
+        """It has no files."""
+        return ()
 
     async def stored(self) -> Stored:
         """What is declared and recorded."""
@@ -282,8 +292,10 @@ def test_a_moved_service_asks_for_another_connection() -> None:
     async def main() -> Exit | None:
         first = rollout(AUTOMATIC)
         world = memory.World(first)
-        watch = ProgressObserver(Screen(), None, evolve(first, strategy=evolve(AUTOMATIC, preview_service="elsewhere")))
-        async with Engine(first, memory.backend_for(world), observers=[watch]):
-            return await watch.ended
+        await Engine(first, memory.backend_for(world)).apply(first)
+        command = session(world, None)
+        async with asyncio.timeout(60):
+            await command.reconcile(evolve(first, strategy=evolve(AUTOMATIC, preview_service="elsewhere")))
+        return command.ending.code
 
     assert run(main()) is None

@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Awaitable, Callable
+from contextlib import nullcontext
 from pathlib import Path
 
 import pytest
@@ -341,3 +342,16 @@ def test_an_aborted_revision_is_not_called_old(machine: Machine) -> None:
     text = play(main(), machine).text
     assert "\nAborted revision 2 (" in text
     assert "Old revision" not in text
+
+
+@pytest.mark.parametrize("is_served", [False, True])
+@pytest.mark.parametrize("timeout", ["10", "10.2"])
+def test_a_timeout_before_the_scale_down_is_code_5_with_or_without_a_supervisor(
+    machine: Machine, timeout: str, is_served: bool
+) -> None:
+    async def main() -> Exit:
+        await machine("run", "-f", machine.write())
+        async with machine.served() if is_served else nullcontext():
+            return (await machine("run", "-f", machine.write(image="shop:v2"), "--timeout", timeout)).code
+
+    assert play(main(), machine) is Exit.TIMED_OUT

@@ -11,7 +11,7 @@ from bluegreen.controller.observability.rollout_events import RolloutTracker
 from bluegreen.controller.status.record_condition import condition_of, needs_write
 from bluegreen.core.notes import DUE_HOOKS, NEEDED_VERSIONS, as_note, read_note
 from bluegreen.core.notes.retirement import unfit_reason
-from bluegreen.deployment.controlled.follow import Follower
+from bluegreen.deployment.controlled.follow import until_goal
 from bluegreen.deployment.progress import LoggedProgress
 from bluegreen.engine.events import Saved
 from bluegreen.engine.job.end_condition import Goal, Until
@@ -79,5 +79,7 @@ async def test_a_command_waits_for_the_controllers_hook_only_with_until_retired(
 
     with StopSignal(None, ()) as stop:
         stop.receive(Exit.TIMED_OUT)
-        follower = Follower(SimpleNamespace(declared=read_spec), seen(play), LoggedProgress(), stop)
-        assert (await follower.until_goal(Goal(until))).code is code
+        ending, _ = await until_goal(
+            SimpleNamespace(declared=read_spec), seen(play), Goal(until), LoggedProgress(), stop
+        )
+        assert ending.code is code

@@ -18,12 +18,12 @@ from bluegreen.controller.status.parser import format_time
 from bluegreen.controller.status.record_condition import condition_of, record_in
 from bluegreen.core import commands
 from bluegreen.core.record import Paused, PauseReason
-from bluegreen.deployment.commands import OperatorCommand
 from bluegreen.deployment.controlled import send
 from bluegreen.deployment.controlled.follow import ending_of, status_lines
 from bluegreen.deployment.controlled.receipt import RequestReceipt
 from bluegreen.deployment.controlled.rollout_object import RolloutObject
 from bluegreen.deployment.controlled.send import _leave_request
+from bluegreen.deployment.operator_command import OperatorCommand
 from bluegreen.engine.job.end_condition import Goal, Until
 from bluegreen.engine.job.exit_code import Exit
 from bluegreen.errors import BackendError, IllegalCommand

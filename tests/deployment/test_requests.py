@@ -11,10 +11,9 @@ from bluegreen.backends.kubernetes.client.kinds import OWN_ROLLOUT, ROLLOUT
 from bluegreen.cli.lookup import _kubectl_advice
 from bluegreen.core.record import Waiver
 from bluegreen.core.stored_text import FIRST_DEPLOYMENT
-from bluegreen.deployment.commands import OperatorCommand
 from bluegreen.deployment.controlled import send
 from bluegreen.deployment.controlled.rollout_object import RolloutObject
-from bluegreen.deployment.run import user
+from bluegreen.deployment.operator_command import OperatorCommand, user
 from bluegreen.deployment.stores.cluster import ControlledRollout
 from bluegreen.testing import virtual_time
 from tests.controller.objects import declared, status_now

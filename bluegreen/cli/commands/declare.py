@@ -18,7 +18,7 @@ from bluegreen.core import commands
 from bluegreen.core.decide.traffic import router_names
 from bluegreen.core.notes.retirement import unfit_reason
 from bluegreen.core.spec import RevisionId
-from bluegreen.deployment.run import user
+from bluegreen.deployment.operator_command import user
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.engine import Engine
 from bluegreen.engine.job.end_condition import Goal, Until

@@ -5,7 +5,6 @@ Scripts call these commands repeatedly, so they import `render`, and with it ric
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Mapping, Sequence
 
 import click
@@ -24,8 +23,10 @@ from bluegreen.core.spec import JSON
 from bluegreen.core.stored_text import APPROVAL_GATE_PREFIX, WINDOW_GATE
 from bluegreen.deployment.observe import RolloutReader, read_state
 from bluegreen.deployment.stores.base import RolloutHandle
+from bluegreen.engine.follow import Countdown, PolledSource, follow
 from bluegreen.engine.job.end_condition import status_ending
 from bluegreen.engine.job.signals import StopSignal
+from bluegreen.engine.job.state import RolloutState
 from bluegreen.errors import BluegreenError
 from bluegreen.views.availability import has_unknown_replicas, live_revision, outage
 from bluegreen.views.history import history_rows, history_table
@@ -33,9 +34,8 @@ from bluegreen.views.rollout import RolloutView
 from bluegreen.views.text import one_line
 
 name_argument = click.argument("name", required=False)
-WATCH_S = 0.5
-UNSUPERVISED_S = 1.0
-"""Without a supervisor, `status` gives up `settleSeconds` plus this many seconds after its first observation."""
+UNSUPERVISED_S = 0.5
+"""Without a supervisor, `status` reads once more after `settleSeconds` plus this many seconds, and then gives up."""
 _ROLLOUT_KINDS = ("rollout", "rollouts", "ro")
 """The words that Argo Rollouts' kubectl plugin accepts between `get` and the name."""
 
@@ -83,17 +83,19 @@ async def get(
 async def _watch(handle: RolloutHandle, screen: Screen) -> Exit:
     rollout = await handle.declared()
     shown: RolloutView | None = None
+
+    async def show(state: RolloutState) -> None:
+        nonlocal shown
+        view = state.view()
+        if screen.output is OutputFormat.TEXT:
+            screen.show(view)
+        elif shown is None or evolve(view, at=shown.at) != shown:
+            shown = view
+            screen.data_line(view.data())
+
     with StopSignal() as stop, screen:
         async with handle.connect(rollout) as backend:
-            reader = RolloutReader(handle, rollout, backend)
-            while stop.received is None:
-                view = (await reader.read()).view()
-                if screen.output is OutputFormat.TEXT:
-                    screen.show(view)
-                elif shown is None or evolve(view, at=shown.at) != shown:
-                    shown = view
-                    screen.data_line(view.data())
-                await stop.sleep(WATCH_S)
+            await follow(PolledSource(RolloutReader(handle, rollout, backend).read), show, stop)
     return stop.received or Exit.OK
 
 
@@ -207,27 +209,10 @@ async def status(common: CommonOptions, screen: Screen, name: str | None, timeou
         from bluegreen.cli.release.controlled import report_status  # slow to import
 
         return await report_status(common, screen, handle, timeout_s)
-    rollout = await handle.declared()
-    quiet = Screen(common.output)
-    with StopSignal(timeout_s) as stop:
-        async with handle.connect(rollout) as backend:
-            reader = RolloutReader(handle, rollout, backend)
-            clock = asyncio.get_running_loop().time
-            unsupervised_since_s: float | None = None
-            while True:
-                began_s = clock()
-                state = await reader.read()
-                ending = status_ending(state)
-                driver = state.driver
-                if driver is not None or unsupervised_since_s is None:
-                    unsupervised_since_s = clock()
-                limit_s = state.observation.rollout.policy.settle_seconds + UNSUPERVISED_S
-                if ending.code is not None or began_s - unsupervised_since_s > limit_s or stop.received is not None:
-                    break
-                await stop.sleep(WATCH_S)
-    view = state.view(decided=ending.code is not None)
-    code = ending.code if ending.code is not None else stop.received or Exit.TIMED_OUT
-    quiet.summary(view)
+    state, code = await _wait_for_result(handle, timeout_s)
+    driver = state.driver
+    view = state.view(decided=status_ending(state).code is not None)
+    Screen(common.output).summary(view)
     if code is Exit.PAUSED or view.gate == WINDOW_GATE:
         print_how_to_continue(common, screen, handle.name, view)
     if record := state.observation.stored.record:
@@ -238,6 +223,32 @@ async def status(common: CommonOptions, screen: Screen, name: str | None, timeou
         notice = f"No supervisor process is running, so the rollout cannot make progress. Start one with {serve}"
         screen.echo(copy_notice(common, handle) or notice)
     return code
+
+
+async def _wait_for_result(handle: RolloutHandle, timeout_s: float | None) -> tuple[RolloutState, Exit]:
+    """Return the last observation and the exit code of `status`. There is always one observation, however slow."""
+    rollout = await handle.declared()
+    with StopSignal(timeout_s) as stop:
+        async with handle.connect(rollout) as backend:
+            reader = RolloutReader(handle, rollout, backend)
+            first = await reader.read()
+            unsupervised = Countdown(first.observation.rollout.policy.settle_seconds + UNSUPERVISED_S)
+            is_last = False
+
+            async def judge(state: RolloutState) -> Exit | None:
+                nonlocal is_last
+                if (code := status_ending(state).code) is not None:
+                    return code
+                if state.driver is not None:
+                    unsupervised.restart()
+                elif is_last:
+                    return Exit.TIMED_OUT
+                is_last = unsupervised.is_over  # only a read that begins after the limit shows a settled router
+                return None
+
+            source = PolledSource(reader.read, first)
+            code = await follow(source, judge, stop)
+    return source.last or first, code if code is not None else stop.received or Exit.TIMED_OUT
 
 
 @click.command("history")

@@ -18,9 +18,9 @@ from bluegreen.cli.release.release_command import current_revision, record_of, r
 from bluegreen.core import commands
 from bluegreen.core.notes.retirement import GATE_PREFIX, failed_hook
 from bluegreen.core.spec import RevisionId
-from bluegreen.deployment.commands import OperatorCommand, send_command
+from bluegreen.deployment.commands import send_command
 from bluegreen.deployment.observe import read_state
-from bluegreen.deployment.run import user
+from bluegreen.deployment.operator_command import OperatorCommand, user
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.engine import Engine
 from bluegreen.engine.job.end_condition import Goal, Until

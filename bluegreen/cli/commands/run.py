@@ -22,7 +22,7 @@ from bluegreen.cli.release.report_files import ReportFiles
 from bluegreen.cli.release.start import release
 from bluegreen.deployment.follow import run_or_follow
 from bluegreen.deployment.manifest import only_rollout, read_manifest, select_rollouts, show_warnings, with_image
-from bluegreen.deployment.run import user
+from bluegreen.deployment.operator_command import user
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.engine.job.end_condition import Until
 from bluegreen.engine.job.job import ROLLBACK_TIMEOUT_S, JobOptions

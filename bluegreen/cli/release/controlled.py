@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from contextlib import suppress
+from functools import partial
 
 from attrs import evolve
 
@@ -20,12 +21,14 @@ from bluegreen.core.record import Healthy, Paused, PauseReason, Promoting
 from bluegreen.core.spec import RevisionId
 from bluegreen.core.standing import GIVEN_UP, standing_of
 from bluegreen.core.stored_text import WINDOW_GATE
-from bluegreen.deployment.commands import OperatorCommand, send_command
-from bluegreen.deployment.controlled.follow import Follower, status_lines
+from bluegreen.deployment.commands import send_command
+from bluegreen.deployment.controlled.follow import status_lines, until_goal, until_recorded
 from bluegreen.deployment.controlled.receipt import ApprovalReceipt
 from bluegreen.deployment.controlled.rollout_object import RolloutObject
 from bluegreen.deployment.observe import read_state
+from bluegreen.deployment.operator_command import OperatorCommand
 from bluegreen.deployment.stores.base import RolloutHandle
+from bluegreen.engine.follow import Countdown, PolledSource, follow
 from bluegreen.engine.job.end_condition import Ending, Goal
 from bluegreen.engine.job.signals import StopSignal
 from bluegreen.errors import BluegreenError, IllegalCommand
@@ -36,12 +39,11 @@ async def released_revision(handle: RolloutHandle, goal: Goal) -> RevisionId:
 
     Raises `IllegalCommand` if it still has not, except for the abort of an unfinished release, which is always safe.
     """
-    clock = asyncio.get_running_loop().time
-    deadline_s = clock() + BEGIN_S
-    while True:
-        current = await RolloutObject.read(handle)
+    begin = Countdown(BEGIN_S)
+
+    async def judge(current: RolloutObject) -> RevisionId | None:
         revision = current.record.current
-        is_late = clock() > deadline_s
+        is_late = begin.is_over
         is_safe = is_late and goal.rollback and not isinstance(current.record.phase, Healthy)
         if revision and (current.is_template_recorded or is_safe):
             return revision
@@ -51,7 +53,9 @@ async def released_revision(handle: RolloutHandle, goal: Goal) -> RevisionId:
                 f"the controller has not acted on the latest spec of {handle.name}: check that the controller is "
                 f"running{known if revision else ''}"
             )
-        await asyncio.sleep(0.1)
+        return None
+
+    return await follow(PolledSource(partial(RolloutObject.read, handle), interval_s=0.1), judge)
 
 
 async def request_and_follow(
@@ -77,22 +81,22 @@ async def request_and_follow(
     elif not receipt.no_effect:
         screen.echo(f"Sent the {order.name} request for revision {order.revision}.")
     with StopSignal(timeout_s) as stop:
-        follower = Follower(handle, await RolloutObject.read(handle), screen, stop)
-        if unrecorded := await follower.until_recorded(receipt):
-            screen.echo(unrecorded.reason)
-            await _print_data(screen, handle, follower.last)
-            return unrecorded.code or Exit.OK
-        ending = await follower.until_goal(goal)
-    return await _conclude(common, screen, handle, follower.last, ending)
+        ending, current = await until_recorded(handle, await RolloutObject.read(handle), receipt, screen, stop)
+        if ending.reason:
+            screen.echo(ending.reason)
+        if ending.code:
+            await _print_data(screen, handle, current)
+            return ending.code
+        ending, current = await until_goal(handle, current, goal, screen, stop)
+    return await _conclude(common, screen, handle, current, ending)
 
 
 async def report_status(common: CommonOptions, screen: Screen, handle: RolloutHandle, timeout_s: float | None) -> Exit:
     """Wait for the result of the release, print it, and return its exit code."""
     with StopSignal(timeout_s) as stop:
-        follower = Follower(handle, await RolloutObject.read(handle), screen, stop)
-        ending = await follower.until_goal(Goal(), quiet=True)
-    screen.echo("\n".join(status_lines(follower.last)))
-    return await _conclude(common, screen, handle, follower.last, ending)
+        ending, current = await until_goal(handle, await RolloutObject.read(handle), Goal(), None, stop)
+    screen.echo("\n".join(status_lines(current)))
+    return await _conclude(common, screen, handle, current, ending)
 
 
 async def print_run_hints(common: CommonOptions, screen: Screen, name: str) -> None:

@@ -14,9 +14,9 @@ from bluegreen.core.history import WHY_MAX
 from bluegreen.core.record import RECOVERING, Degraded, Healthy, Promoting, Record
 from bluegreen.core.spec import ApprovalRule, Rollout
 from bluegreen.core.stored_text import AFTER_GATE_PREFIX, APPROVAL_GATE_PREFIX, WINDOW_GATE
-from bluegreen.deployment.commands import OperatorCommand
 from bluegreen.deployment.controlled.receipt import ApprovalReceipt
 from bluegreen.deployment.controlled.rollout_object import RolloutObject, server_message
+from bluegreen.deployment.operator_command import OperatorCommand
 from bluegreen.engine.validation import must_be_in_attempt
 from bluegreen.errors import IllegalCommand, PermanentBackendError
 

@@ -2,20 +2,21 @@
 
 from __future__ import annotations
 
-import asyncio
+from collections.abc import Awaitable, Callable
 from functools import partial
 from typing import Final
 
 from bluegreen.backends.kubernetes.rollout_client import INVALID_SPEC, conditions_by_type
 from bluegreen.core import stored_text
 from bluegreen.core.notes.retirement import has_pending_hooks, is_hook_running, scheduled
-from bluegreen.core.record import Degraded, Healthy, Paused, Promoting
+from bluegreen.core.record import Degraded, Healthy, Paused, Promoting, Record
 from bluegreen.core.standing import FAILED, Serving, Standing, standing_of
 from bluegreen.deployment import hand_over
 from bluegreen.deployment.controlled.receipt import Receipt
 from bluegreen.deployment.controlled.rollout_object import NotManaged, RolloutObject
 from bluegreen.deployment.progress import ProgressOutput
 from bluegreen.deployment.stores.base import NoSuchRollout, RolloutHandle
+from bluegreen.engine.follow import Countdown, PolledSource, follow
 from bluegreen.engine.job.end_condition import NOT_DONE, Ending, Goal, Until, exit_code_of, runs_abort_hooks
 from bluegreen.engine.job.exit_code import Exit
 from bluegreen.engine.job.job import with_retries
@@ -26,84 +27,84 @@ NOTICE_S: Final = 5.0
 """Seconds after which a command reports that no controller has recorded its request."""
 
 
-class Follower:
-    """Waits for the controller of one Rollout object, and prints its progress. `last` is the latest version read."""
+async def until_recorded(
+    handle: RolloutHandle, first: RolloutObject, receipt: Receipt, progress: ProgressOutput, stop: StopSignal
+) -> tuple[Ending, RolloutObject]:
+    """Wait until the controller has recorded a command. Return the ending of that wait, and the last version read.
 
-    def __init__(self, handle: RolloutHandle, last: RolloutObject, progress: ProgressOutput, stop: StopSignal) -> None:
-        self.last = last
-        self._handle = handle
-        self._progress = progress
-        self._stop = stop
-        self._shown: list[str] = []
+    The code is 0 if the command was recorded. Raises `IllegalCommand` if the controller ignored the command.
+    """
+    answer = Countdown(hand_over.ANSWER_S)
+    notice: Countdown | None = Countdown(NOTICE_S)
 
-    async def until_recorded(self, receipt: Receipt) -> Ending | None:
-        """Wait until the controller has recorded a command. Return how the command ends if that does not happen.
-
-        Raises `IllegalCommand` if the controller ignored the command.
-        """
-        clock = asyncio.get_running_loop().time
-        began_s = clock()
-        has_warned = False
-        while (confirmation := await with_retries(partial(receipt.confirmation, self.last))) is None:
-            notice = receipt.delay_notice(self.last)
-            if self._stop.received or clock() > began_s + hand_over.ANSWER_S:
-                return Ending(self._stop.received or Exit.TIMED_OUT, notice)
-            if not has_warned and clock() > began_s + NOTICE_S:
-                has_warned = True
-                self._progress.echo(f"Waiting. {notice}")
-            if ending := await self._read_again():
-                return ending
-        if confirmation:
-            self._progress.echo(confirmation)
+    async def judge(current: RolloutObject) -> Ending | None:
+        nonlocal notice
+        if (confirmation := await with_retries(partial(receipt.confirmation, current))) is not None:
+            return Ending(Exit.OK, confirmation)
+        if answer.is_over:
+            return Ending(stop.received or Exit.TIMED_OUT, receipt.delay_notice(current))
+        if notice and notice.is_over:
+            notice = None
+            progress.echo(f"Waiting. {receipt.delay_notice(current)}")
         return None
 
-    async def until_goal(self, goal: Goal, *, quiet: bool = False) -> Ending:
-        """Wait until the release reaches `goal`, or the command is stopped. With `quiet`, print nothing."""
-        clock = asyncio.get_running_loop().time
-        seen_s = clock()
-        while True:
-            lines = [] if quiet else status_lines(self.last)
-            for line in lines:
-                if line not in self._shown:
-                    self._progress.echo(line)
-            self._shown = lines
-            ending = ending_of(goal, self.last)
-            if ending.code is not None and not (ending.code is Exit.OK and await self._awaits_hooks(goal)):
-                return ending
-            if self._stop.received:
-                has_failed = isinstance(self.last.record.phase, Degraded) and self._stop.received is Exit.TIMED_OUT
-                return Ending(Exit.DEGRADED if has_failed else self._stop.received, "The controller continues.")
-            seen_s = clock() if self.last.status.seen or goal.rollback or is_hook_running(self.last.record) else seen_s
-            if clock() > seen_s + hand_over.ANSWER_S:
-                return Ending(Exit.TIMED_OUT, f"No controller has observed Rollout {self._handle.name}. Start it.")
-            if deleted := await self._read_again():
-                return deleted
+    ending, last = await _follow_object(handle, first, judge, stop)
+    return ending or Ending(stop.received, receipt.delay_notice(last)), last
 
-    async def _awaits_hooks(self, goal: Goal) -> bool:
-        """Return True if `goal` includes an `afterRetirement` hook that is running, or will run."""
-        record = self.last.record
-        if goal.until is not Until.RETIRED or goal.rollback or not scheduled(record):
-            return False
-        if any(old.delay_s is None for old in record.retained):  # that revision is never scaled down
-            return False
-        try:
-            return has_pending_hooks(await self._handle.declared(), record)
-        except BluegreenError:  # for example, the user may not read the policy
-            return is_hook_running(record)
 
-    async def _read_again(self) -> Ending | None:
-        """Sleep, and update `last` unless the command is stopped. Return an ending if there is nothing to follow."""
-        if await self._stop.sleep(hand_over.FOLLOW_S):
-            return None
-        reading = asyncio.create_task(with_retries(partial(RolloutObject.read, self._handle)))
-        try:
-            await self._stop.or_(reading)
-            self.last = reading.result() if reading.done() else self.last
-        except (NoSuchRollout, NotManaged) as error:
-            return Ending(Exit.DEGRADED, str(error))
-        finally:
-            reading.cancel()
+async def until_goal(
+    handle: RolloutHandle, first: RolloutObject, goal: Goal, progress: ProgressOutput | None, stop: StopSignal
+) -> tuple[Ending, RolloutObject]:
+    """Wait until the release reaches `goal`, or the command is stopped. Return the ending and the last version read."""
+    answer = Countdown(hand_over.ANSWER_S)
+    shown: list[str] = []
+
+    async def judge(current: RolloutObject) -> Ending | None:
+        lines = status_lines(current)
+        for line in lines:
+            if progress is not None and line not in shown:
+                progress.echo(line)
+        shown[:] = lines
+        ending = ending_of(goal, current)
+        if ending.code is not None and not (
+            ending.code is Exit.OK and await _awaits_hooks(handle, goal, current.record)
+        ):
+            return ending
+        if current.status.seen or goal.rollback or is_hook_running(current.record):
+            answer.restart()
+        if answer.is_over:
+            return Ending(Exit.TIMED_OUT, f"No controller has observed Rollout {handle.name}. Start it.")
         return None
+
+    ending, last = await _follow_object(handle, first, judge, stop)
+    has_failed = isinstance(last.record.phase, Degraded) and stop.received is Exit.TIMED_OUT
+    return ending or Ending(Exit.DEGRADED if has_failed else stop.received, "The controller continues."), last
+
+
+async def _follow_object(
+    handle: RolloutHandle,
+    first: RolloutObject,
+    judge: Callable[[RolloutObject], Awaitable[Ending | None]],
+    stop: StopSignal,
+) -> tuple[Ending | None, RolloutObject]:
+    source = PolledSource(partial(with_retries, partial(RolloutObject.read, handle)), first)
+    try:
+        ending = await follow(source, judge, stop)
+    except (NoSuchRollout, NotManaged) as error:
+        ending = Ending(Exit.DEGRADED, str(error))
+    return ending, source.last or first
+
+
+async def _awaits_hooks(handle: RolloutHandle, goal: Goal, record: Record) -> bool:
+    """Return True if `goal` includes an `afterRetirement` hook that is running, or will run."""
+    if goal.until is not Until.RETIRED or goal.rollback or not scheduled(record):
+        return False
+    if any(old.delay_s is None for old in record.retained):  # that revision is never scaled down
+        return False
+    try:
+        return has_pending_hooks(await handle.declared(), record)
+    except BluegreenError:  # for example, the user may not read the policy
+        return is_hook_running(record)
 
 
 def status_lines(current: RolloutObject) -> list[str]:

@@ -18,11 +18,10 @@ from bluegreen.core.history import WHY_MAX
 from bluegreen.core.record import Record
 from bluegreen.core.spec import Rollout
 from bluegreen.core.stored_text import FIRST_DEPLOYMENT
-from bluegreen.deployment.commands import OperatorCommand, cannot_reject
 from bluegreen.deployment.controlled.approval import create_approval, kubernetes_user, rule_for
 from bluegreen.deployment.controlled.receipt import Receipt, RequestReceipt
 from bluegreen.deployment.controlled.rollout_object import RolloutObject, server_message
-from bluegreen.deployment.run import user
+from bluegreen.deployment.operator_command import OperatorCommand, cannot_reject, user
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.errors import BluegreenError, Conflict, PermanentBackendError, SpecError
 

@@ -91,6 +91,10 @@ class Ending:
     code: Exit | None
     reason: str = ""
 
+    def if_final(self) -> Ending | None:
+        """Return this ending if the command can exit, and otherwise None, as `follow` expects."""
+        return self if self.code is not None else None
+
 
 NOT_DONE = Ending(None)
 

@@ -195,7 +195,7 @@ class ReleaseJob:
         self.evidence.state = None
         try:
             async with asyncio.timeout(LAST_READ_S), self._connect() as engine:
-                state = RolloutState(await engine._driver.reader.observe(), self._clock.now(), None, None)
+                state = RolloutState(await driver_of(engine).reader.observe(), self._clock.now(), None, None)
             self.evidence.note(state, self._clock.now())
         except RolloutGone:
             self.evidence.deleted = self.evidence.applied

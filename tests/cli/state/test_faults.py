@@ -13,7 +13,7 @@ import pytest
 from bluegreen.backends import local
 from bluegreen.backends.local.state import access, database, inventory
 from bluegreen.cli.commands import run
-from bluegreen.deployment.follow import ProgressObserver
+from bluegreen.deployment.follow import SupervisorSource
 from bluegreen.deployment.stores.local import LocalRollout
 from bluegreen.engine.events import Failed
 from bluegreen.engine.job.signals import StopSignal
@@ -63,9 +63,11 @@ async def test_an_unexpected_sql_error_ends_the_command_and_is_not_damage(tmp_pa
         connection.execute(sql)
     assert not isinstance(raised.value, RecordDamaged)
     screen = Mock()
-    observer = ProgressObserver(screen, None, Mock())
+    observer = SupervisorSource(Mock(), Mock(), screen, is_endless=True)
     observer(Failed("observe, decide and save", raised.value, 1.0))
-    assert observer.ended.exception() is raised.value
+    with pytest.raises(RecordError) as ended:
+        await observer.read()
+    assert ended.value is raised.value
     screen.failure.assert_called_once_with(f"error: {raised.value}")
 
 

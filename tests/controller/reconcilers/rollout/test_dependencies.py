@@ -13,8 +13,8 @@ from bluegreen.controller.controller import Controller
 from bluegreen.controller.observability.rollout_events import RolloutTracker
 from bluegreen.controller.status.command_requests import CommandRequest
 from bluegreen.controller.status.record_condition import record_in
-from bluegreen.deployment.commands import OperatorCommand
 from bluegreen.deployment.controlled.approval import rule_for
+from bluegreen.deployment.operator_command import OperatorCommand
 from bluegreen.engine.clock import Clock
 from bluegreen.testing import virtual_time
 from tests.controller.simulated.api import SimulatedApi
