@@ -16,11 +16,11 @@ from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.next_steps import continuation_hints, retry_hint
 from bluegreen.cli.release.release_command import BEGIN_S
 from bluegreen.cli.release.retirement_notices import failure_notices
-from bluegreen.core.notes.retirement import GATE_PREFIX
+from bluegreen.core.gate_names import WINDOW_GATE
 from bluegreen.core.record import Healthy, Paused, PauseReason, Promoting
+from bluegreen.core.retirement import GATE_PREFIX
 from bluegreen.core.spec import RevisionId
 from bluegreen.core.standing import GIVEN_UP, standing_of
-from bluegreen.core.stored_text import WINDOW_GATE
 from bluegreen.deployment.commands import send_command
 from bluegreen.deployment.controlled.follow import status_lines, until_goal, until_recorded
 from bluegreen.deployment.controlled.receipt import ApprovalReceipt

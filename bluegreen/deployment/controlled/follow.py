@@ -8,8 +8,8 @@ from typing import Final
 
 from bluegreen.backends.kubernetes.rollout_client import INVALID_SPEC, conditions_by_type
 from bluegreen.core import stored_text
-from bluegreen.core.notes.retirement import has_pending_hooks, is_hook_running, scheduled
 from bluegreen.core.record import Degraded, Healthy, Paused, Promoting, Record
+from bluegreen.core.retirement import has_pending_hooks, is_hook_running, scheduled
 from bluegreen.core.standing import FAILED, Serving, Standing, standing_of
 from bluegreen.deployment import hand_over
 from bluegreen.deployment.controlled.receipt import Receipt
