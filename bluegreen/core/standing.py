@@ -11,7 +11,7 @@ from typing import Final
 
 from attrs import frozen
 
-from bluegreen.core.record import RECOVERING, Degraded, Healthy, Paused, Promoting, Reason, Record
+from bluegreen.core.record import Degraded, Healthy, Paused, Promoting, Record, has_failed, is_frozen
 from bluegreen.core.snapshot import Observed, Snapshot
 from bluegreen.core.spec import RevisionId
 
@@ -81,7 +81,7 @@ def standing_of(record: Record, serving: Serving | None = None) -> Standing:
     serving = serving or Serving()
     phase = record.phase
     if isinstance(phase, Degraded):
-        return _after_failure(record, phase, serving)
+        return _after_failure(record, serving)
     if isinstance(phase, Healthy):
         return _after_completion(phase, serving)
     # A paused attempt needs no replicas to stay paused, and a record without a revision has no attempt yet.
@@ -96,12 +96,12 @@ def standing_of(record: Record, serving: Serving | None = None) -> Standing:
     return Standing.APPROVED if record.approved(phase.gate) else Standing.WAITING
 
 
-def _after_failure(record: Record, phase: Degraded, serving: Serving) -> Standing:
+def _after_failure(record: Record, serving: Serving) -> Standing:
     if record.request is not None:
         return Standing.RETRYING
-    if phase.reason in RECOVERING:
+    if not has_failed(record):
         return Standing.STALLED
-    if phase.reason is Reason.FROZEN:
+    if is_frozen(record):
         return Standing.FROZEN
     if record.stable is None:
         return Standing.ABANDONED
@@ -114,11 +114,6 @@ def _after_completion(phase: Healthy, serving: Serving) -> Standing:
     if serving.has_unread_parts:
         return Standing.UNOBSERVED
     return Standing.RELEASED if serving.live == phase.revision else Standing.UNCONFIRMED
-
-
-def is_switching(record: Record) -> bool:
-    """Return True if a traffic switch that was requested may still take effect."""
-    return any(write.object.startswith("layer:") for write in record.outstanding)
 
 
 def confirmed_live(snapshot: Snapshot) -> RevisionId | None:

@@ -35,7 +35,7 @@ from bluegreen.codec import load_record
 from bluegreen.controller.status.parser import status_in
 from bluegreen.controller.status.record_condition import record_in
 from bluegreen.core.gate_names import APPROVAL_GATE_PREFIX, WINDOW_GATE
-from bluegreen.core.record import Degraded, Promoting, Reason, Record
+from bluegreen.core.record import Promoting, Record, is_frozen
 from bluegreen.dashboard.buttons import Button
 from bluegreen.dashboard.rows import RolloutRow, RowGroup, row_of_record, unreadable_row
 from bluegreen.dashboard.source import READ_TIMEOUT_S, RolloutListing, RolloutSource, hold_lines
@@ -240,7 +240,7 @@ def _with_revisions(item: _WatchedRollout, revisions: Mapping[str, _WatchedRevis
     shortage = f"the stable revision has {stable.available} of {plural(stable.replicas, 'replica')} available"
     if row.group is RowGroup.HEALTHY and stable.available:
         return row.observed_as("Progressing", shortage)
-    return row if stable.available else row.down("; ".join(filter(None, (shortage, row.message))))
+    return row if stable.available else row.down(shortage, row.brief or row.message)
 
 
 def _of_rollout_object(body: Object) -> _WatchedRollout:
@@ -282,8 +282,7 @@ def _of_configmap(body: Object) -> _WatchedRollout:
 
 def _serving(record: Record) -> str:
     """Return the stable revision if it should have all live traffic, or else an empty string."""
-    phase = record.phase
-    has_moved = isinstance(phase, Promoting) or (isinstance(phase, Degraded) and phase.reason is Reason.FROZEN)
+    has_moved = isinstance(record.phase, Promoting) or is_frozen(record)
     return "" if has_moved else record.stable or ""
 
 

@@ -95,7 +95,7 @@ class Overview:
             add_time(status, row.since).set("class", "sub")
         detail = add(item, "div", css="detail")
         add(detail, "span", " → ".join(row.images), "images")
-        message = sentence(cleaned(row.message.partition("\n")[0].partition(". Use ")[0], _MESSAGE_MAX))  # no advice
+        message = sentence(cleaned((row.brief or row.message).partition("\n")[0], _MESSAGE_MAX))
         if message:
             set_prose(add(detail, "span", css="sub message"), message)
         if row.lacks_supervisor:

@@ -137,15 +137,14 @@ class RolloutPage:
             add_buttons(card, row, row.buttons, self._base)
         if traffic:
             add(card, "p", traffic, "traffic")
-        # The advice for an inconclusive analysis names commands, for which this page has buttons with other names.
-        add_message(card, sentence(row.message.partition(". Use promote to measure again")[0]))
+        add_message(card, sentence(row.message))
         if view is not None:
-            self._add_details(card, view)
+            self._add_details(card, view, row)
         return Fragment(card)
 
-    def _add_details(self, card: Element, view: RolloutView) -> None:
+    def _add_details(self, card: Element, view: RolloutView, row: RolloutRow) -> None:
         # For other waits, such as an analysis, `until` is only the time of the next check.
-        has_end = view.reason == PauseReason.CLOCK or "; the window opens " in view.message
+        has_end = view.reason == PauseReason.CLOCK or row.window_opens
         if has_end and view.until is not None and view.until > view.at:
             add_time(add(card, "p", "This wait ends ", "why until"), view.until)
         if view.paused:

@@ -11,7 +11,7 @@ from attrs import evolve, frozen
 
 from bluegreen.core.gate_names import AFTER_GATE_PREFIX, APPROVAL_GATE_PREFIX, WINDOW_GATE
 from bluegreen.core.gates import PROMOTION
-from bluegreen.core.record import Degraded, Paused, PauseReason, Promoting, Record
+from bluegreen.core.record import Degraded, Paused, PauseReason, Promoting, Record, Rollback
 from bluegreen.core.retirement import failed_hook
 from bluegreen.core.standing import AT_GATE, COMPLETED, FAILED, Standing, standing_of
 from bluegreen.dashboard.buttons import Button, buttons_for
@@ -55,15 +55,21 @@ class RolloutRow:
     lacks_supervisor: bool = False
     is_foreign: bool = False
     """True for a Rollout object that the bluegreen controller does not manage. It accepts no command."""
+    brief: str = ""
+    """What the overview shows in place of a `message` that ends with advice."""
+    window_opens: bool = False
+    """True if the release waits for a window with a known opening."""
 
     def observed_as(self, phase: str, message: str) -> RolloutRow:
         """Return the row with an observed phase in place of the recorded one."""
-        return evolve(self, group=_GROUPS.get(phase, RowGroup.PROGRESS), status=phase, message=message, since=None)
+        group = _GROUPS.get(phase, RowGroup.PROGRESS)
+        return evolve(self, group=group, status=phase, message=message, brief="", since=None)
 
-    def down(self, message: str) -> RolloutRow:
+    def down(self, outage: str, cause: str) -> RolloutRow:
         """Return the row of a rollout whose live traffic reaches no replica. A wait for a user keeps it at the top."""
         group = RowGroup.ACTION if self.group is RowGroup.ACTION else RowGroup.DEGRADED
-        return evolve(self, group=group, status="Down", message=message, since=None)
+        message = "; ".join(filter(None, (outage, cause)))
+        return evolve(self, group=group, status="Down", message=message, brief="", since=None)
 
 
 def row_of_record(namespace: str, name: str, record: Record | None, images: Mapping[str, str]) -> RolloutRow:
@@ -72,12 +78,13 @@ def row_of_record(namespace: str, name: str, record: Record | None, images: Mapp
         return RolloutRow(namespace, name, RowGroup.UNKNOWN, "Unknown", "no state has been saved for this rollout yet")
     phase = record.phase
     group, status = _status(record)
-    message = phase.message or (phase.why if isinstance(phase, Degraded) else "")
+    message = _inconclusive_text(record) or phase.message or (phase.why if isinstance(phase, Degraded) else "")
     revisions = dict.fromkeys(revision for revision in (record.stable, record.current) if revision)
     shown = tuple(images.get(revision) or revision for revision in revisions)
     revision = record.current or ""
-    return RolloutRow(
-        namespace, name, group, status, message, phase.since, revision, record.attempt, shown, buttons_for(record)
+    row = RolloutRow(namespace, name, group, status, message, phase.since, revision, record.attempt, shown)
+    return evolve(
+        row, buttons=buttons_for(record), brief=_failure_text(record), window_opens=record.findings.window_opens
     )
 
 
@@ -85,12 +92,13 @@ def row_of_view(view: RolloutView, record: Record | None) -> RolloutRow:
     """Return the row for a complete observation, which can be worse than the record."""
     images = {revision.id: " ".join(revision.images) for revision in view.revisions}
     row = row_of_record(view.namespace, view.name, record, images)
-    message = view.numbered(view.activity) or view.message_text()
-    row = evolve(row, message=message, buttons=buttons_for(record, view), lacks_supervisor=view.driver is None)
+    message = view.numbered(view.activity or (record and _inconclusive_text(record)) or "") or view.message_text()
+    row = evolve(row, message=message, brief=view.numbered(row.brief))
+    row = evolve(row, buttons=buttons_for(record, view), lacks_supervisor=view.driver is None)
     if view.driver is None and view.gate.startswith(AFTER_GATE_PREFIX):  # no process would notice that it passes
         row = evolve(row, group=RowGroup.ACTION)
     if notice := outage_notice(view):
-        return row.down("; ".join(filter(None, (notice.removeprefix("Down: "), view.cause))))
+        return row.down(notice.removeprefix("Down: "), view.cause)
     if record is not None and view.phase != type(record.phase).__name__:
         return row.observed_as(view.phase, row.message)
     return row
@@ -110,6 +118,26 @@ def error_message(error: Exception) -> str:
     if isinstance(error, OSError) and error.filename and error.strerror:
         return f"cannot use {error.filename}: {error.strerror}"
     return f"internal error ({type(error).__name__}); for a traceback, run bluegreen get with --debug"
+
+
+def _inconclusive_text(record: Record) -> str:
+    """Describe an inconclusive analysis, or return "". The phase's message names commands, which are buttons here."""
+    phase = record.phase
+    if not isinstance(phase, Paused | Promoting) or phase.reason is not PauseReason.INCONCLUSIVE:
+        return ""
+    run = next((memory.run for memory in record.gates if memory.gate == phase.gate), None)
+    return f"analysis inconclusive: {run.message}" if run else ""
+
+
+def _failure_text(record: Record) -> str:
+    """Return why the attempt has failed and whether it is rolled back, or "" if it has not failed."""
+    if not isinstance(record.phase, Degraded):
+        return ""
+    if record.findings.rollback is None:
+        return record.phase.why
+    if record.findings.rollback is Rollback.DONE:
+        return f"{record.phase.why}; all traffic is on revision {record.stable}"
+    return f"{record.phase.why}; the rollback has not finished"
 
 
 def _status(record: Record) -> tuple[RowGroup, str]:

@@ -23,6 +23,7 @@ from bluegreen.core.outages import (
 from bluegreen.core.record import Degraded, Healthy, Paused, Progressing, Promoting, Reason, Record
 from bluegreen.core.restrictions.dependencies import older_dependencies
 from bluegreen.core.snapshot import (
+    Everything,
     LayerSeen,
     Nothing,
     Observed,
@@ -215,6 +216,7 @@ def view_of(
     message = "; ".join(filter(None, (message, *unsaved)))
     layers = tuple(_layer(layer) for layer in snapshot.layers)
     routine = record is not None and not replica_shortfall(rollout, record, snapshot)
+    reason = phase.reason if isinstance(phase, Paused | Promoting | Degraded) else None
     is_outage = name == Degraded.__name__ and not isinstance(phase, Degraded)
     return RolloutView(
         name=rollout.name,
@@ -222,7 +224,7 @@ def view_of(
         at=now,
         driver=driver,
         phase=name,
-        reason=str(Reason.NOT_AVAILABLE if is_outage else getattr(phase, "reason", None) or ""),
+        reason=str(Reason.NOT_AVAILABLE if is_outage else reason or ""),
         gate=phase.gate if isinstance(phase, Paused | Promoting) else "",
         message=message,
         since=phase.since if phase else None,
@@ -328,7 +330,7 @@ def _target_text(shown: Shown) -> str:
         return shown
     if isinstance(shown, Nothing):
         return NO_TARGET
-    return _FOREIGN_PREFIX + description if (description := getattr(shown, "what", "")) else _ALL_REVISIONS
+    return _ALL_REVISIONS if isinstance(shown, Everything) else _FOREIGN_PREFIX + shown.what
 
 
 def _revisions(

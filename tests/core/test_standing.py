@@ -15,10 +15,9 @@ from bluegreen.core.record import (
     Reason,
     Record,
     Request,
-    Write,
 )
 from bluegreen.core.snapshot import NOTHING, Key, LayerSeen, Observed, RouterState, Snapshot, Unobserved
-from bluegreen.core.standing import Serving, Standing, confirmed_live, is_switching, standing_of
+from bluegreen.core.standing import Serving, Standing, confirmed_live, standing_of
 from tests.support.worlds import V1, V2
 
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
@@ -101,8 +100,3 @@ def router(active, converged=True):
 def test_a_revision_is_live_only_if_every_router_confirms_it(routers, live):
     layers = tuple(LayerSeen(str(index), seen) for index, seen in enumerate(routers))
     assert confirmed_live(Snapshot(Unobserved(NOW, "not needed"), layers, NOW)) == live
-
-
-@pytest.mark.parametrize(("target", "switching"), [("layer:edge", True), (f"revision:{V1}", False)])
-def test_only_a_pending_write_to_a_router_is_a_switch(target, switching):
-    assert is_switching(Record(HEALTHY, outstanding=(Write(target, "1"),))) is switching

@@ -15,8 +15,7 @@ from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.retirement_notices import hook_notices
 from bluegreen.core.gate_names import AFTER_GATE_PREFIX, APPROVAL_GATE_PREFIX, UNFIT_GATE, WINDOW_GATE
 from bluegreen.core.gates import PROMOTION
-from bluegreen.core.record import Degraded, PauseReason, Reason
-from bluegreen.core.stored_text import FIRST_DEPLOYMENT
+from bluegreen.core.record import Degraded, PauseReason, Reason, WaiverKind
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.engine.job.end_condition import Ending
 from bluegreen.errors import BluegreenError, driver_words
@@ -82,7 +81,7 @@ async def _print_hook_notices(
 
 
 def _print_skipped(screen: Screen, view: RolloutView) -> None:
-    if view.waived not in ("", FIRST_DEPLOYMENT) and screen.attempt not in (None, view.attempt):
+    if view.waived not in ("", WaiverKind.FIRST_DEPLOYMENT) and screen.attempt not in (None, view.attempt):
         why = view.waived.partition("; ")[0]  # The rest repeats that the gates are skipped.
         exception = ", except the window," if view.gate == WINDOW_GATE else ""
         screen.echo(f"Gates and hooks{exception} are skipped for {view.describe(view.current or '')}: {why}")

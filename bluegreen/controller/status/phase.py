@@ -9,7 +9,6 @@ from attrs import frozen
 
 from bluegreen.controller.status.client_requests import RequestFields
 from bluegreen.controller.status.replica_counts import ReplicaCounts
-from bluegreen.core import stored_text
 from bluegreen.core.actions import router_names
 from bluegreen.core.outages import lost_revision_text, with_unready_reasons
 from bluegreen.core.record import Degraded, Promoting, Reason, Record
@@ -95,8 +94,9 @@ def _detail(record: Record, snapshot: Snapshot | None) -> str:
     """
     phase = record.phase
     parts = [phase.message or (phase.why if isinstance(phase, Degraded) else "")]
-    ignored = (entry.why for entry in record.history[-1:] if entry.what == stored_text.IGNORED)
-    parts += [f"ignored status.{why}" for why in ignored if why.startswith("abort:")]
+    last = record.history[-1] if record.history else None
+    if last and last.request and last.request.command == "abort":
+        parts.append(f"ignored status.{last.why}")
     reads = (snapshot.workloads, *(layer.seen for layer in snapshot.layers)) if snapshot else ()
     parts += [read.error for read in reads if isinstance(read, Unobserved) and read.error not in parts[0]]
     detail = "; ".join(filter(None, parts))

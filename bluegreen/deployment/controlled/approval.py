@@ -12,7 +12,7 @@ from bluegreen.backends.kubernetes.client.kinds import ROLLOUT_APPROVAL, Kind
 from bluegreen.core import commands
 from bluegreen.core.gate_names import AFTER_GATE_PREFIX, APPROVAL_GATE_PREFIX, WINDOW_GATE
 from bluegreen.core.history import WHY_MAX
-from bluegreen.core.record import RECOVERING, Degraded, Healthy, Promoting, Record
+from bluegreen.core.record import Healthy, Promoting, Record, has_failed
 from bluegreen.core.spec import ApprovalRule, Rollout
 from bluegreen.deployment.controlled.receipt import ApprovalReceipt
 from bluegreen.deployment.controlled.rollout_object import RolloutObject, server_message
@@ -87,7 +87,7 @@ def _check_open(current: RolloutObject, order: OperatorCommand, rule: ApprovalRu
     commands._must_be_current(record, order.revision, f"{order.name} {rule.gate} for")
     must_be_in_attempt(record, order.revision, order.attempt)
     phase = record.phase
-    if isinstance(phase, Degraded) and phase.reason not in RECOVERING:
+    if has_failed(record):
         raise IllegalCommand(f"revision {order.revision} is Degraded: use retry to start a new attempt")
     if isinstance(phase, Healthy) or (isinstance(phase, Promoting) and current.status.active == order.revision):
         hint = "there is nothing left to approve" if order.name == "approve" else "use abort or undo to roll back"

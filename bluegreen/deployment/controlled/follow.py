@@ -7,8 +7,7 @@ from functools import partial
 from typing import Final
 
 from bluegreen.backends.kubernetes.rollout_client import INVALID_SPEC, conditions_by_type
-from bluegreen.core import stored_text
-from bluegreen.core.record import Degraded, Healthy, Paused, Promoting, Record
+from bluegreen.core.record import Degraded, Healthy, Paused, Promoting, Record, Rollback
 from bluegreen.core.retirement import has_pending_hooks, is_hook_running, scheduled
 from bluegreen.core.standing import FAILED, Serving, Standing, standing_of
 from bluegreen.deployment import hand_over
@@ -153,8 +152,8 @@ def _serving(current: RolloutObject) -> Serving:
     match record.phase:
         case Healthy():
             return Serving(current.status.active)
-        case Degraded() as phase:
-            return Serving(record.stable if _is_rolled_back(phase) else None)
+        case Degraded():
+            return Serving(record.stable if record.findings.rollback is Rollback.DONE else None)
         case phase:
             has_moved = isinstance(phase, Promoting) and phase.reason is not None
             # The controller reports an unfinished release as Healthy only if it has no replicas to wait for.
@@ -176,11 +175,6 @@ def _rollback_ending(goal: Goal, current: RolloutObject) -> Ending:
         return Ending(Exit.DEGRADED, f"There is no stable revision, so revision {goal.revision} keeps the traffic.")
     is_done = record.stable is None or (standing is Standing.ROLLED_BACK and _is_available(current))
     return Ending(Exit.OK) if is_done else NOT_DONE
-
-
-def _is_rolled_back(phase: Degraded) -> bool:
-    """Return True if every router is on the stable revision. The status fields describe only one router."""
-    return stored_text.ALL_TRAFFIC_ON in phase.message.removeprefix(phase.why)
 
 
 def _is_available(current: RolloutObject) -> bool:

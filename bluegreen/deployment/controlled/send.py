@@ -15,9 +15,8 @@ from bluegreen.controller.status.command_requests import CommandRequest
 from bluegreen.controller.status.parser import conditions_in
 from bluegreen.controller.status.record_condition import record_text
 from bluegreen.core.history import WHY_MAX
-from bluegreen.core.record import Record
+from bluegreen.core.record import Record, WaiverKind
 from bluegreen.core.spec import Rollout
-from bluegreen.core.stored_text import FIRST_DEPLOYMENT
 from bluegreen.deployment.controlled.approval import create_approval, kubernetes_user, rule_for
 from bluegreen.deployment.controlled.receipt import Receipt, RequestReceipt
 from bluegreen.deployment.controlled.rollout_object import RolloutObject, server_message
@@ -63,7 +62,7 @@ def _no_effect(order: OperatorCommand, record: Record) -> str:
     waiver = record.waived()
     if order.name != "promote-full" or waiver is None:
         return f"The {order.name} request has no effect, because the release is already in the requested state."
-    attempt = "a first deployment" if waiver.why == FIRST_DEPLOYMENT else "this attempt"
+    attempt = "a first deployment" if waiver.kind is WaiverKind.FIRST_DEPLOYMENT else "this attempt"
     kept = "--full skips no approval, dependency or window"
     return f"The request has no effect: {attempt} already skips what --full does, and {kept}."
 

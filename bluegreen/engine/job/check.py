@@ -16,7 +16,7 @@ from attrs import evolve
 
 from bluegreen.core import commands
 from bluegreen.core.check_gate import CheckGate
-from bluegreen.core.record import RECOVERING, Degraded, Healthy, Paused, Progressing, Record
+from bluegreen.core.record import Degraded, Paused, Progressing, Record, has_ended
 from bluegreen.core.spec import RevisionId
 
 _NO_LOOP = re.compile("no (running|current) event loop")
@@ -108,9 +108,7 @@ class _DaemonThreads(Executor):
 
 def is_open(record: Record, revision: RevisionId, attempt: int) -> bool:
     """Return True if this attempt is the current one, and has neither completed nor failed."""
-    phase = record.phase
-    over = isinstance(phase, Healthy) or (isinstance(phase, Degraded) and phase.reason not in RECOVERING)
-    return (record.current, record.attempt) == (revision, attempt) and not over
+    return (record.current, record.attempt) == (revision, attempt) and not has_ended(record)
 
 
 def passed(record: Record, revision: RevisionId, by: str, now: datetime, *, promote: bool) -> Record:

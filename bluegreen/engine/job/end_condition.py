@@ -36,11 +36,12 @@ from bluegreen.core.record import (
     Promoting,
     Record,
     Retained,
+    is_switching,
 )
 from bluegreen.core.retirement import declared_hooks, scheduled, unfinished_hooks
 from bluegreen.core.snapshot import NOTHING, Observed, Slot, Snapshot
 from bluegreen.core.spec import HookPoint, RevisionId, Rollout
-from bluegreen.core.standing import FAILED, Serving, Standing, confirmed_live, is_switching, standing_of
+from bluegreen.core.standing import FAILED, Serving, Standing, confirmed_live, standing_of
 from bluegreen.engine.job.exit_code import Exit
 from bluegreen.engine.job.state import RolloutState
 from bluegreen.engine.observation import awaits_calendars

@@ -36,7 +36,7 @@ STOP_TEXTS: Final = {
     Exit.INTERRUPTED: "the job that applied the revision was cancelled",
     Exit.TERMINATED: "the job that applied the revision was terminated",
 }
-"""The reasons with which a stopped job aborts. A later job reads them back, and retries such a revision."""
+"""The reasons with which a stopped job aborts. In a record of schema 1, only these words mark such an abort."""
 STALE_S: Final = 10.0
 """The age, in seconds, above which an observation is too old for a report. The backend has failed since then."""
 _UNCONFIRMED: Final = (
@@ -126,7 +126,7 @@ class JobEvidence:
             return outcome
         if self._check_failure or self.stalled:
             return evolve(outcome, reason=CHECK_FAILED if self._check_failure else STALLED)
-        if self.stopped is not None and STOP_TEXTS[self.stopped] in outcome.why:
+        if self.stopped is not None and observation.stored.record.interrupted:
             return evolve(outcome, reason=stop_reason(self.stopped), code=self.stopped)
         return outcome
 

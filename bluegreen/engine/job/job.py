@@ -9,7 +9,7 @@ from contextlib import AbstractAsyncContextManager, suppress
 from datetime import datetime
 from typing import Any, Final, TypeAlias, TypeVar
 
-from attrs import field, frozen
+from attrs import evolve, field, frozen
 
 from bluegreen.codec import dump_rollout
 from bluegreen.core import commands
@@ -122,10 +122,10 @@ class ReleaseJob:
             self._join(declaration.before, revision)
         before = self.before or stored
         self.changed = before.rollout is not None and _as_stored(before.rollout) != _as_stored(declaration.rollout)
-        phase = before.record.phase if before.record and is_rolling_back(revision, before.record) else None
-        if isinstance(phase, Degraded) and phase.why.endswith(tuple(STOP_TEXTS.values())):
+        failed = before.record if before.record and is_rolling_back(revision, before.record) else None
+        if failed is not None and failed.interrupted:
             self.retried = "its last attempt was only interrupted"
-        elif phase is not None and self.changed and self.options.retry_changed:
+        elif failed is not None and self.changed and self.options.retry_changed:
             self.retried = "the manifest has changed"
         if self.retried:
             self._attempt += 1
@@ -175,7 +175,7 @@ class ReleaseJob:
         for task in self._checks.values():
             task.cancel()
         if self.options.abort_on_stop and self.evidence.revision is not None and self._abort is None:
-            self._abort = asyncio.create_task(self._abort_attempt(STOP_TEXTS[stop.received]))
+            self._abort = asyncio.create_task(self._abort_attempt(STOP_TEXTS[stop.received], interrupted=True))
 
     async def _finish(self, wait: Wait, stop: StopSignal, grace_s: float) -> None:
         """If the job has not reached its end, wait for any rollback, and then observe once more for the report."""
@@ -234,12 +234,10 @@ class ReleaseJob:
             return Ending(outcome.code, outcome.why if outcome.reason == SUPERSEDED else "")
         if evidence.stopped is None and self._is_checking(state.observation.rollout, record, revision):
             return NOT_DONE
-        phase = record.phase
-        stalled = outcome is not None and outcome.reason == STALLED and self._may_abort(record, revision)
-        if stalled and isinstance(phase, Degraded) and self.options.abort_on_stop and self._abort is None:
-            evidence.stalled = True
-            self._abort = asyncio.create_task(self._abort_attempt(phase.why))
-        if self._abort is not None and (record.attempt < self._attempt or self._may_abort(record, revision)):
+        if outcome is not None and outcome.reason == STALLED:
+            self._abort_stalled(record, revision)
+        is_unaborted = record.attempt < self._attempt or self._may_abort(record, revision)
+        if self._abort is not None and is_unaborted:
             return Ending(Exit.BACKEND, evidence.last_error) if evidence.abort_failed else NOT_DONE
         overdue = self._is_rollback_overdue(revision, record)
         if outcome is None and overdue:
@@ -250,6 +248,14 @@ class ReleaseJob:
         if is_rolling_back(revision, record):  # wait for the routers and for the onAbort hooks
             return Ending(outcome.code) if outcome is not None and (overdue or not record.asked) else NOT_DONE
         return Ending(outcome.code if outcome is not None else evidence.stopped)
+
+    def _abort_stalled(self, record: Record, revision: RevisionId) -> None:
+        """With `abort_on_stop`, abort a stalled attempt. It could otherwise recover and go live after the job ends."""
+        if not self.options.abort_on_stop or self._abort is not None:
+            return
+        if isinstance(record.phase, Degraded) and self._may_abort(record, revision):
+            self.evidence.stalled = True
+            self._abort = asyncio.create_task(self._abort_attempt(record.phase.why, interrupted=False))
 
     def _is_rollback_overdue(self, revision: RevisionId, record: Record) -> bool:
         now = self._clock.now()
@@ -302,8 +308,11 @@ class ReleaseJob:
     def _may_abort(self, record: Record, revision: RevisionId) -> bool:
         return checks.is_open(record, revision, self._attempt) and record.stable != revision
 
-    async def _abort_attempt(self, why: str) -> None:
-        """Abort this job's attempt. If the attempt has not started yet, wait until it has."""
+    async def _abort_attempt(self, why: str, *, interrupted: bool) -> None:
+        """Abort this job's attempt. If the attempt has not started yet, wait until it has.
+
+        `interrupted` records that the revision is not at fault, so that the next job retries it.
+        """
         revision = self.evidence.revision
         assert revision is not None  # checked by the callers
         started = False
@@ -313,7 +322,7 @@ class ReleaseJob:
             started = record.attempt >= self._attempt
             if not self._may_abort(record, revision):
                 return record
-            return commands.abort(record, revision, self._by, now, why=why)
+            return evolve(commands.abort(record, revision, self._by, now, why=why), interrupted=interrupted)
 
         while not started:
             try:

@@ -7,10 +7,10 @@ from typing import Final
 from attrs import frozen
 
 from bluegreen.core.check_gate import CheckGate
-from bluegreen.core.record import Record
+from bluegreen.core.record import Record, is_switching
 from bluegreen.core.snapshot import Observed, Snapshot
 from bluegreen.core.spec import RevisionId, Rollout
-from bluegreen.core.standing import COMPLETED, GIVEN_UP, Standing, is_switching, standing_of
+from bluegreen.core.standing import COMPLETED, GIVEN_UP, Standing, standing_of
 from bluegreen.engine.job.exit_code import Exit
 from bluegreen.engine.job.report import ReleaseResult
 from bluegreen.views.results import result_of
