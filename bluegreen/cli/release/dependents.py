@@ -57,6 +57,6 @@ async def _warn_if_dependent(other: RolloutHandle, state: DependencyState) -> No
             return
         now = datetime.now(UTC)
         snapshot = Snapshot(Unobserved(now, "not needed"), (), now, dependencies=(state,))
-        for warning in older_dependencies(stored.rollout, stored.record, snapshot):
+        for warning in older_dependencies(stored.rollout, stored.record, snapshot).values():
             effect = "It may fail after this deletion" if state.is_missing else f"After this rollback, its {warning}"
             echo(f"warning: {other.name} depends on {state.name}. {effect}.", err=True)
