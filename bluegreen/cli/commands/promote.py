@@ -18,12 +18,14 @@ from bluegreen.cli.release.release_command import current_revision, record_of, r
 from bluegreen.core import commands
 from bluegreen.core.retirement import GATE_PREFIX, failed_hook
 from bluegreen.core.spec import RevisionId
-from bluegreen.deployment.commands import send_command
-from bluegreen.deployment.observe import read_state
+from bluegreen.deployment.commands import save_command
+from bluegreen.deployment.observe import RolloutReader, read_state
 from bluegreen.deployment.operator_command import OperatorCommand, user
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.engine import Engine
+from bluegreen.engine.clock import Clock
 from bluegreen.engine.job.end_condition import Goal, Until
+from bluegreen.errors import CommandError
 from bluegreen.views.rollout import summary
 
 _ID_LENGTH = 8
@@ -155,9 +157,9 @@ async def pause(common: CommonOptions, screen: Screen, name: str | None) -> Exit
     screen.echo(backend_line(common))
     async with handle.connect(rollout) as backend:
         await Engine(rollout, backend).change(commands.pause, by=user())
-    # A supervisor saves its decision to promote by compare-and-swap, so no promotion can start after this save.
-    screen.echo("Paused. No new promotion will start.")
-    view = (await read_state(handle)).view()
+        # A supervisor saves its decision to promote by compare-and-swap, so no promotion can start after this save.
+        screen.echo("Paused. No new promotion will start.")
+        view = (await RolloutReader(handle, rollout, backend).read()).view()
     screen.echo(summary(view))
     screen.echo(f"To allow promotions again: bluegreen resume {shlex.quote(handle.name)}{common.flags}")
     screen.result(view)
@@ -178,7 +180,7 @@ async def resume(common: CommonOptions, screen: Screen, name: str | None, until:
     def save(engine: Engine) -> Awaitable[RevisionId]:
         return engine.change(commands.resume, by=user())
 
-    return await save_and_follow(common, screen, handle, save, "Resumed", goal, timeout_s)
+    return await save_and_follow(common, screen, handle, save, "Resumed", goal, timeout_s, may_be_refused=False)
 
 
 async def _act(
@@ -197,12 +199,13 @@ async def _act(
     `confirmation` is printed once the command is saved.
     """
     handle = await find_any(common, name)
+    target = await _revision_id(handle, revision) if revision else None
     order: OperatorCommand | None = None
 
     async def save(engine: Engine) -> RevisionId:
         nonlocal order
-        order = order_for(await _revision_id(handle, revision) if revision else await current_revision(handle, engine))
-        await send_command(handle, order.name, order.revision, gate=order.gate, reason=order.reason)
+        order = order_for(target or await current_revision(handle, engine))
+        await save_command(engine, order)
         if order.gate.startswith(GATE_PREFIX):  # follow the revision that was waiting for the hook, if any
             return (await engine.backend.workloads.observe(engine.rollout)).template
         return order.revision
@@ -210,15 +213,31 @@ async def _act(
     if handle.is_controlled:
         from bluegreen.cli.release.controlled import released_revision, request_and_follow  # slow to import
 
-        target = await _revision_id(handle, revision) if revision else await released_revision(handle, goal)
-        order = order_for(target)
+        order = order_for(target or await released_revision(handle, goal))
         code = await request_and_follow(common, screen, handle, order, goal, timeout_s)
     else:
-        code = await save_and_follow(common, screen, handle, save, confirmation, goal, timeout_s)
+        doubtful = not await _is_accepted(handle, order_for, target)
+        code = await save_and_follow(
+            common, screen, handle, save, confirmation, goal, timeout_s, may_be_refused=doubtful
+        )
     if order is not None and order.name == "abort":
-        await warn_of_aborted_undo(common, handle, order.revision)
+        await warn_of_aborted_undo(common, handle, order.revision, screen.last)
         await warn_of_dependents(common, handle)
     return code
+
+
+async def _is_accepted(
+    handle: RolloutHandle, order_for: Callable[[RevisionId], OperatorCommand], target: RevisionId | None
+) -> bool:
+    """Return True if the stored record accepts the command. This saves nothing, and does not open the backend."""
+    stored = await handle.stored()
+    if stored.rollout is None or stored.record is None or stored.record.current is None:
+        return False
+    try:
+        order_for(target or stored.record.current).apply(stored.rollout, stored.record, Clock().now())
+    except CommandError:
+        return False
+    return True
 
 
 async def _revision_id(handle: RolloutHandle, number_or_id: str) -> RevisionId:

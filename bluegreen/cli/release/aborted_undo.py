@@ -15,21 +15,29 @@ from bluegreen.core.retirement import unfit_reason
 from bluegreen.core.spec import RevisionId
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.errors import BluegreenError
+from bluegreen.views.rollout import RolloutView
 
 READ_S: Final = 5.0
 """How long, in seconds, the check may delay the end of the command. The abort has been sent by then."""
 
 
-async def warn_of_aborted_undo(common: CommonOptions, handle: RolloutHandle, aborted: RevisionId) -> None:
-    """Print a warning if the abort of the revision `aborted` gives the live traffic to a newer revision."""
+async def warn_of_aborted_undo(
+    common: CommonOptions, handle: RolloutHandle, aborted: RevisionId, view: RolloutView | None
+) -> None:
+    """Print a warning if the abort of the revision `aborted` gives the live traffic to a newer revision.
+
+    `view` is the last status that the command has shown, if any.
+    """
     record = None
-    numbers: dict[RevisionId, int] = {}
+    numbers = {RevisionId(revision.id): revision.ordinal for revision in view.revisions} if view else {}
     with suppress(BluegreenError, TimeoutError):
         async with asyncio.timeout(READ_S):
             record = await record_of(handle)
-            rollout = await handle.declared()
-            async with handle.connect(rollout) as backend:
-                numbers = {state.id: state.ordinal for state in (await backend.workloads.observe(rollout)).revisions}
+            if not numbers:
+                rollout = await handle.declared()
+                async with handle.connect(rollout) as backend:
+                    workloads = await backend.workloads.observe(rollout)
+                numbers = {state.id: state.ordinal for state in workloads.revisions}
     if record is None or record.current != aborted or not (undone := _undone_revision(record, numbers)):
         return
     old, new = (

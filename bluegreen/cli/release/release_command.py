@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Awaitable, Callable
 from typing import TypeAlias
 
 import click
+from attrs import evolve
 
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.lookup import backend_line
@@ -18,9 +18,11 @@ from bluegreen.core.spec import RevisionId
 from bluegreen.deployment.follow import run_or_follow
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.engine import Engine
+from bluegreen.engine.follow import Countdown, PolledSource, follow
 from bluegreen.engine.job.end_condition import Goal, Until
 from bluegreen.engine.job.signals import StopSignal
 from bluegreen.errors import IllegalCommand, driver_words
+from bluegreen.ports import Stored
 
 BEGIN_S = 3.0
 """How long, in seconds, a command waits for the supervisor to start releasing a newly declared revision."""
@@ -49,28 +51,51 @@ async def save_and_follow(
     confirmation: str,
     goal: Goal,
     timeout_s: float | None,
+    *,
+    may_be_refused: bool = True,
 ) -> Exit:
     """Save a user's command, such as promote, and follow the release until it reaches `goal`.
 
     `save` is the callback that saves the command, and `confirmation` is printed after it. If no other process is
     reconciling the rollout, this process does.
+
+    Becoming the supervisor starts the proxy and the replicas, and a refused command must change nothing. So a command
+    that `may_be_refused` is saved first, on a connection of its own. Any other needs only one connection.
     """
     rollout = await handle.declared()
     if not goal.rollback:  # A missing secret must not block a rollback.
         await handle.check_secrets(rollout)
     screen.echo(backend_line(common))
-    async with handle.connect(rollout) as backend:
-        before = (await backend.records.load()).record
+    driver = await handle.driver()
+    is_tried = False
+
+    async def save_on(engine: Engine) -> Goal:
+        nonlocal is_tried
+        is_tried = True
+        before = (await engine.backend.records.load()).record
         screen.attempt = before.attempt if before else 0
-        revision = await save(Engine(rollout, backend))
-    if driver := await handle.driver():
-        screen.echo(f"{confirmation}. The supervisor ({driver_words(driver)}) will act on it within a second.")
-    else:
-        screen.echo(f"{confirmation}. No supervisor is running, so this command runs the rollout.")
-    goal = Goal(goal.until, revision, goal.rollback)
+        revision = await save(engine)
+        if driver:
+            screen.echo(f"{confirmation}. The supervisor ({driver_words(driver)}) will act on it within a second.")
+        else:
+            screen.echo(f"{confirmation}. No supervisor is running, so this command runs the rollout.")
+        return evolve(goal, revision=revision)
+
+    async def save_alone() -> Goal:
+        async with handle.connect(rollout) as backend:
+            return await save_on(Engine(rollout, backend))
+
+    if may_be_refused:
+        goal = await save_alone()
+        rollout = await handle.declared()
     with StopSignal(timeout_s) as stop:
-        with screen:
-            ending = await run_or_follow(handle, await handle.declared(), screen, stop, goal)
+        try:
+            with screen:
+                ending = await run_or_follow(handle, rollout, screen, stop, goal, save=None if is_tried else save_on)
+        except Exception:
+            if not is_tried:  # this process cannot be the supervisor, but the next one must find the command
+                await save_alone()
+            raise
         await print_next_steps(common, handle, screen, ending)
         screen.result(screen.last)
     return ending.code or Exit.OK
@@ -91,17 +116,18 @@ async def current_revision(handle: RolloutHandle, engine: Engine) -> RevisionId:
     If the template has just changed and a supervisor is running, wait briefly for it to start the release. Raises
     `IllegalCommand` if the release has not started.
     """
-    deadline = asyncio.get_running_loop().time() + BEGIN_S
-    while True:
-        stored = await engine.backend.records.load()
-        state = await engine.backend.workloads.observe(stored.rollout or engine.rollout)
-        current = stored.record.current if stored.record else None
-        if current == state.template:
-            return state.template
-        if await handle.driver() is None or asyncio.get_running_loop().time() > deadline:
-            problem = f"the rollout's pod template is now revision {state.template}, but its release has not started"
+    begin = Countdown(BEGIN_S)
+
+    async def judge(stored: Stored) -> RevisionId | None:
+        template = (await engine.backend.workloads.observe(stored.rollout or engine.rollout)).template
+        if stored.record is not None and stored.record.current == template:
+            return template
+        if await handle.driver() is None or begin.is_over:
+            problem = f"the rollout's pod template is now revision {template}, but its release has not started"
             remedy = (
                 f"run bluegreen serve {handle.name} to start the release, or select another revision with --revision"
             )
             raise IllegalCommand(f"{problem}: {remedy}")
-        await asyncio.sleep(0.1)
+        return None
+
+    return await follow(PolledSource(engine.backend.records.load, interval_s=0.1), judge)

@@ -1,0 +1,92 @@
+"""How often a command opens the backend, and when it may become the supervisor."""
+
+from collections import Counter
+from contextlib import nullcontext
+
+import pytest
+
+from bluegreen import Degraded, Engine
+from bluegreen.cli.exit_codes import Exit
+from bluegreen.errors import PermanentBackendError
+from tests.cli.in_memory import Machine, MemoryRollout, play
+
+
+@pytest.fixture
+def calls(monkeypatch):
+    """Counts engines and connections. A supervisor's connection is counted as `connect` too."""
+    counts = Counter()
+
+    def count(owner, name):
+        original = getattr(owner, name)
+
+        def counted(*arguments, **options):
+            counts[name] += 1
+            return original(*arguments, **options)
+
+        monkeypatch.setattr(owner, name, counted)
+
+    count(MemoryRollout, "connect")
+    count(MemoryRollout, "connect_as_driver")
+    count(Engine, "__init__")
+    return counts
+
+
+async def pause_a_release(machine):
+    await machine("run", "-f", machine.write(autoPromotionEnabled=False))
+    assert (await machine("run", "-f", machine.write(image="shop:v2", autoPromotionEnabled=False))).code is Exit.PAUSED
+
+
+@pytest.mark.parametrize("is_served", [False, True])
+@pytest.mark.parametrize(
+    ("before", "command", "code"),
+    [
+        ("", "promote", Exit.OK),
+        ("", "promote --full", Exit.OK),
+        ("", "approve --gate promotion", Exit.OK),
+        ("", "abort", Exit.OK),
+        ("abort", "retry", Exit.PAUSED),
+        ("", "pause", Exit.OK),
+        ("pause", "resume", Exit.PAUSED),
+    ],
+)
+def test_a_command_opens_the_backend_once(tmp_path, calls, before, command, code, is_served):
+    machine = Machine(tmp_path)
+
+    async def main():
+        await pause_a_release(machine)
+        if before:
+            await machine(before)
+        async with machine.served() if is_served else nullcontext():
+            calls.clear()
+            return (await machine(*command.split())).code
+
+    assert (play(main(), machine), calls["connect"], calls["__init__"]) == (code, 1, 1)
+
+
+@pytest.mark.parametrize(
+    "command", ["retry", "promote --revision 0badc0ffee", "approve --gate typo", "set image typo=shop:v3"]
+)
+def test_a_refused_command_never_becomes_the_supervisor(tmp_path, calls, command):
+    machine = Machine(tmp_path)
+
+    async def main():
+        await pause_a_release(machine)
+        calls.clear()
+        return (await machine(*command.split())).code
+
+    assert (play(main(), machine), calls["connect_as_driver"]) == (Exit.BAD_INPUT, 0)
+
+
+def test_an_abort_is_saved_even_if_the_command_cannot_become_the_supervisor(tmp_path, monkeypatch):
+    machine = Machine(tmp_path)
+
+    def refuse(*_):
+        raise PermanentBackendError("the address is in use", remedy="free it")
+
+    async def main():
+        await pause_a_release(machine)
+        monkeypatch.setattr(MemoryRollout, "connect_as_driver", refuse)
+        return (await machine("abort")).code
+
+    assert play(main(), machine) is Exit.BACKEND
+    assert isinstance(machine.worlds["shop"].record.phase, Degraded)
