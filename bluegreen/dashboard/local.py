@@ -10,8 +10,8 @@ from bluegreen.backends.local.state.calendars import CalendarFiles
 from bluegreen.backends.local.state.state_dir import place
 from bluegreen.dashboard.rows import RolloutRow, error_message, row_of_view, unreadable_row
 from bluegreen.dashboard.source import READ_TIMEOUT_S, RolloutListing, RolloutSource, hold_lines
-from bluegreen.deployment.observe import read_state
 from bluegreen.deployment.stores.base import RolloutHandle, RolloutStore
+from bluegreen.deployment.stores.observe import read_state
 
 _CONCURRENT_READS: Final = 8
 

@@ -26,16 +26,15 @@ from bluegreen.dashboard.page import (
 )
 from bluegreen.dashboard.rows import RolloutRow, error_message, row_of_view, unreadable_row
 from bluegreen.dashboard.source import READ_TIMEOUT_S, RolloutSource
-from bluegreen.deployment.observe import read_state
 from bluegreen.deployment.stores.base import RolloutHandle
+from bluegreen.deployment.stores.observe import read_state
 from bluegreen.errors import BackendError
 from bluegreen.reports.gates import NOT_REACHED, GateSection, Grade
 from bluegreen.reports.html import add_message, add_sections, page_text
 from bluegreen.reports.latest import latest_attempt
 from bluegreen.reports.markup import add
 from bluegreen.reports.outline import history_grid, outline_of
-from bluegreen.views.availability import available_text
-from bluegreen.views.rollout import RevisionView, RolloutView
+from bluegreen.views.rollout import RevisionView, RolloutView, available_text
 from bluegreen.views.text import PENDING_PROMOTION
 
 

@@ -16,8 +16,7 @@ from bluegreen.core.retirement import failed_hook
 from bluegreen.core.standing import AT_GATE, COMPLETED, FAILED, Standing, standing_of
 from bluegreen.dashboard.buttons import Button, buttons_for
 from bluegreen.errors import BluegreenError
-from bluegreen.views.availability import outage_notice
-from bluegreen.views.rollout import RolloutView
+from bluegreen.views.rollout import RolloutView, outage_notice
 
 
 class RowGroup(StrEnum):

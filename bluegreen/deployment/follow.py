@@ -11,9 +11,9 @@ from attrs import define, evolve
 
 from bluegreen.core.python_gates import with_code_of
 from bluegreen.core.spec import Rollout
-from bluegreen.deployment.observe import RolloutReader
 from bluegreen.deployment.progress import ProgressOutput
 from bluegreen.deployment.stores.base import RolloutHandle
+from bluegreen.deployment.stores.observe import RolloutReader
 from bluegreen.engine.clock import Clock
 from bluegreen.engine.engine import Engine, driver_of
 from bluegreen.engine.events import Decided, Event, Failed, Resting, Saved, SaveLost, SnapshotTaken

@@ -29,7 +29,7 @@ from bluegreen.manifests.dependency_check import (
     key_of,
     version_obstacle,
 )
-from bluegreen.reports.content import NOT_STARTED
+from bluegreen.views.report_content import NOT_STARTED
 
 _STOPPED: Final = (ReleaseResult.LATE, "the command was stopped before its turn")
 _NOT_STARTED: Final = {

@@ -1,6 +1,6 @@
 """Renders the outcome of a release as JUnit XML, Markdown or HTML.
 
-`content` is the input. `outline` selects what a report shows, and `junit`, `markdown` and `html` render that outline.
+`ReportContent` is the input. `outline` selects what a report shows, and `junit`, `markdown` and `html` render it.
 A renderer is imported only when its format is requested. `backtest` renders the result of a backtest.
 """
 
@@ -14,8 +14,8 @@ from typing import TYPE_CHECKING, Final
 from bluegreen.errors import CommandError
 
 if TYPE_CHECKING:
-    from bluegreen.reports.content import ReportContent
-    from bluegreen.reports.outline import Outline
+    from bluegreen.reports.outline import Outline as Outline
+    from bluegreen.views.report_content import ReportContent
 
 FORMATS: Final = ("junit", "markdown", "html")
 _FORMAT_BY_SUFFIX: Final = {".xml": "junit", ".md": "markdown", ".html": "html", ".htm": "html", "": "markdown"}
@@ -41,12 +41,16 @@ def format_of(path: str | os.PathLike[str], format: str | None = None) -> str:
     return _FORMAT_BY_SUFFIX[suffix]
 
 
-def render(content: ReportContent | Outline, format: str) -> str:
-    """Return the report in `format`, one of `FORMATS`. Raises `CommandError` for any other format."""
+def outlined(content: ReportContent | Outline) -> Outline:
+    """Return what a report shows of `content`. Unlike the rollout, that holds no secrets and no code."""
     from bluegreen.reports.outline import Outline, outline_of
 
-    outline = content if isinstance(content, Outline) else outline_of(content)
-    text: str = import_module(f"{__name__}.{_known(format)}").render(outline)
+    return content if isinstance(content, Outline) else outline_of(content)
+
+
+def render(content: ReportContent | Outline, format: str) -> str:
+    """Return the report in `format`, one of `FORMATS`. Raises `CommandError` for any other format."""
+    text: str = import_module(f"{__name__}.{_known(format)}").render(outlined(content))
     return text
 
 

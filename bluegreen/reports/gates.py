@@ -30,9 +30,9 @@ from bluegreen.core.restrictions.windows import WindowGate
 from bluegreen.core.retirement import failed_hook, scheduled
 from bluegreen.core.runs import AnalysisPhase, AnalysisRun, Measurement, MetricResult
 from bluegreen.core.spec import HookPoint, Metric
-from bluegreen.reports.content import ReportContent
 from bluegreen.views.analysis import GateView, gates_in, measurement_counts
 from bluegreen.views.hooks import hook_name, hooks_in
+from bluegreen.views.report_content import ReportContent
 
 
 class Grade(StrEnum):

@@ -7,8 +7,8 @@ from attrs import evolve
 from bluegreen.core.record import Degraded, Healthy, Record
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.core.standing import Serving, Standing, standing_of
-from bluegreen.reports.content import ReportContent
 from bluegreen.reports.outline import IN_PROGRESS, attempt_entries
+from bluegreen.views.report_content import ReportContent
 from bluegreen.views.results import result_of
 from bluegreen.views.rollout import RolloutView
 

@@ -9,10 +9,10 @@ from attrs import evolve, frozen
 
 from bluegreen.core.json_values import brief
 from bluegreen.core.record import Degraded, Entry, EntryKind, Record, elapsed
-from bluegreen.reports.content import NOT_STARTED, ReportContent
 from bluegreen.reports.gates import GateSection, Grade, MetricSection, gate_sections, grade_of
 from bluegreen.reports.text import time_of_day, timestamp
 from bluegreen.views.history import history_rows, history_table
+from bluegreen.views.report_content import NOT_STARTED, ReportContent
 from bluegreen.views.rollout import LayerView, RolloutView
 from bluegreen.views.text import format_duration
 

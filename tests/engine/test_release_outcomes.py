@@ -5,7 +5,7 @@ import pickle
 import threading
 
 import pytest
-from attrs import evolve
+from attrs import asdict, evolve
 
 from bluegreen import Degraded, Engine, Healthy, Paused, Promoting, release
 from bluegreen.backends import memory
@@ -279,6 +279,7 @@ async def test_a_report_survives_pickling_and_holds_no_environment():
     copy = pickle.loads(pickled)
     assert (copy, copy.reason, copy.gates, copy.status) == (report, "gate_failed", report.gates, report.status)
     assert b"correct-horse" not in pickled
+    assert "correct-horse" not in repr(asdict(report))
 
 
 @virtual

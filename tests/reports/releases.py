@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import Any
 
 from bluegreen.core.spec import Hook, HookPoint
-from bluegreen.reports.content import ReportContent
 from bluegreen.reports.latest import latest_attempt
+from bluegreen.views.report_content import ReportContent
 from bluegreen.views.rollout import view_of
 from tests.support.analyses import analysis, metric
 from tests.support.worlds import Play, healthy

@@ -13,7 +13,7 @@ from bluegreen.core import commands
 from bluegreen.core.check_gate import CheckGate
 from bluegreen.core.spec import OnHookFailure
 from bluegreen.engine.job import check
-from bluegreen.reports.content import ReportContent
+from bluegreen.views.report_content import ReportContent
 from tests.reports.releases import HOSTILE, MIGRATE, NOISE, content_of, hostile, measure, shop
 from tests.support.analyses import after, analysis, answer, before, metric
 from tests.support.worlds import V2, V3, Play, healthy, released

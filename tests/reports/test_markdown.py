@@ -11,7 +11,7 @@ from markdown_it import MarkdownIt
 
 from bluegreen import reports
 from bluegreen.core.gates import Yes
-from bluegreen.reports.content import ReportContent
+from bluegreen.views.report_content import ReportContent
 from tests.reports.releases import HOSTILE, NOISE, content_of, hostile, shop
 from tests.support.worlds import Says, released
 

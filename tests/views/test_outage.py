@@ -6,7 +6,7 @@ from attrs import evolve
 from bluegreen import Snapshot
 from bluegreen.cli.output.progress import changes
 from bluegreen.core.snapshot import EVERYTHING, LayerSeen, Nothing, Unobserved
-from bluegreen.views.availability import outage
+from bluegreen.views.rollout import outage
 from tests.views.test_rollout_view import BOTH, NEW, NOW, OLD, PAUSED, look, state, view
 
 DEAD = look(OLD, state(OLD, 1, 0), state(NEW, 2))

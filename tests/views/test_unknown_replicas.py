@@ -11,7 +11,7 @@ from bluegreen.core.outages import UNKNOWN_REPLICAS_NOTE
 from bluegreen.core.record import Reason
 from bluegreen.core.snapshot import LayerSeen, Observed, RevisionState
 from bluegreen.core.spec import RevisionId
-from bluegreen.views.availability import live_revision, outage
+from bluegreen.views.rollout import live_revision, outage
 from tests.views.test_rollout_view import NEW, NOW, OLD, PAUSED, ROLLOUT, look, state, view
 
 UNKNOWN = RevisionId("ccc")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from contextlib import suppress
-from typing import Final
+from typing import Any, Final
 
 from attrs import field, frozen
 
@@ -24,6 +24,8 @@ from bluegreen.errors import CommandError, RecordError
 HEALTHY: Final = "Healthy"
 INVALID_SPEC: Final = "InvalidSpec"
 RECORD_CONDITION: Final = "bluegreen.dev/Record"
+_MAPPING: Final = (dict, Mapping)
+"""The types of a mapping. `dict` comes first because `isinstance` checks it much faster, and nearly all are dicts."""
 _WORKLOAD_GENERATION: Final = "rollout.argoproj.io/workload-generation"
 
 
@@ -81,7 +83,9 @@ class RolloutStatus:
         template = obj["spec"].get("template") if _without_empty(obj["spec"].get("template")) else None
         released = template or (workload and without_added_metadata(workload.get("spec", workload)["template"]))
         seen = str(status.get("observedGeneration", "")) == str(obj["metadata"]["generation"])
-        record = _record_in(status)
+        record = None
+        with suppress(RecordError):  # any client can write a condition
+            record = record_in(obj)
         return RolloutStatus(
             phase=str(status.get("phase", "")),
             message=str(status.get("message", "")),
@@ -102,12 +106,39 @@ class RolloutStatus:
         )
 
 
+def conditions_in(body: Object) -> list[Any]:
+    """Return the conditions in an object's status, except those without a type."""
+    status = body.get("status")
+    raw = status.get("conditions") if isinstance(status, _MAPPING) else None
+    conditions = raw if isinstance(raw, list) else ()
+    return [
+        condition
+        for condition in conditions
+        if isinstance(condition, _MAPPING) and isinstance(condition.get("type"), str)
+    ]
+
+
 def conditions_by_type(obj: Object) -> dict[str, Object]:
     """Return the conditions in a Rollout's status. Malformed ones, which any client can write, are left out."""
-    status = obj.get("status")
-    raw = status.get("conditions") if isinstance(status, Mapping) else None
-    conditions = (item for item in (raw if isinstance(raw, list) else ()) if isinstance(item, Mapping))
-    return {condition["type"]: condition for condition in conditions if isinstance(condition.get("type"), str)}
+    return {condition["type"]: condition for condition in conditions_in(obj)}
+
+
+def record_text(body: Object) -> str:
+    """Return the JSON of the record in an object's status, or an empty string if there is none."""
+    return next(
+        (
+            str(condition.get("message", ""))
+            for condition in conditions_in(body)
+            if condition["type"] == RECORD_CONDITION
+        ),
+        "",
+    )
+
+
+def record_in(body: Object) -> Record | None:
+    """Return the record in an object's status, or None if there is none. Raises the same errors as `load_record`."""
+    text = record_text(body)
+    return load_record(text) if text else None
 
 
 def reason_in(obj: Object) -> str:
@@ -122,14 +153,6 @@ def is_written_by_argo(obj: Object) -> bool:
     """Return True if Argo's controller has written the status since the record was saved, if it ever was."""
     updated_at = {kind: str(condition.get("lastUpdateTime", "")) for kind, condition in conditions_by_type(obj).items()}
     return updated_at.get("Progressing", "") > updated_at.get(RECORD_CONDITION, "")
-
-
-def _record_in(status: Object) -> Record | None:
-    for condition in status.get("conditions") or ():
-        with suppress(RecordError, KeyError, TypeError):  # any client can write a condition
-            if condition["type"] == RECORD_CONDITION:
-                return load_record(condition["message"])
-    return None
 
 
 def _held(record: Record | None) -> Paused | None:

@@ -21,16 +21,15 @@ from bluegreen.cli.release.next_steps import print_how_to_continue
 from bluegreen.cli.release.retirement_notices import hook_notices
 from bluegreen.core.gate_names import APPROVAL_GATE_PREFIX, WINDOW_GATE
 from bluegreen.core.spec import JSON
-from bluegreen.deployment.observe import RolloutReader, read_state
 from bluegreen.deployment.stores.base import RolloutHandle
+from bluegreen.deployment.stores.observe import RolloutReader, read_state
 from bluegreen.engine.follow import Countdown, PolledSource, follow
 from bluegreen.engine.job.end_condition import status_ending
 from bluegreen.engine.job.signals import StopSignal
 from bluegreen.engine.job.state import RolloutState
 from bluegreen.errors import BluegreenError
-from bluegreen.views.availability import has_unknown_replicas, live_revision, outage
 from bluegreen.views.history import history_rows, history_table
-from bluegreen.views.rollout import RolloutView
+from bluegreen.views.rollout import RolloutView, has_unknown_replicas, live_revision, outage
 from bluegreen.views.text import one_line
 
 name_argument = click.argument("name", required=False)

@@ -19,9 +19,9 @@ from bluegreen.core import commands
 from bluegreen.core.retirement import GATE_PREFIX, failed_hook
 from bluegreen.core.spec import RevisionId
 from bluegreen.deployment.commands import save_command
-from bluegreen.deployment.observe import RolloutReader, read_state
 from bluegreen.deployment.operator_command import OperatorCommand, user
 from bluegreen.deployment.stores.base import RolloutHandle
+from bluegreen.deployment.stores.observe import RolloutReader, read_state
 from bluegreen.engine import Engine
 from bluegreen.engine.clock import Clock
 from bluegreen.engine.job.end_condition import Goal, Until

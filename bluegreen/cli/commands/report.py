@@ -13,7 +13,7 @@ from bluegreen.cli.output.plain import echo
 from bluegreen.cli.output.screen import Screen
 from bluegreen.core.record import Record
 from bluegreen.core.spec import Rollout
-from bluegreen.deployment.observe import read_state
+from bluegreen.deployment.stores.observe import read_state
 from bluegreen.errors import BackendError, BluegreenError, CommandError
 from bluegreen.reports.latest import latest_attempt
 

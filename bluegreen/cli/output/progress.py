@@ -7,8 +7,7 @@ from datetime import datetime, timedelta
 
 from bluegreen.core.gate_names import WINDOW_GATE
 from bluegreen.views.analysis import new_measurements
-from bluegreen.views.availability import available_text, images_text, outage_notice
-from bluegreen.views.rollout import NO_TARGET, RevisionView, RolloutView
+from bluegreen.views.rollout import NO_TARGET, RevisionView, RolloutView, available_text, images_text, outage_notice
 from bluegreen.views.text import WINDOW_HINT
 
 UNREADY_DELAY = timedelta(seconds=3)

@@ -13,10 +13,9 @@ from bluegreen.cli.output.progress import PAUSED_NOTICE, no_supervisor_notice
 from bluegreen.core.runs import AnalysisPhase, AnalysisRun
 from bluegreen.errors import driver_words
 from bluegreen.views.analysis import MEASUREMENTS_SHOWN, GateView, measurement_counts, with_final_phases
-from bluegreen.views.availability import available_text, images_text, outage
 from bluegreen.views.hooks import hook_name
 from bluegreen.views.policy import policy_lines
-from bluegreen.views.rollout import NO_TARGET, LayerView, RevisionView, RolloutView
+from bluegreen.views.rollout import NO_TARGET, LayerView, RevisionView, RolloutView, available_text, images_text, outage
 from bluegreen.views.text import format_duration, terminal_safe
 
 _PHASE_STYLES = {"Healthy": "bold green", "Degraded": "bold red", "Paused": "bold yellow"}

@@ -16,8 +16,7 @@ from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.plain import echo
 from bluegreen.cli.output.progress import UnreadyReasons, changes
 from bluegreen.core.spec import JSON
-from bluegreen.views.availability import outage_notice
-from bluegreen.views.rollout import RolloutView, summary
+from bluegreen.views.rollout import RolloutView, outage_notice, summary
 from bluegreen.views.text import terminal_safe
 
 if TYPE_CHECKING:  # rich's modules are imported on demand. Data and summaries are printed without them.

@@ -25,9 +25,9 @@ from bluegreen.deployment.commands import send_command
 from bluegreen.deployment.controlled.follow import status_lines, until_goal, until_recorded
 from bluegreen.deployment.controlled.receipt import ApprovalReceipt
 from bluegreen.deployment.controlled.rollout_object import RolloutObject
-from bluegreen.deployment.observe import read_state
 from bluegreen.deployment.operator_command import OperatorCommand
 from bluegreen.deployment.stores.base import RolloutHandle
+from bluegreen.deployment.stores.observe import read_state
 from bluegreen.engine.follow import Countdown, PolledSource, follow
 from bluegreen.engine.job.end_condition import Ending, Goal
 from bluegreen.engine.job.signals import StopSignal

@@ -13,7 +13,7 @@ from bluegreen.cli.output.screen import Screen
 from bluegreen.core.spec import Rollout
 from bluegreen.engine.job.report import ReleaseReport
 from bluegreen.errors import BluegreenError
-from bluegreen.reports.content import ReportContent
+from bluegreen.views.report_content import ReportContent
 
 
 class ReportFiles:

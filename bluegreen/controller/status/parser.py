@@ -11,6 +11,7 @@ from datetime import UTC, datetime
 from typing import Any, Final
 
 from bluegreen.backends.kubernetes.client.kinds import Object
+from bluegreen.backends.kubernetes.rollout_client import conditions_in as conditions_in
 
 _MAPPING: Final = (dict, Mapping)
 """The types of a mapping. `dict` comes first because `isinstance` checks it much faster, and nearly all are dicts."""
@@ -45,18 +46,6 @@ def status_in(one: Object) -> dict[str, Any]:
     status: dict[str, Any] = _matching(one.get("status"), _STATUS) or {}
     status["conditions"] = conditions_in(one)
     return status
-
-
-def conditions_in(body: Object) -> list[Any]:
-    """Return the conditions in an object's status, except those without a type."""
-    status = body.get("status")
-    raw = status.get("conditions") if isinstance(status, _MAPPING) else None
-    conditions = raw if isinstance(raw, list) else ()
-    return [
-        condition
-        for condition in conditions
-        if isinstance(condition, _MAPPING) and isinstance(condition.get("type"), str)
-    ]
 
 
 def _matching(value: Any, shape: Any) -> Any:

@@ -9,9 +9,11 @@ from typing import Any, Final
 from attrs import evolve
 
 from bluegreen.backends.kubernetes.client.kinds import Object
-from bluegreen.codec import dump_record, load_record
+from bluegreen.backends.kubernetes.rollout_client import record_in as record_in
+from bluegreen.backends.kubernetes.rollout_client import record_text as record_text
+from bluegreen.codec import dump_record
 from bluegreen.controller.status import RECORD
-from bluegreen.controller.status.parser import conditions_in, format_time
+from bluegreen.controller.status.parser import format_time
 from bluegreen.core.outages import reports_outage
 from bluegreen.core.record import SCHEMA, Findings, Progressing, Record, Retained
 from bluegreen.core.runs import AnalysisRun
@@ -23,22 +25,9 @@ SHORT_S: Final = 60
 """A scale-down delay of up to this many seconds may start over after a controller restart, which saves a write."""
 
 
-def record_in(body: Object) -> Record | None:
-    """Return the record in an object's status, or None if there is none. Raises the same errors as `load_record`."""
-    text = record_text(body)
-    return load_record(text) if text else None
-
-
 def has_record(body: Object) -> bool:
     """Return True if the object's status holds a record."""
     return bool(record_text(body))
-
-
-def record_text(body: Object) -> str:
-    """Return the JSON of the record in an object's status, or an empty string if there is none."""
-    return next(
-        (str(condition.get("message", "")) for condition in conditions_in(body) if condition["type"] == RECORD), ""
-    )
 
 
 def condition_of(text: str, now: datetime) -> dict[str, Any]:

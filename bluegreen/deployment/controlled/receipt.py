@@ -10,10 +10,9 @@ from attrs import frozen
 
 from bluegreen.backends.kubernetes.client.errors import Forbidden, NotFound
 from bluegreen.backends.kubernetes.client.kinds import ROLLOUT_APPROVAL
+from bluegreen.backends.kubernetes.rollout_client import conditions_in, record_text
 from bluegreen.controller.status.client_requests import carry_out_requests
 from bluegreen.controller.status.command_requests import REQUEST_PREFIX, request_types
-from bluegreen.controller.status.parser import conditions_in
-from bluegreen.controller.status.record_condition import record_text
 from bluegreen.core.gate_names import APPROVER_PREFIX, WINDOW_GATE
 from bluegreen.core.record import ApprovalKind, Record, has_ended
 from bluegreen.deployment.controlled.rollout_object import RolloutObject

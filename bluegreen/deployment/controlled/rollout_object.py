@@ -9,9 +9,8 @@ from attrs import frozen
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import NotFound, NotInstalled
 from bluegreen.backends.kubernetes.client.kinds import Kind, Object
-from bluegreen.backends.kubernetes.rollout_client import RolloutStatus, is_written_by_argo
+from bluegreen.backends.kubernetes.rollout_client import RolloutStatus, is_written_by_argo, record_in
 from bluegreen.backends.kubernetes.workloads.pod_template import revision_name, template_hash, template_text
-from bluegreen.controller.status.record_condition import record_in
 from bluegreen.core.record import Record
 from bluegreen.deployment.stores.base import NoSuchRollout, RolloutHandle
 from bluegreen.deployment.stores.cluster import ControlledRollout

@@ -10,10 +10,9 @@ from typing import Final
 
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import Forbidden
+from bluegreen.backends.kubernetes.rollout_client import conditions_in, record_text
 from bluegreen.controller.status.client_requests import argo_fields, carry_out_requests
 from bluegreen.controller.status.command_requests import CommandRequest
-from bluegreen.controller.status.parser import conditions_in
-from bluegreen.controller.status.record_condition import record_text
 from bluegreen.core.history import WHY_MAX
 from bluegreen.core.record import Record, WaiverKind
 from bluegreen.core.spec import Rollout

@@ -29,15 +29,15 @@ from bluegreen.backends.kubernetes.client.kinds import (
     labels_of,
 )
 from bluegreen.backends.kubernetes.preflight import object_warnings
-from bluegreen.backends.kubernetes.rollout_client import RolloutClient
+from bluegreen.backends.kubernetes.rollout_client import RolloutClient, is_written_by_argo, record_text
 from bluegreen.backends.kubernetes.services import creatable_fields, create_service, service_names
 from bluegreen.backends.kubernetes.workloads.workload_ref import KINDS
 from bluegreen.core.snapshot import Key
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.core.spec.identity import unverifiable_approvals
 from bluegreen.deployment.hand_over import HandOver
-from bluegreen.deployment.observe import read_state
 from bluegreen.deployment.stores.base import ManifestObject, PrintedLine, RolloutHandle, RolloutStore
+from bluegreen.deployment.stores.observe import read_state
 from bluegreen.deployment.stores.secrets import check_secrets, required_secrets, secrets_in, warn_about_notify_secrets
 from bluegreen.engine.job.job import JobOptions
 from bluegreen.engine.job.state import RolloutState
@@ -216,9 +216,6 @@ class ClusterRolloutStore(RolloutStore):
 
 def _has_controller(body: Object) -> bool:
     """Return True if bluegreen's controller manages this Rollout object."""
-    from bluegreen.backends.kubernetes.rollout_client import is_written_by_argo  # slow to import
-    from bluegreen.controller.status.record_condition import record_text
-
     return bool(record_text(body)) and not is_written_by_argo(body)
 
 

@@ -24,12 +24,11 @@ from bluegreen.engine.job.outcome import (
     outcome_of,
     traffic_text,
 )
-from bluegreen.engine.job.report import ReleaseReport, ReleaseResult
+from bluegreen.engine.job.report import ReleaseReport, ReleaseResult, UnwrittenReport
 from bluegreen.engine.job.state import RolloutState
-from bluegreen.reports.content import ReportContent
-from bluegreen.reports.outline import outline_of
 from bluegreen.views.analysis import gates_in
 from bluegreen.views.attempts import adopts
+from bluegreen.views.report_content import ReportContent
 
 STOP_TEXTS: Final = {
     Exit.TIMED_OUT: "the job that applied the revision timed out",
@@ -220,7 +219,7 @@ class JobEvidence:
             status=status,
             started_at=self.started_at,
             finished_at=now,
-            outline=outline_of(content),
+            outline=UnwrittenReport(content),
         )
 
 

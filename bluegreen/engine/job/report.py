@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+from copy import copy
 from datetime import datetime
 from enum import StrEnum
 from typing import TYPE_CHECKING, Final, Literal
@@ -12,10 +13,11 @@ from attrs import field, frozen
 from bluegreen.core.spec import RevisionId
 from bluegreen.engine.job.exit_code import Exit
 from bluegreen.views.analysis import GateView
+from bluegreen.views.report_content import ReportContent
 from bluegreen.views.rollout import RolloutView
 
 if TYPE_CHECKING:
-    from bluegreen.reports.outline import Outline
+    from bluegreen.reports import Outline
 
 
 class ReleaseResult(StrEnum):
@@ -39,6 +41,21 @@ EXIT_CODES: Final = {
     ReleaseResult.WAITING: Exit.PAUSED,
     ReleaseResult.LATE: Exit.TIMED_OUT,
 }
+
+
+class UnwrittenReport:
+    """Holds the input of `ReleaseReport.write`, whose rollout may have secrets and code.
+
+    This is not an attrs class, so that `attrs.asdict` does not look inside. A pickle gets the report's outline instead.
+    """
+
+    def __init__(self, content: ReportContent) -> None:
+        self.content = content
+
+    def __reduce__(self) -> tuple[object, ...]:
+        from bluegreen import reports
+
+        return copy, (reports.outlined(self.content),)
 
 
 @frozen
@@ -65,8 +82,7 @@ class ReleaseReport:
     """When the call started."""
     finished_at: datetime | None = field(default=None, kw_only=True, eq=False, repr=False)
     """When the call ended."""
-    _outline: Outline | None = field(default=None, kw_only=True, eq=False, repr=False)
-    """The input of `write`. Unlike the rollout, it holds no secrets and no code, so a report can be pickled."""
+    _outline: UnwrittenReport | Outline | None = field(default=None, kw_only=True, eq=False, repr=False)
 
     @exit_code.default
     def _exit_code_of_result(self) -> int:
@@ -93,4 +109,5 @@ class ReleaseReport:
 
         if self._outline is None:
             raise ValueError("only a report that release() or deploy() returned can be written")
-        reports.write(self._outline, path, format)
+        content = self._outline.content if isinstance(self._outline, UnwrittenReport) else self._outline
+        reports.write(content, path, format)

@@ -18,7 +18,7 @@ from bluegreen.backends.kubernetes.lease import lease_spec
 from bluegreen.backends.kubernetes.workloads.revisions import ReplicaSetRevision
 from bluegreen.backends.kubernetes.workloads.terminating import TerminatingPods
 from bluegreen.core.spec import BlueGreen, Dependency, Rollout, RolloutPolicy, ScaleDown, WorkloadRef
-from bluegreen.deployment.observe import RolloutReader
+from bluegreen.deployment.stores.observe import RolloutReader
 from bluegreen.engine.job.end_condition import Goal
 from bluegreen.engine.job.exit_code import Exit
 from bluegreen.engine.job.order import PlaceInOrder
