@@ -8,13 +8,12 @@ from typing import TYPE_CHECKING, Final
 
 from attrs import evolve, frozen
 
-from bluegreen.core.record import Record
 from bluegreen.core.spec import RevisionId
 from bluegreen.dashboard.buttons import buttons_for
 from bluegreen.dashboard.rows import error_message
 from bluegreen.dashboard.source import READ_TIMEOUT_S, RolloutSource
 from bluegreen.dashboard.supervisor import FallbackSupervisor
-from bluegreen.deployment.commands import send_command
+from bluegreen.deployment.commands import record_of, send_command
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.engine.follow import Countdown, PolledSource, follow
 from bluegreen.engine.job.end_condition import Goal
@@ -75,7 +74,7 @@ async def press(
         row = source.watched_row(handle) if handle else None
         if handle is None or (row and row.is_foreign):
             raise StaleCommand(f"rollout {namespace}/{name} does not exist, or bluegreen does not manage it.")
-        record = await _current_record(handle)
+        record = await record_of(handle)
         if record is not None and (record.current, record.attempt) != (revision, attempt):
             raise StaleCommand(
                 f"the page showed revision {revision}, attempt {attempt}, but {name} is now at revision "
@@ -113,15 +112,6 @@ async def _carry_out(
     if task.done() and (problem := task.result()):
         return PressResult(f"{sent} No supervisor is running, and the dashboard cannot carry it out: {problem}", True)
     return PressResult(f"{sent} No other supervisor was running, so the dashboard carries it out.")
-
-
-async def _current_record(handle: RolloutHandle) -> Record | None:
-    """Read the record. For a Rollout object, this needs neither a valid spec nor permission to read its policy."""
-    if not handle.is_controlled:
-        return (await handle.stored()).record
-    from bluegreen.deployment.controlled.rollout_object import RolloutObject  # slow to import
-
-    return (await RolloutObject.read(handle)).record
 
 
 async def _confirmation(handle: RolloutHandle, receipt: Receipt, sent: str) -> PressResult:

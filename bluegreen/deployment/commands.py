@@ -5,6 +5,7 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING
 
+from bluegreen.core.record import Record
 from bluegreen.core.spec import RevisionId
 from bluegreen.deployment.operator_command import CommandName, OperatorCommand
 from bluegreen.deployment.stores.base import RolloutHandle
@@ -50,3 +51,12 @@ async def save_command(engine: Engine, order: OperatorCommand) -> None:
     if order.name == "retry":
         await declare_again(engine.backend)
     await run_command(driver_of(engine), partial(order.apply, engine.rollout))
+
+
+async def record_of(handle: RolloutHandle) -> Record | None:
+    """Return the rollout's stored record, whether or not a controller manages it."""
+    if not handle.is_controlled:
+        return (await handle.stored()).record
+    from bluegreen.deployment.controlled.rollout_object import RolloutObject  # slow to import
+
+    return (await RolloutObject.read(handle)).record  # this needs neither a valid spec nor access to the policy

@@ -100,10 +100,12 @@ class CommandSession:
         """
         steps = SupervisorSource(self.handle, rollout, self.screen, is_endless=self.goal is None and self.save is None)
 
-        async def judge(state: RolloutState | None) -> bool | None:
-            if state is not None and not steps.is_outdated:
+        async def judge(state: RolloutState | None) -> Ending | None:
+            if steps.is_outdated:
+                return NOT_DONE
+            if state is not None:
                 self._note(state, is_shown=True)
-            return self.ending.code is not None or steps.is_outdated or await self.handle.is_being_deleted() or None
+            return self.ending if await self.handle.is_being_deleted() else self.ending.if_final()
 
         async with self.handle.connect_as_driver(rollout) as backend:
             if self._watched is not None:
@@ -111,9 +113,8 @@ class CommandSession:
                 self.screen.echo(f"{self.handle.name} is no longer run by {previous}. This command takes over.")
                 self._watched = None
             engine = Engine(rollout, backend, observers=[steps])
-            async with (
-                engine.tasks
-            ):  # This process takes the measurements, so `apply` checks that it has the providers.
+            # This process takes the measurements, so `apply` checks that it has the providers.
+            async with engine.tasks:
                 await self._save_once(engine)
             if isinstance(self.goal, ReleaseJob):
                 self.goal.wake = driver_of(engine).wake.set
@@ -134,10 +135,11 @@ class CommandSession:
         async def read() -> RolloutState | None:
             return None if await self.handle.is_being_deleted() else await reader.read()
 
-        async def judge(state: RolloutState | None) -> bool | None:
-            if state is not None:
-                self._note(state, is_shown=False)
-            return state is None or state.driver is None or self.ending.code is not None or None
+        async def judge(state: RolloutState | None) -> Ending | None:
+            if state is None:
+                return NOT_DONE
+            self._note(state, is_shown=False)
+            return self.ending if state.driver is None else self.ending.if_final()
 
         async with self.handle.connect(rollout) as backend:
             await self._save_once(Engine(rollout, backend))

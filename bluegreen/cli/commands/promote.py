@@ -14,11 +14,11 @@ from bluegreen.cli.options import CommonOptions, reconciling_command, timeout_op
 from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.aborted_undo import warn_of_aborted_undo
 from bluegreen.cli.release.dependents import warn_of_dependents
-from bluegreen.cli.release.release_command import current_revision, record_of, release_command, save_and_follow
+from bluegreen.cli.release.release_command import current_revision, release_command, save_and_follow
 from bluegreen.core import commands
 from bluegreen.core.retirement import GATE_PREFIX, failed_hook
 from bluegreen.core.spec import RevisionId
-from bluegreen.deployment.commands import save_command
+from bluegreen.deployment.commands import record_of, save_command
 from bluegreen.deployment.operator_command import OperatorCommand, user
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.deployment.stores.observe import RolloutReader, read_state

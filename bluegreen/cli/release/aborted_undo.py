@@ -9,10 +9,10 @@ from typing import Final
 
 from bluegreen.cli.options import CommonOptions
 from bluegreen.cli.output.plain import echo
-from bluegreen.cli.release.release_command import record_of
 from bluegreen.core.record import Healthy, Record
 from bluegreen.core.retirement import unfit_reason
 from bluegreen.core.spec import RevisionId
+from bluegreen.deployment.commands import record_of
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.errors import BluegreenError
 from bluegreen.views.rollout import RolloutView

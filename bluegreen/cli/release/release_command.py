@@ -13,7 +13,6 @@ from bluegreen.cli.lookup import backend_line
 from bluegreen.cli.options import CommandFunction, CommonOptions, reconciling_command, timeout_option
 from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.next_steps import print_next_steps
-from bluegreen.core.record import Record
 from bluegreen.core.spec import RevisionId
 from bluegreen.deployment.follow import run_or_follow
 from bluegreen.deployment.stores.base import RolloutHandle
@@ -99,15 +98,6 @@ async def save_and_follow(
         await print_next_steps(common, handle, screen, ending)
         screen.result(screen.last)
     return ending.code or Exit.OK
-
-
-async def record_of(handle: RolloutHandle) -> Record | None:
-    """Return the rollout's stored record, whether or not a controller manages it."""
-    if not handle.is_controlled:
-        return (await handle.stored()).record
-    from bluegreen.deployment.controlled.rollout_object import RolloutObject  # slow to import
-
-    return (await RolloutObject.read(handle)).record  # this works with an invalid spec too
 
 
 async def current_revision(handle: RolloutHandle, engine: Engine) -> RevisionId:
