@@ -25,6 +25,7 @@ AREAS = {
     "lint": ("bluegreen/lint/", "bluegreen/manifests/syntax/allowances.py"),
     "cli": (
         "bluegreen/cli/",
+        "bluegreen/core/standing.py",
         "bluegreen/deployment/",
         "bluegreen/engine/job/",
         "bluegreen/backends/local/state/lock.py",
