@@ -355,3 +355,14 @@ def test_a_timeout_before_the_scale_down_is_code_5_with_or_without_a_supervisor(
             return (await machine("run", "-f", machine.write(image="shop:v2"), "--timeout", timeout)).code
 
     assert play(main(), machine) is Exit.TIMED_OUT
+
+
+def test_a_command_does_not_end_before_the_supervisor_has_saved_its_result(machine: Machine) -> None:
+    async def main() -> Exit:
+        await machine("run", "-f", machine.write(**MANUAL))
+        await machine("run", "-f", machine.write(image="shop:v2", **MANUAL))
+        await machine("abort")
+        machine.drivers["shop"] = 42  # it holds the lock, but takes no step
+        return (await machine("retry", "--timeout", "10")).code
+
+    assert play(main(), machine) is Exit.TIMED_OUT
