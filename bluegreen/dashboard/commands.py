@@ -3,18 +3,19 @@
 from __future__ import annotations
 
 import asyncio
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from attrs import evolve, frozen
 
-from bluegreen.core.record import Record
 from bluegreen.core.spec import RevisionId
 from bluegreen.dashboard.buttons import buttons_for
 from bluegreen.dashboard.rows import error_message
 from bluegreen.dashboard.source import READ_TIMEOUT_S, RolloutSource
 from bluegreen.dashboard.supervisor import FallbackSupervisor
-from bluegreen.deployment.commands import send_command
+from bluegreen.deployment.commands import record_of, send_command
 from bluegreen.deployment.stores.base import RolloutHandle
+from bluegreen.engine.follow import Countdown, PolledSource, follow
 from bluegreen.engine.job.end_condition import Goal
 from bluegreen.errors import BackendError, CommandError, StaleCommand
 
@@ -73,7 +74,7 @@ async def press(
         row = source.watched_row(handle) if handle else None
         if handle is None or (row and row.is_foreign):
             raise StaleCommand(f"rollout {namespace}/{name} does not exist, or bluegreen does not manage it.")
-        record = await _current_record(handle)
+        record = await record_of(handle)
         if record is not None and (record.current, record.attempt) != (revision, attempt):
             raise StaleCommand(
                 f"the page showed revision {revision}, attempt {attempt}, but {name} is now at revision "
@@ -113,24 +114,14 @@ async def _carry_out(
     return PressResult(f"{sent} No other supervisor was running, so the dashboard carries it out.")
 
 
-async def _current_record(handle: RolloutHandle) -> Record | None:
-    """Read the record. For a Rollout object, this needs neither a valid spec nor permission to read its policy."""
-    if not handle.is_controlled:
-        return (await handle.stored()).record
-    from bluegreen.deployment.controlled.rollout_object import RolloutObject  # slow to import
-
-    return (await RolloutObject.read(handle)).record
-
-
 async def _confirmation(handle: RolloutHandle, receipt: Receipt, sent: str) -> PressResult:
     from bluegreen.deployment.controlled.rollout_object import RolloutObject
 
-    now_s = asyncio.get_running_loop().time
-    deadline_s = now_s() + CONFIRM_S
-    while True:
-        current = await RolloutObject.read(handle)
+    answer = Countdown(CONFIRM_S)
+
+    async def judge(current: RolloutObject) -> PressResult | None:
         if (confirmation := await receipt.confirmation(current)) is not None:
             return PressResult(f"{sent} {confirmation}".strip())
-        if now_s() > deadline_s:
-            return PressResult(receipt.delay_notice(current), True)
-        await asyncio.sleep(0.2)
+        return PressResult(receipt.delay_notice(current), True) if answer.is_over else None
+
+    return await follow(PolledSource(partial(RolloutObject.read, handle), interval_s=0.2), judge)

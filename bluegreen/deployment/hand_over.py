@@ -9,6 +9,7 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from datetime import UTC, datetime
+from functools import partial
 from typing import Final
 
 from attrs import evolve
@@ -17,22 +18,22 @@ from bluegreen.backends.dependencies import POLL_S
 from bluegreen.backends.kubernetes.client.kinds import Object
 from bluegreen.backends.kubernetes.rollout_client import RolloutClient, RolloutStatus
 from bluegreen.core.gate_names import AFTER_GATE_PREFIX, WINDOW_GATE
-from bluegreen.core.record import Paused, Promoting
+from bluegreen.core.record import Paused, PauseReason, Promoting
 from bluegreen.core.spec import RevisionId, Rollout
+from bluegreen.core.standing import Standing
 from bluegreen.deployment.progress import ProgressOutput
+from bluegreen.engine.follow import Countdown, PolledSource, follow
 from bluegreen.engine.job.end_condition import Ending, Until
 from bluegreen.engine.job.evidence import JobEvidence, rollback_incomplete, stop_reason
 from bluegreen.engine.job.exit_code import Exit
 from bluegreen.engine.job.job import ROLLBACK_TIMEOUT_S, JobOptions, with_retries
-from bluegreen.engine.job.outcome import ROLLBACK_INCOMPLETE, STALLED, SUPERSEDED, JobOutcome
+from bluegreen.engine.job.outcome import ROLLBACK_INCOMPLETE, STALLED, SUPERSEDED, JobOutcome, outcome_for
 from bluegreen.engine.job.report import ReleaseReport, ReleaseResult
 from bluegreen.engine.job.signals import StopSignal
 from bluegreen.engine.job.state import RolloutState
 from bluegreen.errors import BackendError, BluegreenError, Conflict, PermanentBackendError
 from bluegreen.views.text import WINDOW_HINT
 
-FOLLOW_S: Final = 0.5
-"""The interval, in seconds, at which the status of a Rollout object is read."""
 ANSWER_S = 120.0
 """How long, in seconds, to wait for a controller to observe a change before assuming that none is running.
 
@@ -86,7 +87,7 @@ class HandOver:
         self._declared = await self._client.declare(self._document)
         self._evidence.applied = True
         try:
-            outcome = await self._follow(progress, stop) or await self._stopped(progress, stop, stop.received)
+            outcome = await self._until_outcome(progress, stop) or await self._stopped(progress, stop, stop.received)
         except asyncio.CancelledError as cancelled:
             cancelled.add_note((await self._stopped(progress, stop, Exit.INTERRUPTED)).why)
             raise
@@ -100,62 +101,60 @@ class HandOver:
         paused = outcome.code is Exit.PAUSED and self._options.until is Until.PAUSED
         return Ending(Exit.OK if paused else outcome.code), self._evidence.report_of(outcome, datetime.now(UTC), live)
 
-    async def _follow(
+    async def _until_outcome(
         self, progress: ProgressOutput, stop: StopSignal, stopped: Exit | None = None
     ) -> JobOutcome | None:
         """Return the outcome, or None if `stop` comes first. If the job was `stopped`, abort an unfinished release."""
-        name = self._evidence.rollout.name
-        deadline_s = asyncio.get_running_loop().time() + ANSWER_S
-        while await self._read(progress, stop):
-            status = self._status
-            if status is None:
-                return _DELETED
-            await self._read_dependencies(status)
-            outcome = self._outcome(status, stopped)
-            if self._must_abort(status, outcome, stopped):
-                try:
-                    await self._abort(status)
-                except PermanentBackendError as error:
-                    if stopped or outcome is None:
-                        raise
-                    return _not_aborted(outcome, error, progress)
-            elif outcome is not None and outcome.reason != ROLLBACK_INCOMPLETE:
-                return self._with_cause(outcome, stopped)
-            if self._is_rollback_overdue(outcome):
-                return _incomplete(status, stopped)
-            # The controller does not start a release while it runs a hook.
-            deadline_s = asyncio.get_running_loop().time() + ANSWER_S if status.runs_retirement_hook else deadline_s
-            if not self._was_seen and asyncio.get_running_loop().time() > deadline_s:
-                why = f"No controller has observed Rollout {name}. Start the controller, or delete the Rollout."
-                progress.echo(why)
-                code = stopped or Exit.TIMED_OUT
-                return JobOutcome(ReleaseResult.LATE, stop_reason(code), why, code)
-            if await stop.sleep(FOLLOW_S) is not None:
-                break
-        return None
+        source = PolledSource(partial(with_retries, self._client.status))
+        return await follow(source, partial(self._judge, progress, stopped, Countdown(ANSWER_S)), stop)
 
-    async def _read(self, progress: ProgressOutput, stop: StopSignal) -> bool:
-        """Read and show the status, which is None for a deleted Rollout. Return False if `stop` comes first."""
+    async def _judge(
+        self, progress: ProgressOutput, stopped: Exit | None, answer: Countdown, status: RolloutStatus | None
+    ) -> JobOutcome | None:
+        """Show a status and act on it. Return the outcome if the job ends with it."""
         assert self._declared is not None  # set by `run`
-        reading = asyncio.create_task(with_retries(self._client.status))
-        try:
-            await stop.or_(reading)
-        finally:
-            reading.cancel()
-        if not reading.done():
-            return False
-        status = reading.result()
         status = self._status = status if status and status.uid == self._declared.uid else None
-        if status and status.seen and not self._is_superseded(status):
+        if status is None:
+            return _DELETED
+        self._note(progress, status)
+        await self._read_dependencies(status)
+        outcome = self._outcome(status, stopped)
+        if self._must_abort(status, outcome, stopped):
+            try:
+                await self._abort(status)
+            except PermanentBackendError as error:
+                if stopped or outcome is None:
+                    raise
+                return _not_aborted(outcome, error, progress)
+        elif outcome is not None and outcome.reason != ROLLBACK_INCOMPLETE:
+            return self._with_cause(outcome, stopped)
+        if self._is_rollback_overdue(outcome):
+            return _incomplete(status, stopped)
+        if status.runs_retirement_hook:  # the controller does not start a release meanwhile
+            answer.restart()
+        if self._was_seen or not answer.is_over:
+            return None
+        name = self._evidence.rollout.name
+        why = f"No controller has observed Rollout {name}. Start the controller, or delete the Rollout."
+        progress.echo(why)
+        code = stopped or Exit.TIMED_OUT
+        return JobOutcome(ReleaseResult.LATE, stop_reason(code), why, code)
+
+    def _note(self, progress: ProgressOutput, status: RolloutStatus) -> None:
+        """Remember the revision of this job's release, and show its progress."""
+        name = self._evidence.rollout.name
+        line = self._shown
+        if status.seen and not self._is_superseded(status):
             self._was_seen = True
             self._evidence.revision = RevisionId(status.current) if status.current else self._evidence.revision
-            line = f"{self._evidence.rollout.name}: {status.phase}" + (f": {status.message}" if status.message else "")
+            line = f"{name}: {status.phase}" + (f": {status.message}" if status.message else "")
             if status.held and status.phase != "Degraded":
-                line = paused_line(self._evidence.rollout.name, status.held)
-            self._show(progress, line)
-        elif status and not status.seen and status.runs_retirement_hook:
-            self._show(progress, f"{self._evidence.rollout.name}: waiting for an afterRetirement hook to finish")
-        return True
+                line = paused_line(name, status.held)
+        elif not status.seen and status.runs_retirement_hook:
+            line = f"{name}: waiting for an afterRetirement hook to finish"
+        if line != self._shown:
+            self._shown = line
+            progress.echo(line)
 
     async def _read_dependencies(self, status: RolloutStatus) -> None:
         """Observe the rollout with its dependencies while it is paused at an `after` gate, at most every `POLL_S`."""
@@ -171,11 +170,6 @@ class HandOver:
                 state = await self._observe()
         self._is_read_late = limit.expired()
         self._at_gate = (gate, clock(), state)
-
-    def _show(self, progress: ProgressOutput, line: str) -> None:
-        if line != self._shown:
-            self._shown = line
-            progress.echo(line)
 
     def _is_superseded(self, status: RolloutStatus) -> bool:
         declared = self._declared
@@ -194,29 +188,26 @@ class HandOver:
             return JobOutcome(result, SUPERSEDED, "another pod template was applied to the Rollout", Exit.DEGRADED)
         if not status.seen:
             return None
-        if status.aborted:
-            if self._is_rolled_back(status):
-                return JobOutcome(ReleaseResult.REFUSED, "aborted", status.message, Exit.DEGRADED)
+        standing = status.standing
+        # A stalled release is Degraded before the abort too, so its phase does not show that the controller has acted.
+        is_unanswered = status.aborted and self._aborted_at is not None and status.is_stalled
+        if standing is Standing.ROLLING_BACK or is_unanswered:
             return _incomplete(status, None)
-        if status.phase == "Healthy":
-            waits = self._options.order.has_dependents and status.has_old_replicas and stopped is None
-            return None if waits else JobOutcome(ReleaseResult.RELEASED, "released", status.message, Exit.OK)
-        if status.held and status.phase != "Degraded":
-            will_pass = status.held.until is not None or self._options.order.waits_at(
-                status.held.gate, self._at_gate[2], is_late=self._is_read_late
-            )
-            waits = will_pass and self._options.until is not Until.PAUSED
-            return None if waits else JobOutcome(ReleaseResult.WAITING, "paused", status.held.message, Exit.PAUSED)
-        if status.phase == "Paused" and not self._is_timed_pause(status):
-            return JobOutcome(ReleaseResult.WAITING, "paused", status.message, Exit.PAUSED)
-        if status.phase == "Degraded":
-            return JobOutcome(ReleaseResult.LATE, STALLED, status.message, Exit.DEGRADED)
-        return None
+        if standing is Standing.RELEASED and self._options.order.has_dependents and status.has_old_replicas:
+            return outcome_for(standing, None, status.message) if stopped else None
+        if standing not in (Standing.WAITING, Standing.TIMED_PAUSE):
+            return outcome_for(standing, None, status.message)
+        if self._will_resume(status) and self._options.until is not Until.PAUSED:
+            return None
+        return outcome_for(Standing.WAITING, None, status.held.message if status.held else status.message)
 
-    def _is_rolled_back(self, status: RolloutStatus) -> bool:
-        """Return True if the controller has acted on the abort. `abort` is set before the phase and traffic change."""
-        unanswered = self._aborted_at is not None and _is_stalled(status)
-        return status.phase == "Degraded" and not unanswered and status.stable in ("", status.active)
+    def _will_resume(self, status: RolloutStatus) -> bool:
+        """Return True if a pause ends without an operator: by a timer, or because a dependency makes progress."""
+        if status.held is None:  # the status does not show `autoPromotionSeconds`
+            return self._evidence.rollout.strategy.auto_promotion_enabled and status.pause == PauseReason.PERSON
+        if status.standing is Standing.TIMED_PAUSE:
+            return True
+        return self._options.order.waits_at(status.held.gate, self._at_gate[2], is_late=self._is_read_late)
 
     def _is_rollback_overdue(self, outcome: JobOutcome | None) -> bool:
         now_s = asyncio.get_running_loop().time()
@@ -233,7 +224,7 @@ class HandOver:
 
     def _must_abort(self, status: RolloutStatus, outcome: JobOutcome | None, stopped: Exit | None) -> bool:
         is_open = outcome is None or outcome.reason in (STALLED, "paused")
-        wanted = stopped is not None or (self._options.abort_on_stop and _is_stalled(status))
+        wanted = stopped is not None or (self._options.abort_on_stop and status.is_stalled)
         return wanted and is_open and status.seen and not status.aborted and status.stable != status.current
 
     async def _abort(self, status: RolloutStatus) -> None:
@@ -251,23 +242,18 @@ class HandOver:
         """If this job aborted the release, return the outcome with the reason for that."""
         if outcome.reason != "aborted" or self._aborted_at is None:
             return outcome
-        if _is_stalled(self._aborted_at):
+        if self._aborted_at.is_stalled:
             return evolve(outcome, reason=STALLED, why=self._aborted_at.message)
         return evolve(outcome, reason=stop_reason(stopped), code=stopped) if stopped else outcome
 
-    def _is_timed_pause(self, status: RolloutStatus) -> bool:
-        """Return True if the job waits for this pause, because `autoPromotionSeconds` will end it."""
-        automatic = self._evidence.rollout.strategy.auto_promotion_enabled and status.pause == "BlueGreenPause"
-        return automatic and self._options.until is not Until.PAUSED
-
     async def _stopped(self, progress: ProgressOutput, stop: StopSignal, code: Exit | None) -> JobOutcome:
-        assert code is not None  # `_follow` returns None only after a stop
+        assert code is not None  # `follow` returns None only after a stop
         if not self._options.abort_on_stop:
             rolling_back = self._status is not None and self._rollback_since_s is not None
             return _incomplete(self._status, code) if rolling_back else _continued(code)
         with StopSignal(self._rollback_limit_s, stop.signals) as limit:
             try:
-                outcome = await self._follow(progress, limit, code)
+                outcome = await self._until_outcome(progress, limit, code)
             except PermanentBackendError as error:
                 return _not_aborted(_continued(code), error, progress)
         if outcome is None and self._rollback_since_s is not None:
@@ -279,11 +265,6 @@ def paused_line(name: str, phase: Paused | Promoting) -> str:
     """Describe what a release waits for. The message in the status of a paused Rollout does not say."""
     hint = f"\n{WINDOW_HINT}" if phase.gate == WINDOW_GATE and phase.until else ""
     return f"{name}: {type(phase).__name__} ({phase.reason}): {phase.message}{hint}"
-
-
-def _is_stalled(status: RolloutStatus) -> bool:
-    """Return True if the release makes no progress, but would continue if the cause went away."""
-    return status.phase == "Degraded" and status.message.startswith(("ProgressDeadlineExceeded", "BackendError"))
 
 
 def _continued(code: Exit) -> JobOutcome:

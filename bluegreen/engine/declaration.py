@@ -1,9 +1,9 @@
-"""Stores a rollout as the desired state, optionally with a hold for the caller's check."""
+"""Stores what a caller asks for: a command, or a rollout with an optional hold for the caller's check."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Protocol
+from datetime import datetime
 
 from attrs import frozen
 
@@ -14,6 +14,7 @@ from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.engine.driver import Driver
 from bluegreen.errors import IllegalCommand, Problem, RecordConflict, SpecError
 from bluegreen.ports import Backend, Stored
+from bluegreen.ports.abilities import DeclaringWorkloads, RevisionDeclarer, has_ability
 
 
 @frozen
@@ -25,22 +26,9 @@ class Declaration:
     before: Stored
 
 
-class RevisionDeclarer(Protocol):
-    """The optional `declarer` of a `Workloads` adapter, for revisions that depend on more than their pod template.
-
-    `previous` is the stored rollout. `applied` is False if `rollout` is a modification of it.
-    """
-
-    async def declare(self, rollout: Rollout, previous: Rollout | None, *, applied: bool) -> Rollout:
-        """Fix how the rollout's revision runs, and return the rollout to store. Its pod template may differ."""
-
-    async def identify(self, rollout: Rollout, previous: Rollout | None, *, applied: bool) -> Rollout:
-        """Return what `declare` would return, without fixing anything."""
-
-
 def declarer_of(backend: Backend) -> RevisionDeclarer | None:
     """Return the backend's declarer, if it has one."""
-    return getattr(backend.workloads, "declarer", None)
+    return backend.workloads.declarer if has_ability(backend.workloads, DeclaringWorkloads) else None
 
 
 async def revision_to_apply(backend: Backend, rollout: Rollout, stored: Stored) -> RevisionId:
@@ -97,6 +85,30 @@ async def declare(
             )
         rollout = without_hold(rollout)
     return Declaration(rollout, revision, stored)
+
+
+async def run_command(driver: Driver, command: Callable[[Record, datetime], Record]) -> None:
+    """Run a command, such as promote, on the record and save the result.
+
+    If the reconcile loop is running, wait until it has completed a step with the updated record.
+    """
+
+    def change(stored: Stored) -> tuple[Record | None, Rollout | None]:
+        if stored.record is None:
+            raise IllegalCommand(f"rollout {driver.reader.rollout.name!r} has no record yet: apply it first")
+        return command(stored.record, driver.clock.now()), stored.rollout
+
+    await update_stored(driver, change)
+    if driver.is_running:
+        await driver.included(lambda _step: True)
+
+
+async def update_stored(driver: Driver, change: Callable[[Stored], tuple[Record | None, Rollout | None]]) -> None:
+    """Save the record and the rollout that `change` returns, and try again if another process saves first."""
+    while True:
+        stored = await driver.backend.records.load()
+        if await try_save(driver, stored, *change(stored)):
+            return
 
 
 async def try_save(driver: Driver, stored: Stored, record: Record | None, rollout: Rollout | None) -> bool:

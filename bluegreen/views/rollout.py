@@ -5,6 +5,7 @@ Only the images of a pod template are shown, because its environment variables a
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from datetime import datetime, timedelta
 
@@ -13,6 +14,7 @@ from attrs import field, frozen
 
 from bluegreen.core.actions import reworded, router_names
 from bluegreen.core.outages import (
+    UNKNOWN_REPLICAS_NOTE,
     lost_revision_text,
     reason_text,
     unknown_live_revision,
@@ -23,6 +25,7 @@ from bluegreen.core.outages import (
 from bluegreen.core.record import Degraded, Healthy, Paused, Progressing, Promoting, Reason, Record
 from bluegreen.core.restrictions.dependencies import older_dependencies
 from bluegreen.core.snapshot import (
+    Everything,
     LayerSeen,
     Nothing,
     Observed,
@@ -33,15 +36,18 @@ from bluegreen.core.snapshot import (
     WorkloadsState,
 )
 from bluegreen.core.spec import JSON, PolicyValue, RevisionId, Rollout, policy_values
+from bluegreen.core.standing import Serving, Standing, confirmed_live, standing_of
 from bluegreen.views.activity import activity_of
 from bluegreen.views.analysis import GateView, gates_in, json_value
-from bluegreen.views.availability import NO_TARGET as NO_TARGET
-from bluegreen.views.availability import outage
-from bluegreen.views.text import plural, with_indented_log, with_revision_numbers, without_log
+from bluegreen.views.text import one_line, plural, with_indented_log, with_revision_numbers, without_log
 
+NO_TARGET = "nothing"
+"""The value of `LayerView.active` if a router sends traffic to no revision. It is part of the JSON output."""
 # With `NO_TARGET`, the values of `LayerView.active` and `preview` that are not revision IDs. JSON output has them.
 _FOREIGN_PREFIX = "something foreign: "
 _ALL_REVISIONS = "every revision at once"
+_PROXY_STOPPED = re.compile(r"the proxy in .* is not running")
+"""Matches the error of the local backend's router. Any other error leaves it unknown whether the router serves."""
 
 
 @frozen
@@ -214,6 +220,7 @@ def view_of(
     message = "; ".join(filter(None, (message, *unsaved)))
     layers = tuple(_layer(layer) for layer in snapshot.layers)
     routine = record is not None and not replica_shortfall(rollout, record, snapshot)
+    reason = phase.reason if isinstance(phase, Paused | Promoting | Degraded) else None
     is_outage = name == Degraded.__name__ and not isinstance(phase, Degraded)
     return RolloutView(
         name=rollout.name,
@@ -221,7 +228,7 @@ def view_of(
         at=now,
         driver=driver,
         phase=name,
-        reason=str(Reason.NOT_AVAILABLE if is_outage else getattr(phase, "reason", None) or ""),
+        reason=str(Reason.NOT_AVAILABLE if is_outage else reason or ""),
         gate=phase.gate if isinstance(phase, Paused | Promoting) else "",
         message=message,
         since=phase.since if phase else None,
@@ -264,17 +271,30 @@ def _observed_phase(rollout: Rollout, record: Record | None, snapshot: Snapshot)
     message = message and with_unready_reasons(message, record, snapshot)
     if lost:
         return Degraded.__name__, message
-    if waits_for_replicas(rollout, record):
-        return Healthy.__name__, message
-    if not isinstance(phase, Healthy):
-        return type(phase).__name__, message
+    match standing_of(record, serving_in(rollout, record, snapshot)):
+        case Standing.SUSPENDED:
+            return Healthy.__name__, message
+        case Standing.UNAVAILABLE:
+            return Progressing.__name__, message
+        case Standing.UNOBSERVED:
+            return "Unknown", message or f"cannot read the state of the replicas or a router: {_errors(snapshot)[0]}"
+        case _:
+            return type(phase).__name__, message
+
+
+def serving_in(rollout: Rollout, record: Record, snapshot: Snapshot) -> Serving:
+    """Return what a snapshot shows about live traffic."""
+    return Serving(
+        live=confirmed_live(snapshot),
+        is_scaled_to_zero=not rollout.replicas,
+        lacks_replicas=bool(replica_shortfall(rollout, record, snapshot) or unserved_routers(rollout, snapshot)),
+        has_unread_parts=bool(_errors(snapshot)),
+    )
+
+
+def _errors(snapshot: Snapshot) -> list[str]:
     parts = (snapshot.workloads, *(layer.seen for layer in snapshot.layers))
-    errors = [part.error for part in parts if isinstance(part, Unobserved)]
-    if shortfall:
-        return Progressing.__name__, message
-    if errors:
-        return "Unknown", message or f"cannot read the state of the replicas or a router: {errors[0]}"
-    return Healthy.__name__, message
+    return [part.error for part in parts if isinstance(part, Unobserved)]
 
 
 def images_of(template: Mapping[str, JSON] | None) -> tuple[str, ...]:
@@ -314,7 +334,7 @@ def _target_text(shown: Shown) -> str:
         return shown
     if isinstance(shown, Nothing):
         return NO_TARGET
-    return _FOREIGN_PREFIX + description if (description := getattr(shown, "what", "")) else _ALL_REVISIONS
+    return _ALL_REVISIONS if isinstance(shown, Everything) else _FOREIGN_PREFIX + shown.what
 
 
 def _revisions(
@@ -394,6 +414,66 @@ def name_of(state: WorkloadsState, revision: RevisionId) -> str:
     return f"revision {known.ordinal} ({known.id})" if known else f"revision {revision}"
 
 
-def waits_for_replicas(rollout: Rollout, record: Record) -> bool:
-    """Return True if the release cannot progress because the rollout is scaled to zero replicas."""
-    return rollout.replicas == 0 and isinstance(record.phase, Progressing | Promoting) and record.current is not None
+# Whether a rollout serves its live traffic. The phase does not say: it describes the latest release.
+
+
+def live_revision(view: RolloutView) -> RevisionView | None:
+    """Return the revision with live traffic, or the least available one while the routers disagree.
+
+    If no router names a revision, return the stable revision, which should have the traffic, unless unknown
+    replicas have it.
+    """
+    live = [revision for revision in view.revisions if revision.live_on]
+    stable = [revision for revision in view.revisions if revision.id == view.stable and not has_unknown_replicas(view)]
+    return min(live or stable, key=lambda revision: revision.available, default=None)
+
+
+def has_unknown_replicas(view: RolloutView) -> bool:
+    """Return True if live traffic reaches replicas that the stored state does not know, and so does not count."""
+    return any(UNKNOWN_REPLICAS_NOTE in layer.note for layer in view.layers)
+
+
+def outage(view: RolloutView) -> str:
+    """Return why live traffic is known to reach no replica, or "" if it does, or if that is unknown.
+
+    A rollout that is scaled to zero, or whose first revision has no traffic yet, has no outage.
+    """
+    live = live_revision(view)
+    if not view.wanted or (live is None and view.stable is None):
+        return ""
+    causes = ["its proxy is not running" for layer in view.layers if _PROXY_STOPPED.search(layer.error)]
+    if view.stable is not None:
+        causes += [f"router {layer.name} routes to no revision" for layer in view.layers if layer.active == NO_TARGET]
+    if has_unknown_replicas(view):
+        return "; ".join(causes)
+    if live is None:
+        if not view.workloads_error and any(layer.active == view.stable for layer in view.layers):
+            causes.append(f"live revision {view.stable} was deleted")
+    elif not (live.ready or live.available) and (live.live_on or causes or _nothing_runs(view)):
+        replicas = plural(view.wanted, "replica")
+        causes.append(f"live revision {live.ordinal} ({images_text(live)}) has 0 of {replicas} available")
+    return "; ".join(causes)
+
+
+def outage_notice(view: RolloutView) -> str:
+    """Return `Down: CAUSE`, with a remark if no supervisor can end the outage. Return "" if there is no outage."""
+    cause = outage(view)
+    return cause and f"Down: {cause}{'' if view.driver else '; no supervisor is running'}"
+
+
+def available_text(revision: RevisionView) -> str:
+    """Return `1 of 2 available`, or `3 available (2 desired)` while a restart or a scale-down leaves extra replicas."""
+    if revision.available > revision.replicas:
+        return f"{revision.available} available ({revision.replicas} desired)"
+    return f"{revision.available} of {revision.replicas} available"
+
+
+def images_text(revision: RevisionView) -> str:
+    """Return a revision's images for text output."""
+    return one_line(" ".join(revision.images))
+
+
+def _nothing_runs(view: RolloutView) -> bool:
+    """Return True if no revision could answer, wherever the routers that cannot be observed send the traffic."""
+    is_unknown = any(layer.error for layer in view.layers)
+    return is_unknown and not any(revision.ready or revision.available for revision in view.revisions)

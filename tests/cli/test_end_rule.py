@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Awaitable, Callable
+from contextlib import nullcontext
 from pathlib import Path
 
 import pytest
@@ -341,3 +342,27 @@ def test_an_aborted_revision_is_not_called_old(machine: Machine) -> None:
     text = play(main(), machine).text
     assert "\nAborted revision 2 (" in text
     assert "Old revision" not in text
+
+
+@pytest.mark.parametrize("is_served", [False, True])
+@pytest.mark.parametrize("timeout", ["10", "10.2"])
+def test_a_timeout_before_the_scale_down_is_code_5_with_or_without_a_supervisor(
+    machine: Machine, timeout: str, is_served: bool
+) -> None:
+    async def main() -> Exit:
+        await machine("run", "-f", machine.write())
+        async with machine.served() if is_served else nullcontext():
+            return (await machine("run", "-f", machine.write(image="shop:v2"), "--timeout", timeout)).code
+
+    assert play(main(), machine) is Exit.TIMED_OUT
+
+
+def test_a_command_does_not_end_before_the_supervisor_has_saved_its_result(machine: Machine) -> None:
+    async def main() -> Exit:
+        await machine("run", "-f", machine.write(**MANUAL))
+        await machine("run", "-f", machine.write(image="shop:v2", **MANUAL))
+        await machine("abort")
+        machine.drivers["shop"] = 42  # it holds the lock, but takes no step
+        return (await machine("retry", "--timeout", "10")).code
+
+    assert play(main(), machine) is Exit.TIMED_OUT

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from contextlib import suppress
-from typing import Final
+from typing import Any, Final
 
 from attrs import field, frozen
 
@@ -15,13 +15,17 @@ from bluegreen.backends.kubernetes.workloads.pod_template import template_hash, 
 from bluegreen.backends.kubernetes.workloads.workload_ref import KINDS
 from bluegreen.codec import load_record
 from bluegreen.core.gate_names import AFTER_GATE_PREFIX, APPROVAL_GATE_PREFIX, UNFIT_GATE, WINDOW_GATE
-from bluegreen.core.record import Paused, Record
+from bluegreen.core.record import RECOVERING, Paused, Record
 from bluegreen.core.retirement import is_hook_running
 from bluegreen.core.spec import JSON, Rollout
+from bluegreen.core.standing import Standing
 from bluegreen.errors import CommandError, RecordError
 
 HEALTHY: Final = "Healthy"
+INVALID_SPEC: Final = "InvalidSpec"
 RECORD_CONDITION: Final = "bluegreen.dev/Record"
+_MAPPING: Final = (dict, Mapping)
+"""The types of a mapping. `dict` comes first because `isinstance` checks it much faster, and nearly all are dicts."""
 _WORKLOAD_GENERATION: Final = "rollout.argoproj.io/workload-generation"
 
 
@@ -50,6 +54,27 @@ class RolloutStatus:
     held: Paused | None = None
     has_old_replicas: bool = False
     runs_retirement_hook: bool = False
+    reason: str = ""
+    """Why the rollout is in its phase, such as `InvalidSpec` or `ProgressDeadlineExceeded`."""
+
+    @property
+    def is_stalled(self) -> bool:
+        """Whether the release makes no progress, but would continue if the cause went away."""
+        return self.phase == "Degraded" and self.reason in RECOVERING
+
+    @property
+    def standing(self) -> Standing:
+        """The standing that the controller has published. Argo's fields tell only some of them apart."""
+        if self.aborted:  # a client sets `abort` before the phase and the traffic change
+            is_back = self.phase == "Degraded" and self.stable in ("", self.active)
+            return Standing.ROLLED_BACK if is_back else Standing.ROLLING_BACK
+        if self.phase == HEALTHY:
+            return Standing.RELEASED
+        if self.phase == "Degraded":
+            return Standing.STALLED
+        if self.held:
+            return Standing.TIMED_PAUSE if self.held.until else Standing.WAITING
+        return Standing.WAITING if self.phase == "Paused" else Standing.RUNNING
 
     @staticmethod
     def of(obj: Object, workload: Object | None = None) -> RolloutStatus:
@@ -58,7 +83,9 @@ class RolloutStatus:
         template = obj["spec"].get("template") if _without_empty(obj["spec"].get("template")) else None
         released = template or (workload and without_added_metadata(workload.get("spec", workload)["template"]))
         seen = str(status.get("observedGeneration", "")) == str(obj["metadata"]["generation"])
-        record = _record_in(status)
+        record = None
+        with suppress(RecordError):  # any client can write a condition
+            record = record_in(obj)
         return RolloutStatus(
             phase=str(status.get("phase", "")),
             message=str(status.get("message", "")),
@@ -75,29 +102,57 @@ class RolloutStatus:
             held=_held(record),
             runs_retirement_hook=record is not None and is_hook_running(record),
             has_old_replicas=status.get("replicas", 0) > status.get("updatedReplicas", 0),
+            reason=reason_in(obj),
         )
+
+
+def conditions_in(body: Object) -> list[Any]:
+    """Return the conditions in an object's status, except those without a type."""
+    status = body.get("status")
+    raw = status.get("conditions") if isinstance(status, _MAPPING) else None
+    conditions = raw if isinstance(raw, list) else ()
+    return [
+        condition
+        for condition in conditions
+        if isinstance(condition, _MAPPING) and isinstance(condition.get("type"), str)
+    ]
 
 
 def conditions_by_type(obj: Object) -> dict[str, Object]:
     """Return the conditions in a Rollout's status. Malformed ones, which any client can write, are left out."""
-    status = obj.get("status")
-    raw = status.get("conditions") if isinstance(status, Mapping) else None
-    conditions = (item for item in (raw if isinstance(raw, list) else ()) if isinstance(item, Mapping))
-    return {condition["type"]: condition for condition in conditions if isinstance(condition.get("type"), str)}
+    return {condition["type"]: condition for condition in conditions_in(obj)}
+
+
+def record_text(body: Object) -> str:
+    """Return the JSON of the record in an object's status, or an empty string if there is none."""
+    return next(
+        (
+            str(condition.get("message", ""))
+            for condition in conditions_in(body)
+            if condition["type"] == RECORD_CONDITION
+        ),
+        "",
+    )
+
+
+def record_in(body: Object) -> Record | None:
+    """Return the record in an object's status, or None if there is none. Raises the same errors as `load_record`."""
+    text = record_text(body)
+    return load_record(text) if text else None
+
+
+def reason_in(obj: Object) -> str:
+    """Return the reason for a Rollout's phase. Without conditions, that is the word with which its message starts."""
+    conditions = conditions_by_type(obj)
+    if condition := conditions.get(INVALID_SPEC) or conditions.get("Progressing"):
+        return str(condition.get("reason", ""))
+    return str((obj.get("status") or {}).get("message", "")).partition(":")[0]
 
 
 def is_written_by_argo(obj: Object) -> bool:
     """Return True if Argo's controller has written the status since the record was saved, if it ever was."""
     updated_at = {kind: str(condition.get("lastUpdateTime", "")) for kind, condition in conditions_by_type(obj).items()}
     return updated_at.get("Progressing", "") > updated_at.get(RECORD_CONDITION, "")
-
-
-def _record_in(status: Object) -> Record | None:
-    for condition in status.get("conditions") or ():
-        with suppress(RecordError, KeyError, TypeError):  # any client can write a condition
-            if condition["type"] == RECORD_CONDITION:
-                return load_record(condition["message"])
-    return None
 
 
 def _held(record: Record | None) -> Paused | None:

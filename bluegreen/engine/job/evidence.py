@@ -11,6 +11,7 @@ from bluegreen.core.outages import with_unknown_replicas
 from bluegreen.core.record import Record
 from bluegreen.core.snapshot import Observed
 from bluegreen.core.spec import RevisionId, Rollout
+from bluegreen.core.standing import confirmed_live
 from bluegreen.engine.job.exit_code import Exit
 from bluegreen.engine.job.outcome import (
     CHECK_FAILED,
@@ -20,23 +21,21 @@ from bluegreen.engine.job.outcome import (
     JobOutcome,
     check_gate_passed,
     is_rolling_back,
-    live_revision,
     outcome_of,
     traffic_text,
 )
-from bluegreen.engine.job.report import ReleaseReport, ReleaseResult
+from bluegreen.engine.job.report import ReleaseReport, ReleaseResult, UnwrittenReport
 from bluegreen.engine.job.state import RolloutState
-from bluegreen.reports.content import ReportContent
-from bluegreen.reports.outline import outline_of
 from bluegreen.views.analysis import gates_in
 from bluegreen.views.attempts import adopts
+from bluegreen.views.report_content import ReportContent
 
 STOP_TEXTS: Final = {
     Exit.TIMED_OUT: "the job that applied the revision timed out",
     Exit.INTERRUPTED: "the job that applied the revision was cancelled",
     Exit.TERMINATED: "the job that applied the revision was terminated",
 }
-"""The reasons with which a stopped job aborts. A later job reads them back, and retries such a revision."""
+"""The reasons with which a stopped job aborts. In a record of schema 1, only these words mark such an abort."""
 STALE_S: Final = 10.0
 """The age, in seconds, above which an observation is too old for a report. The backend has failed since then."""
 _UNCONFIRMED: Final = (
@@ -126,7 +125,7 @@ class JobEvidence:
             return outcome
         if self._check_failure or self.stalled:
             return evolve(outcome, reason=CHECK_FAILED if self._check_failure else STALLED)
-        if self.stopped is not None and STOP_TEXTS[self.stopped] in outcome.why:
+        if self.stopped is not None and observation.stored.record.interrupted:
             return evolve(outcome, reason=stop_reason(self.stopped), code=self.stopped)
         return outcome
 
@@ -215,12 +214,12 @@ class JobEvidence:
             outcome.why,
             reason=outcome.reason,
             exit_code=int(outcome.code),
-            live=live or (live_revision(self.state.observation.snapshot) if self.state else None),
+            live=live or (confirmed_live(self.state.observation.snapshot) if self.state else None),
             gates=gates_in(self.record),
             status=status,
             started_at=self.started_at,
             finished_at=now,
-            outline=outline_of(content),
+            outline=UnwrittenReport(content),
         )
 
 
