@@ -39,6 +39,10 @@ class ApiReference(griffe.Extension):
         """Add the constructor that attrs generates. Only fields with a docstring keep an entry of their own."""
         if not any(decorator.callable_path in ("attrs.frozen", "attrs.define") for decorator in cls.decorators):
             return
+        if "__init__" in cls.members and cls.members["__init__"].lineno is None:
+            return  # already added, for a subclass
+        for base in cls.mro():  # a base class in another module may not have been visited yet
+            self.on_class(cls=base)
         inherited = [parameter for parameter in cls.parameters if parameter.name != "self"]
         fields = [member for member in cls.members.values() if _is_field(member)]
         parameters = [parameter for field in fields if (parameter := _parameter(field))]
