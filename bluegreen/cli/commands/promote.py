@@ -16,6 +16,7 @@ from bluegreen.cli.release.aborted_undo import warn_of_aborted_undo
 from bluegreen.cli.release.dependents import warn_of_dependents
 from bluegreen.cli.release.release_command import current_revision, release_command, save_and_follow
 from bluegreen.core import commands
+from bluegreen.core.record import EntryKind
 from bluegreen.core.retirement import GATE_PREFIX, failed_hook
 from bluegreen.core.spec import RevisionId
 from bluegreen.deployment.commands import record_of, save_command
@@ -232,6 +233,9 @@ async def _is_accepted(
     """Return True if the stored record accepts the command. This saves nothing, and does not open the backend."""
     stored = await handle.stored()
     if stored.rollout is None or stored.record is None or stored.record.current is None:
+        return False
+    declared = [entry.revision for entry in stored.record.history if entry.kind is EntryKind.DECLARED]
+    if target is None and declared and declared[-1] != stored.record.current:  # its release has not started
         return False
     try:
         order_for(target or stored.record.current).apply(stored.rollout, stored.record, Clock().now())

@@ -20,6 +20,7 @@ from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.release_command import until_option
 from bluegreen.cli.release.report_files import ReportFiles
 from bluegreen.cli.release.start import release
+from bluegreen.core.units import backoff_s
 from bluegreen.deployment.follow import run_or_follow
 from bluegreen.deployment.manifest import only_rollout, read_manifest, select_rollouts, show_warnings, with_image
 from bluegreen.deployment.operator_command import user
@@ -176,7 +177,7 @@ async def _serve(common: CommonOptions, handle: RolloutHandle, stop: StopSignal)
     """Supervise one rollout until the stop signal. Failures are printed and retried."""
     screen = Screen(common.output)
     handle.mark_served()
-    wait_s = RETRY_S
+    failures = 0
     while stop.received is None:
         try:
             if not await handle.exists():
@@ -192,8 +193,8 @@ async def _serve(common: CommonOptions, handle: RolloutHandle, stop: StopSignal)
                     screen.echo(ending.reason)
         except Exception as error:  # A failure in one rollout must not stop the supervision of the others.
             screen.failure(f"{handle.name}: {error_text(error)}")
-            wait_s = min(wait_s * 2, RETRY_MAX_S)
-        await _wait_to_retry(handle, stop, wait_s)
+            failures += 1
+        await _wait_to_retry(handle, stop, backoff_s(failures + 1, RETRY_S, RETRY_MAX_S))
 
 
 async def _wait_to_retry(handle: RolloutHandle, stop: StopSignal, wait_s: float) -> None:

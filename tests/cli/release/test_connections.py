@@ -6,6 +6,7 @@ from contextlib import nullcontext
 import pytest
 
 from bluegreen import Degraded, Engine
+from bluegreen.backends.memory import backend_for
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.errors import PermanentBackendError
 from tests.cli.in_memory import Machine, MemoryRollout, play
@@ -73,6 +74,19 @@ def test_a_refused_command_never_becomes_the_supervisor(tmp_path, calls, command
         await pause_a_release(machine)
         calls.clear()
         return (await machine(*command.split())).code
+
+    assert (play(main(), machine), calls["connect_as_driver"]) == (Exit.BAD_INPUT, 0)
+
+
+def test_a_promote_of_a_release_that_has_not_started_never_becomes_the_supervisor(tmp_path, calls):
+    machine = Machine(tmp_path)
+
+    async def main():
+        await pause_a_release(machine)
+        world = machine.worlds["shop"]
+        await Engine(world.stored.rollout, backend_for(world)).change(lambda rollout: rollout.with_image("shop:v3"))
+        calls.clear()
+        return (await machine("promote")).code
 
     assert (play(main(), machine), calls["connect_as_driver"]) == (Exit.BAD_INPUT, 0)
 
