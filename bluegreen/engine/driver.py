@@ -31,14 +31,13 @@ from bluegreen.engine.events import (
     Transition,
 )
 from bluegreen.engine.observation import LOOK_TIMEOUT_S, Observation, WorldReader, awaits_calendars
-from bluegreen.engine.observers import EventDispatcher
+from bluegreen.engine.observers import EventDispatcher, LazyNotifier
 from bluegreen.engine.release_log import ReleaseLog
 from bluegreen.engine.save_pace import SavePace
 from bluegreen.engine.tasks import Tasks
 from bluegreen.engine.unexpected_errors import UnexpectedErrors
 from bluegreen.engine.waiting import resync_s, wait_for_change, watched
 from bluegreen.errors import RecordConflict, RecordError, SpecError, error_text
-from bluegreen.notifications.policy.notifier import PolicyNotifier
 from bluegreen.ports import Backend
 
 POLL_BUSY_S = 1.0
@@ -130,7 +129,7 @@ class _ObservedTasks(Tasks):
 
     dispatcher: EventDispatcher
     actor: Actor
-    notifier: PolicyNotifier
+    notifier: LazyNotifier
 
     async def __aexit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
@@ -161,7 +160,7 @@ class Driver:
         self.last_seen: LastSeen | None = None
         self.tasks = _ObservedTasks(backend, clock, self._task_finished)
         self.dispatcher = self.tasks.dispatcher = EventDispatcher(observers)
-        self.notifier = self.tasks.notifier = PolicyNotifier(backend)
+        self.notifier = self.tasks.notifier = LazyNotifier(backend)
         self.reader = WorldReader(rollout, backend, clock, self.tasks)
         self.wake = asyncio.Event()
         self._actor = self.tasks.actor = Actor(backend, clock, self.tasks, self.emit, self.wake.set)

@@ -6,9 +6,17 @@ import asyncio
 import logging
 from collections import deque
 from collections.abc import Coroutine, Iterable
-from typing import Any, Final
+from datetime import datetime
+from typing import TYPE_CHECKING, Any, Final
 
+from bluegreen.core.record import Record
+from bluegreen.core.snapshot import Snapshot
+from bluegreen.core.spec import Rollout
 from bluegreen.engine.events import Event, Observer, Transition
+from bluegreen.ports import Backend
+
+if TYPE_CHECKING:
+    from bluegreen.notifications.policy.notifier import PolicyNotifier
 
 log = logging.getLogger("bluegreen")
 
@@ -57,6 +65,36 @@ class EventDispatcher:
     async def _wait(self, timeout_s: float) -> None:
         if tasks := [backlog.task for backlog in self._backlogs.values() if backlog.task is not None]:
             await asyncio.wait(tasks, timeout=timeout_s)
+
+
+class LazyNotifier:
+    """Loads the code for a policy's `notify` when a rollout first needs it. Simulations set `enabled` to False."""
+
+    def __init__(self, backend: Backend) -> None:
+        self.enabled = True
+        self._backend = backend
+        self._notifier: PolicyNotifier | None = None
+
+    def on_saved(self, rollout: Rollout, before: Record | None, after: Record, seen: Snapshot, now: datetime) -> None:
+        """Queue the notifications for a decision that the engine has saved. This never waits and never raises."""
+        if not (rollout.policy.notify and self.enabled):
+            return
+        if hasattr(asyncio.get_running_loop(), "wall_time"):
+            return  # virtual time is only used in tests, which must not notify real receivers
+        try:
+            # The engine's only import of `notifications`: a plain `Engine` must send them without any setup.
+            from bluegreen.notifications.policy.notifier import PolicyNotifier
+
+            self._notifier = self._notifier or PolicyNotifier(self._backend)
+            self._notifier.on_saved(rollout, before, after, seen, now)
+        except Exception:
+            message = "cannot create the notifications of %s/%s"
+            logging.getLogger("bluegreen.notifications").exception(message, rollout.namespace, rollout.name)
+
+    async def close(self) -> None:
+        """Wait a few seconds for the pending messages."""
+        if self._notifier is not None:
+            await self._notifier.close()
 
 
 class _Backlog:

@@ -10,10 +10,11 @@ import logging
 from contextlib import suppress
 from typing import Final
 
-from bluegreen.core.actions import Action, Point, Retire, reworded
+from bluegreen.core.actions import Action, Point, Prepare, Retire, reworded
+from bluegreen.core.events import GateDecided, PhaseChanged, events, reason_and_gate
 from bluegreen.core.gates import PROMOTION
 from bluegreen.core.json_values import printable
-from bluegreen.core.record import Degraded, Record
+from bluegreen.core.record import Degraded, GateMemory, Phase, Record
 from bluegreen.core.snapshot import Nothing, Observed, Slot, Snapshot
 from bluegreen.core.spec import Rollout
 from bluegreen.engine.act import action_text
@@ -39,15 +40,20 @@ class ReleaseLog:
         """The failed actions that were logged in this phase and have not succeeded since."""
 
     def on_saved(self, before: Record | None, after: Record) -> None:
-        """Log the gates that have a result in the saved record `after` and had none in `before`, and the new phase."""
+        """Log the new gate results and the new phase of the saved record `after`."""
         self._record = after
         if not log.isEnabledFor(logging.INFO):
             return
         with suppress(Exception):  # a logging filter or record factory can raise, and must not stop a release
-            self._log_gates(before, after)
-            if before is None or _stage(before) != _stage(after):
-                self._failing.clear()
-                self._log_phase(before, after)
+            for event in events(before, after):
+                match event:
+                    case GateDecided(gate):
+                        self._log_gate(after, gate)
+                    case PhaseChanged():
+                        self._failing.clear()
+                        self._log_phase(event.before, event.after)
+                    case _:
+                        pass
 
     def on_event(self, event: Event) -> None:
         """Log the event if it is a traffic switch, a scale-down, or the first failure of an action."""
@@ -61,27 +67,17 @@ class ReleaseLog:
                 else:
                     self._log_failure(event)
 
-    def _log_phase(self, before: Record | None, after: Record) -> None:
-        phase = after.phase
-        old_name = type(before.phase).__name__ if before else ""
-        new_name = type(phase).__name__
-        reason = str(getattr(phase, "reason", None) or "")
-        why = phase.why if isinstance(phase, Degraded) else phase.message
-        text = new_name if old_name in ("", new_name) else f"{old_name} -> {new_name}"
-        text += f" ({reason})" if isinstance(phase, Degraded) else ""
-        text += f", revision {phase.revision}" if phase.revision and phase.revision not in why else ""
-        text += f": {why}" if why else ""
-        self._log("transition", text, previous_phase=old_name, reason=reason, gate=getattr(phase, "gate", ""))
+    def _log_phase(self, before: Phase | None, after: Phase) -> None:
+        reason, gate = reason_and_gate(after)
+        text = transition_text(before, after, with_reason=True)
+        self._log("transition", text, previous_phase=phase_name(before), reason=str(reason or ""), gate=gate)
 
-    def _log_gates(self, before: Record | None, after: Record) -> None:
-        same_attempt = before is not None and (before.current, before.attempt) == (after.current, after.attempt)
-        known = {gate.name: gate.answer for gate in gates_in(before if same_attempt else None)}
-        for gate in gates_in(after):
-            automatic = gate.name == PROMOTION and gate.answer == "yes" and not after.approved(PROMOTION)
-            if gate.answer and gate.answer != known.get(gate.name) and not automatic:
-                self._log(
-                    "gate", gate.result_line(), gate=gate.name, result="passed" if gate.answer == "yes" else "failed"
-                )
+    def _log_gate(self, record: Record, gate: GateMemory) -> None:
+        has_passed = gate.answer == "yes"
+        if gate.gate == PROMOTION and has_passed and not record.approved(PROMOTION):
+            return  # an automatic promotion shows in the next phase
+        line = next(view.result_line() for view in gates_in(record) if view.name == gate.gate)
+        self._log("gate", line, gate=gate.gate, result="passed" if has_passed else "failed")
 
     def _log_action(self, action: Action) -> None:
         self._failing.discard(action_text(action))
@@ -114,7 +110,8 @@ class ReleaseLog:
         # Only the library's own errors promise to hold no secrets.
         why = str(error) if isinstance(error, BluegreenError) else type(error).__name__
         what = f"switch {_switch_text(event.action)}" if isinstance(event.action, Point) else reworded(event.what)
-        self._log("failure", f"Could not {what}; retrying: {why}", router=getattr(event.action, "layer", ""))
+        router = event.action.layer if isinstance(event.action, Point | Prepare) else ""
+        self._log("failure", f"Could not {what}; retrying: {why}", router=router)
 
     def _log(self, kind: str, text: str, **fields: str) -> None:
         record = self._record
@@ -130,7 +127,19 @@ def _switch_text(action: Point) -> str:
     return f"{traffic} traffic on router {action.layer} to {target}"
 
 
-def _stage(record: Record) -> tuple[object, ...]:
-    """Return what must change for a save to count as a transition. A new message alone does not count."""
-    phase = record.phase
-    return type(phase), phase.revision, record.attempt, getattr(phase, "reason", None), getattr(phase, "gate", "")
+def phase_name(phase: Phase | None) -> str:
+    """Return the name of a phase, such as `Paused`, or "" for None."""
+    return type(phase).__name__ if phase else ""
+
+
+def transition_text(before: Phase | None, after: Phase, *, with_reason: bool) -> str:
+    """Describe a change of phase: `Paused -> Degraded (REASON), revision ID: WHY`."""
+    text = phase_name(after)
+    if before and type(before) is not type(after):
+        text = f"{phase_name(before)} -> {text}"
+    if with_reason and isinstance(after, Degraded):
+        text += f" ({after.reason})"
+    if after.revision:
+        text += f", revision {after.revision}"
+    why = after.why if isinstance(after, Degraded) else after.message
+    return f"{text}: {why}" if why else text

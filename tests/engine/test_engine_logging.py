@@ -40,9 +40,9 @@ def release_v2(caplog, declared: Rollout, prepare: Callable[[World], None] = lam
 def test_a_release_with_a_rollback_is_logged_step_by_step(caplog) -> None:
     release_v2(caplog, rollout(gates=GATES))
     assert [message.removeprefix("default/shop: ") for message in caplog.messages] == [
-        f"Healthy -> Progressing: waiting for revision {V2} to become available",
+        f"Healthy -> Progressing, revision {V2}: waiting for revision {V2} to become available",
         "Gate smoke passed: 200 OK",
-        f"Progressing -> Promoting: switching router edge to revision {V2}",
+        f"Progressing -> Promoting, revision {V2}: switching router edge to revision {V2}",
         f"Switched live traffic on router edge to revision {V2}",
         "Gate errors failed: 30% errors in 5 m",
         f"Promoting -> Degraded (GateFailed), revision {V2}: gate errors failed: 30% errors in 5 m",

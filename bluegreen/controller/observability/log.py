@@ -17,12 +17,12 @@ from bluegreen.controller.observability.rollout_events import RolloutTracker, fo
 from bluegreen.controller.status.parser import format_time
 from bluegreen.core import stored_text
 from bluegreen.core.caches import LruDict
+from bluegreen.core.events import EntryAdded, PauseBegan, PauseEnded, PhaseChanged, RecordEvent
 from bluegreen.core.json_values import printable
-from bluegreen.core.record import Degraded, Phase, Record
+from bluegreen.core.record import Degraded, Phase, Reason, Record
 from bluegreen.engine import release_log
 from bluegreen.engine.events import Event, Failed, Saved
 from bluegreen.errors import BluegreenError
-from bluegreen.views.attempts import pause_of
 
 log = logging.getLogger("bluegreen")
 
@@ -71,7 +71,7 @@ class RolloutLogger:
         """
         labels = {"namespace": name[0], "rollout": name[1]}
         match event:
-            case Saved(record) if _should_log(tracker, record):
+            case Saved(record) if any(map(_is_worth_a_line, tracker.record_events)):
                 _log_phase(labels, tracker.previous_phase, record)
             case Failed() if is_persistent(event):
                 self._log_failure(labels, event)
@@ -97,12 +97,16 @@ class RolloutLogger:
             log.warning("too many failures to log them all; see the metric rollout_reconcile_error for each rollout")
 
 
-def _should_log(tracker: RolloutTracker, record: Record) -> bool:
-    """Return True if the record is worth a log line: its phase or pause reason is new, or it has a new abort."""
-    before = tracker.previous_phase
-    after = record.phase
-    aborted = any(entry.what == stored_text.ABORTED for entry in tracker.new_entries)
-    return type(before) is not type(after) or pause_of(before) != pause_of(after) or aborted
+def _is_worth_a_line(event: RecordEvent) -> bool:
+    match event:
+        case PhaseChanged(before, after):
+            return type(before) is not type(after)
+        case PauseBegan() | PauseEnded():
+            return True
+        case EntryAdded(entry):  # a client's abort is in the record before the save, so the phase may not change
+            return entry.what == stored_text.ABORTED
+        case _:
+            return False
 
 
 def _traceback(error: Exception) -> str:
@@ -115,16 +119,18 @@ def _traceback(error: Exception) -> str:
 
 def _log_phase(labels: dict[str, str], before: Phase | None, record: Record) -> None:
     phase = record.phase
-    old_name = type(before).__name__ if before else ""
-    new_name = type(phase).__name__
-    why = phase.why if isinstance(phase, Degraded) else phase.message
     actors = (entry.by for entry in reversed(record.history) if entry.by and before and entry.at > before.since)
-    fields = {"revision": phase.revision, "from": old_name, "to": new_name, "why": why, "by": next(actors, "")}
-    transition = new_name if old_name in ("", new_name) else f"{old_name} -> {new_name}"
-    line = f"{labels['namespace']}/{labels['rollout']}: {transition}"
-    line += f", revision {phase.revision}" if phase.revision and phase.revision not in why else ""
-    line += f": {why}" if why else ""
-    line += f" (by {fields['by']})" if fields["by"] and f"by {fields['by']}" not in why else ""
+    fields = {
+        "revision": phase.revision,
+        "from": release_log.phase_name(before),
+        "to": release_log.phase_name(phase),
+        "why": phase.why if isinstance(phase, Degraded) else phase.message,
+        "by": next(actors, ""),
+    }
+    line = f"{labels['namespace']}/{labels['rollout']}: {release_log.transition_text(before, phase, with_reason=False)}"
+    is_abort = isinstance(phase, Degraded) and phase.reason is Reason.ABORTED  # its cause names the user
+    if fields["by"] and not is_abort:
+        line += f" (by {fields['by']})"
     level = logging.WARNING if isinstance(phase, Degraded) else logging.INFO
     log.log(level, "%s", line, extra={"about": {**labels, **{key: value for key, value in fields.items() if value}}})
 

@@ -35,6 +35,7 @@ from bluegreen.controller.observability.rollout_events import RolloutEvent, Roll
 from bluegreen.controller.runtime.workqueue import WorkQueue, WorkTiming
 from bluegreen.core import stored_text
 from bluegreen.core.actions import Ensure, Forget, Point, Prepare, Retire
+from bluegreen.core.events import EntryAdded
 from bluegreen.engine.events import Acted, Decided, Event, Finished, Saved
 from bluegreen.notifications.delivery import DeliveryResult
 
@@ -123,7 +124,8 @@ class ControllerMetrics:
                 self._decisions.inc()
             case Saved():
                 self._writes.labels("record").inc()
-                if any(entry.what == stored_text.STARTED for entry in tracker.new_entries):
+                added = (change.entry for change in tracker.record_events if isinstance(change, EntryAdded))
+                if any(entry.what == stored_text.STARTED for entry in added):
                     counters.values.clear()
             case Acted(Ensure() | Retire() | Forget() | Prepare() | Point() as action):
                 self._writes.labels(type(action).__name__.lower()).inc()

@@ -8,13 +8,14 @@ from datetime import datetime
 from attrs import frozen
 
 from bluegreen.controller.observability.rollout_events import RolloutTracker
+from bluegreen.controller.status.duration import argo_releases
 from bluegreen.core import stored_text
 from bluegreen.core.actions import Point
-from bluegreen.core.record import PauseReason, Phase, Promoting, Record
+from bluegreen.core.events import EntryAdded, PauseEnded
+from bluegreen.core.record import Entry, PauseReason, Phase, Promoting, Record, elapsed
 from bluegreen.core.snapshot import Observed, RouterState, Slot
 from bluegreen.core.spec import RevisionId
 from bluegreen.engine.events import Acting, Decided, Event, Saved, SnapshotTaken
-from bluegreen.views.attempts import attempts, pause_of
 
 
 @frozen
@@ -85,26 +86,23 @@ class DurationTracker:
             self._rollback_since = None
 
     def _on_saved(self, record: Record, tracker: RolloutTracker) -> Iterator[Duration]:
-        at = max(filter(None, (record.saved_at, *(last.at for last in record.history[-1:]))), default=None)
-        previous_pause = pause_of(self._phase)
-        if (
-            at
-            and self._phase
-            and previous_pause
-            and previous_pause[0] is not PauseReason.CLOCK
-            and previous_pause != pause_of(record.phase)
-        ):
-            self._paused_s += max((at - self._phase.since).total_seconds(), 0.0)
         self._phase = record.phase
         if isinstance(record.phase, Promoting):
             self._rollback_since = None
-        for attempt in attempts(record.history):
-            if attempt.ended and attempt.ended in tracker.new_entries:
-                total_s = (attempt.ended.at - attempt.began).total_seconds()
-                yield Duration("rollout", total_s, attempt.result)
-                yield Duration("progression", max(total_s - self._paused_s, 0.0), attempt.result)
-                yield Duration("manual_pause", self._paused_s, attempt.result)
-        for entry in tracker.new_entries:
+        at = max(filter(None, (record.saved_at, *(last.at for last in record.history[-1:]))), default=None)
+        added = list[Entry]()
+        for event in tracker.record_events:
+            if isinstance(event, EntryAdded):
+                added.append(event.entry)
+            elif isinstance(event, PauseEnded) and event.reason is not PauseReason.CLOCK and at:
+                self._paused_s += elapsed(event.since, at).total_seconds()
+        for release in argo_releases(record):
+            if release.ended and release.ended in added:
+                total_s = (release.ended.at - release.began).total_seconds()
+                yield Duration("rollout", total_s, release.result)
+                yield Duration("progression", max(total_s - self._paused_s, 0.0), release.result)
+                yield Duration("manual_pause", self._paused_s, release.result)
+        for entry in added:
             if entry.what == stored_text.STARTED:
                 self._paused_s = 0.0
             off_stable = any(state and state.active != record.stable for state in self._routers.values())

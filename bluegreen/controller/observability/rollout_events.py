@@ -1,29 +1,39 @@
 """Derives the Kubernetes Events of a rollout from the events of its engine.
 
-The Event reasons are the same as Argo's, because users' notification triggers match on them. The last reported entry of
-the record's history is remembered, and only later entries produce Events. That way nothing is reported twice, no matter
-which process saved the record.
+The Event reasons are the same as Argo's, because users' notification triggers match on them. The last reported record
+is remembered, and only later changes produce Events. That way nothing is reported twice, no matter which process saved
+the record.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 
-from attrs import field, frozen
+from attrs import frozen
 
 from bluegreen.controller.approvals.decisions import ApprovalIgnored
 from bluegreen.core import stored_text
 from bluegreen.core.actions import Action, Ensure, Point, Prepare, Retire, reworded
+from bluegreen.core.attempts import Attempt, attempts
+from bluegreen.core.events import (
+    AnalysisChanged,
+    EntryAdded,
+    HookFailed,
+    PauseBegan,
+    PauseEnded,
+    RecordEvent,
+    events,
+    reason_and_gate,
+    without_commands,
+)
 from bluegreen.core.json_values import printable
-from bluegreen.core.notes.retirement import failed_hook
-from bluegreen.core.record import Degraded, Entry, Paused, PauseReason, Phase, Promoting, Reason, Record
+from bluegreen.core.record import Entry, PauseReason, Phase, Promoting, Reason, Record
 from bluegreen.core.restrictions.dependencies import older_dependencies
 from bluegreen.core.runs import AnalysisPhase, AnalysisRun
 from bluegreen.core.snapshot import Observed, RevisionState, Shown, Slot
 from bluegreen.core.spec import RevisionId
 from bluegreen.engine.events import Acted, Event, Failed, Saved, SnapshotTaken
 from bluegreen.errors import BackendError, error_text, is_permanent
-from bluegreen.views.attempts import adopts, pause_of
 
 PERSISTENT_S = 2.0
 """A transient failure is reported once its retry delay has reached this many seconds."""
@@ -45,51 +55,15 @@ class RolloutEvent:
     about: str = ""
 
 
-@frozen
-class _Reported:
-    """The parts of a record that have already been reported as Kubernetes Events, kept to avoid duplicates.
-
-    `entry` is the last history entry that was reported.
-    """
-
-    entry: Entry | None = None
-    phase: Phase | None = None
-    attempt: int = 0
-    runs: Mapping[tuple[int, str], AnalysisPhase] = field(factory=dict[tuple[int, str], AnalysisPhase])
-    saved_at: object = None
-
-    @staticmethod
-    def of(record: Record, *, all_reported: bool) -> _Reported:
-        """Return a `_Reported` that marks the contents of `record` as already reported in Kubernetes Events.
-
-        History entries that are newer than `record.saved_at` are user commands, such as an abort, that have not been
-        saved yet. They are marked only if `all_reported` is true. Otherwise they will still get their Events.
-        """
-        entries = [
-            entry for entry in record.history if all_reported or (record.saved_at and entry.at <= record.saved_at)
-        ]
-        runs = {(gate.attempt, gate.run.id): gate.run.phase for gate in record.gates if gate.run}
-        return _Reported(entries[-1] if entries else None, record.phase, record.attempt, runs, record.saved_at)
-
-    def new_entries(self, history: tuple[Entry, ...]) -> tuple[Entry, ...]:
-        """Return the history entries that have not been reported yet."""
-        if self.entry is None:
-            return history
-        positions = [index for index, entry in enumerate(history) if entry == self.entry]
-        return (
-            history[positions[-1] + 1 :] if positions else tuple(entry for entry in history if entry.at > self.entry.at)
-        )
-
-
 class RolloutTracker:
     """Tracks one rollout through the events of its engine, and derives Kubernetes Events from them."""
 
     def __init__(self) -> None:
-        self.new_entries: tuple[Entry, ...] = ()
-        """The history entries that the last save added."""
+        self.record_events: list[RecordEvent] = []
+        """What happened in the last save."""
         self.previous_phase: Phase | None = None
         """The phase before the last save."""
-        self._reported: _Reported | None = None
+        self._reported: Record | None = None
         self._observation: SnapshotTaken | None = None
         self._first_switches: list[RolloutEvent] = []
         """The traffic switch Events of a first deployment. Argo reports them after the deployment has completed."""
@@ -102,16 +76,18 @@ class RolloutTracker:
                 if record is None:  # a new rollout may have reused the name
                     self._reported = None
                 elif self._reported is None or self._reported.saved_at != record.saved_at:
-                    self._reported = _Reported.of(record, all_reported=False)  # the process that saved it reported it
+                    self._reported = without_commands(record)  # the process that saved it reported it
             case Saved(record):
                 return tuple(self._on_saved(record))
             case Acted() if self._observation:
-                reported = self._reported or _Reported()
+                reported = self._reported
                 switched = _switch_events(event.action, self._observation)
-                if switched and isinstance(reported.phase, Promoting) and _is_first_deployment(self._observation):
+                is_promoting = reported is not None and isinstance(reported.phase, Promoting)
+                if switched and is_promoting and _is_first_deployment(self._observation):
                     self._first_switches += switched
                     return ()
-                return (*_scaling_events(event.action, self._observation, reported.attempt), *switched)
+                attempt = reported.attempt if reported else 0
+                return (*_scaling_events(event.action, self._observation, attempt), *switched)
             case Failed() if failure := _failure_event(event, self._observation):
                 return (failure,)
             case _:
@@ -119,37 +95,23 @@ class RolloutTracker:
         return ()
 
     def _on_saved(self, record: Record) -> Iterator[RolloutEvent]:
-        if self._reported is None:
-            self._reported = _Reported() if self._observation else _Reported.of(record, all_reported=False)
+        observation = self._observation
         before = self._reported
-        self._reported = _Reported.of(record, all_reported=True)
-        self.new_entries = before.new_entries(record.history)
-        self.previous_phase = before.phase
-        started = any(added.what == stored_text.STARTED for added in self.new_entries)
-        for memory in record.gates:
-            if memory.run and before.runs.get((memory.attempt, memory.run.id)) is not memory.run.phase:
-                yield from _analysis_events(memory.run, record, self._observation)
-        for entry in self.new_entries:
-            if entry == record.history[0] and entry.what == stored_text.STARTED:
+        if before is None and observation is None:  # a command was saved before the first observation
+            before = without_commands(record)
+        self._reported = record
+        self.record_events = events(before, record)
+        self.previous_phase = before.phase if before else None
+        for event in self.record_events:
+            if isinstance(event, EntryAdded) and event.entry is event.attempt.start is record.history[0]:
                 yield RolloutEvent("RolloutAddedToInformer", "The controller saw this Rollout for the first time")
-            if event := _entry_event(entry, record, self._observation):
-                yield event
-            if entry.what == stored_text.COMPLETED:
+            if rollout_event := _record_event(event, record, observation):
+                yield rollout_event
+            if isinstance(event, EntryAdded) and event.entry.what == stored_text.COMPLETED:
                 yield from self._first_switches
                 self._first_switches = []
-        yield from _pause_events(None if started else before.phase, record)
-        if self._observation:
-            yield from _dependency_events(before.phase, record, self._observation)
-
-
-def is_takeover(entry: Entry, history: tuple[Entry, ...]) -> bool:
-    """Return True if this history entry is about adopting a revision that already had live traffic.
-
-    No release takes place in that case.
-    """
-    before = history[: history.index(entry) + 1]
-    start = max((index for index, earlier in enumerate(before) if earlier.what == stored_text.STARTED), default=0)
-    return start > 0 and adopts(history[start - 1], entry.revision)
+        if observation:
+            yield from _dependency_events(self.previous_phase, record, observation)
 
 
 def is_persistent(event: Failed) -> bool:
@@ -165,15 +127,37 @@ def format_failure(event: Failed) -> str:
     return printable(f"{reworded(event.what)}: {error_text(event.error, LIMIT_S)}")
 
 
-def _entry_event(entry: Entry, record: Record, observation: SnapshotTaken | None) -> RolloutEvent | None:
+def _record_event(event: RecordEvent, record: Record, observation: SnapshotTaken | None) -> RolloutEvent | None:
+    """Return the Kubernetes Event for something that happened in a save, or None if it needs none."""
+    match event:
+        case AnalysisChanged(run):
+            return _analysis_event(run, record, observation)
+        case EntryAdded(entry, attempt):
+            return _entry_event(entry, attempt, record, observation)
+        case HookFailed(hook):
+            revision = _format_revision(record.current, observation)
+            message = f"Hook {hook.gate} of {revision} failed, but the release is not rolled back: {hook.why}"
+            return RolloutEvent("RolloutHookFailed", message, warning=True, about=f"attempt {record.attempt}")
+        case PauseBegan(reason):
+            argo_reason = PauseReason.PERSON if reason is PauseReason.CLOCK else reason
+            return RolloutEvent("RolloutPaused", f"Rollout is paused ({argo_reason}): {record.phase.message}")
+        case PauseEnded(reason, is_resumed=True) if reason is not PauseReason.CLOCK:  # a timer is expected to expire
+            return RolloutEvent("RolloutResumed", f"Rollout is resumed{_resumed_by(record)}")
+        case _:
+            return None
+
+
+def _entry_event(
+    entry: Entry, attempt: Attempt, record: Record, observation: SnapshotTaken | None
+) -> RolloutEvent | None:
     """Return the Event for a history entry, or None if another Event covers it or it needs none."""
     revision = _format_revision(entry.revision, observation)
     because = f": {entry.why}" if entry.why else ""
     by = f" (by {entry.by})" if entry.by else ""
     match entry.what:
-        case stored_text.STARTED if not _is_retry(entry, record.history) and not is_takeover(entry, record.history):
+        case stored_text.STARTED if not attempt.is_retry and not attempt.is_adoption:  # a retry has its own Event
             return RolloutEvent("RolloutUpdated", f"Rollout updated to {revision}{because}")
-        case stored_text.COMPLETED if not is_takeover(entry, record.history):
+        case stored_text.COMPLETED if not attempt.is_adoption:
             names = ", ".join(router.name for router in observation.snapshot.layers) if observation else ""
             live = f": live on {names}" if names else ""
             return RolloutEvent("RolloutCompleted", f"Rollout completed update to {revision}{live}")
@@ -194,17 +178,7 @@ def _entry_event(entry: Entry, record: Record, observation: SnapshotTaken | None
         case Reason.BACKEND:
             return RolloutEvent("ReconciliationError", entry.why, warning=True)
         case _:
-            return _hook_event(entry, record, observation) or _decision_event(entry, record, observation)
-
-
-def _hook_event(entry: Entry, record: Record, observation: SnapshotTaken | None) -> RolloutEvent | None:
-    """Return the Event for the history entry of a failed `afterRetirement` hook, or None for any other entry."""
-    failure = failed_hook(record)
-    if failure is None or entry.what != stored_text.GATE_PREFIX + failure.gate + stored_text.GATE_FAILED_SUFFIX:
-        return None
-    revision = _format_revision(entry.revision, observation)
-    message = f"Hook {failure.gate} of {revision} failed, but the release is not rolled back: {entry.why}"
-    return RolloutEvent("RolloutHookFailed", message, warning=True, about=f"attempt {record.attempt}")
+            return _decision_event(entry, record, observation)
 
 
 def _decision_event(entry: Entry, record: Record, observation: SnapshotTaken | None) -> RolloutEvent | None:
@@ -216,30 +190,6 @@ def _decision_event(entry: Entry, record: Record, observation: SnapshotTaken | N
     message = f"{entry.by} {verb.lower()} gate {gate} for {_format_revision(entry.revision, observation)}"
     message += f": {entry.why}" if entry.why else ""
     return RolloutEvent(f"Rollout{verb}", message, verb == stored_text.REJECTED, f"{record.attempt}/{gate}/{entry.by}")
-
-
-def _is_retry(entry: Entry, history: tuple[Entry, ...]) -> bool:
-    """Return True if this history entry starts an attempt for the same revision as the previous attempt.
-
-    Such a start needs no Event, because the `RolloutRetry` Event has already reported it.
-    """
-    earlier = [
-        previous.revision for previous in history[: history.index(entry)] if previous.what == stored_text.STARTED
-    ]
-    return bool(earlier) and earlier[-1] == entry.revision
-
-
-def _pause_events(before: Phase | None, record: Record) -> Iterator[RolloutEvent]:
-    """Yield the Event for the start or end of a pause. The end of a timed pause is expected, and gets no Event."""
-    old_pause = pause_of(before)
-    new_pause = pause_of(record.phase)
-    if new_pause and old_pause != new_pause:
-        reason = PauseReason.PERSON if new_pause[0] is PauseReason.CLOCK else new_pause[0]
-        yield RolloutEvent("RolloutPaused", f"Rollout is paused ({reason}): {record.phase.message}")
-    elif (
-        old_pause and not new_pause and old_pause[0] is not PauseReason.CLOCK and not isinstance(record.phase, Degraded)
-    ):
-        yield RolloutEvent("RolloutResumed", f"Rollout is resumed{_resumed_by(record)}")
 
 
 def _dependency_events(before: Phase | None, record: Record, observation: SnapshotTaken) -> Iterator[RolloutEvent]:
@@ -255,29 +205,26 @@ def _resumed_by(record: Record) -> str:
         stored_text.PROMOTED_FULLY: "promoted fully",
         stored_text.RESUMED: "requested",
     }
-    start = max((index for index, entry in enumerate(record.history) if entry.what == stored_text.STARTED), default=0)
+    entries = [attempt.entries for attempt in attempts(record)][-1] if record.history else ()
     commands = [
-        entry
-        for entry in record.history[start:]
-        if entry.by and (entry.what in verbs or entry.what.startswith(stored_text.APPROVED))
+        entry for entry in entries if entry.by and (entry.what in verbs or entry.what.startswith(stored_text.APPROVED))
     ]
     return f": {verbs.get(commands[-1].what, commands[-1].what.lower())} by {commands[-1].by}" if commands else ""
 
 
-def _analysis_events(run: AnalysisRun, record: Record, observation: SnapshotTaken | None) -> tuple[RolloutEvent, ...]:
-    """Return the Kubernetes Event for an analysis run's new phase, as a tuple of at most one.
+def _analysis_event(run: AnalysisRun, record: Record, observation: SnapshotTaken | None) -> RolloutEvent | None:
+    """Return the Kubernetes Event for an analysis run's new phase, or None.
 
     A Pending run gets no Event. An Inconclusive run only gets one if the release is paused because of it. Otherwise the
     run was merely cut short when its attempt ended.
     """
-    phase = record.phase
-    paused_on_result = isinstance(phase, Paused | Promoting) and phase.reason is PauseReason.INCONCLUSIVE
+    paused_on_result = reason_and_gate(record.phase)[0] is PauseReason.INCONCLUSIVE
     if run.phase is AnalysisPhase.PENDING or (run.phase is AnalysisPhase.INCONCLUSIVE and not paused_on_result):
-        return ()
+        return None
     message = f"AnalysisRun {run.id} of {_format_revision(run.revision, observation)}: {run.phase}"
     message += f" ({run.message})" if run.message else ""
     failed = run.phase in (AnalysisPhase.FAILED, AnalysisPhase.ERROR)
-    return (RolloutEvent(f"AnalysisRun{run.phase}", message, failed, f"{run.attempt}/{run.id}"),)
+    return RolloutEvent(f"AnalysisRun{run.phase}", message, failed, f"{run.attempt}/{run.id}")
 
 
 def _scaling_events(action: Action, observation: SnapshotTaken, attempt: int) -> Iterator[RolloutEvent]:

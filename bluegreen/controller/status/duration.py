@@ -6,15 +6,74 @@ the record's history.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from datetime import datetime
-from typing import Any
+from typing import Any, Final
+
+from attrs import frozen
 
 from bluegreen.controller.status.parser import format_time, parse_time
 from bluegreen.core import stored_text
-from bluegreen.core.record import PauseReason, Record
-from bluegreen.core.spec import Rollout
-from bluegreen.views.attempts import attempts, pause_of
+from bluegreen.core.attempts import attempts
+from bluegreen.core.events import pause_of
+from bluegreen.core.record import Entry, PauseReason, Record
+from bluegreen.core.spec import RevisionId, Rollout
+
+_ROLLBACKS: Final = ("RolledBack", "FastRolledBack")
+
+
+@frozen
+class ArgoRelease:
+    """A release as Argo Rollouts times it: an attempt, together with a rollback that interrupts it.
+
+    `result` is Argo's term, such as `Promoted`, or empty if there is none yet. A rollback has its result as soon as it
+    starts. `ended` is the history entry that ended the release, or None.
+    """
+
+    began: datetime
+    result: str
+    ended: Entry | None = None
+
+
+def argo_releases(record: Record, began: datetime | None = None) -> Iterator[ArgoRelease]:
+    """Yield the releases in a rollout's history, oldest first.
+
+    The history may begin in the middle of a release. Pass that release's start time as `began` to include it.
+    """
+    result = ""
+    stable = None
+    seen = list[RevisionId | None]()
+    for attempt in attempts(record):
+        start = attempt.start
+        if start and began and (rollback := _rollback_result(start, stable, seen)):
+            result = rollback
+        elif start:
+            if began:
+                yield ArgoRelease(began, "Superseded", start)
+            began = None if attempt.is_adoption else start.at
+            result = "FastPromoted" if stored_text.PROMOTE_FULL in start.why else ""
+        for entry in attempt.entries:
+            seen.append(entry.revision)
+            if entry.what == stored_text.PROMOTED_FULLY:
+                result = "FastPromoted"
+            elif entry.what == stored_text.COMPLETED:
+                if began:
+                    yield ArgoRelease(began, result or "Promoted", entry)
+                began = None
+                stable = entry.revision
+            elif entry.what == stored_text.ABORTED and began:
+                yield ArgoRelease(began, result if result in _ROLLBACKS else "Aborted", entry)
+                began = None
+    if began:
+        yield ArgoRelease(began, result if result in _ROLLBACKS else "")
+
+
+def _rollback_result(start: Entry, stable: RevisionId | None, seen: list[RevisionId | None]) -> str:
+    """Return Argo's name for the kind of rollback that `start` begins, or "". `seen` has the earlier revisions."""
+    if start.revision == stable or stored_text.FAST_TRACK in start.why:
+        return "FastRolledBack"
+    is_older = stable in seen and start.revision in seen[: seen.index(stable)]
+    return "RolledBack" if is_older else ""
 
 
 def duration_of(rollout: Rollout, record: Record, before: Mapping[str, Any], now: datetime) -> Mapping[str, Any]:
@@ -25,7 +84,7 @@ def duration_of(rollout: Rollout, record: Record, before: Mapping[str, Any], now
     unfinished = "rolloutStartedAt" in before and "finishedAt" not in before
     start_in_history = any(entry.what == stored_text.STARTED for entry in record.history)
     began = parse_time(before["rolloutStartedAt"], now) if unfinished and not start_in_history else None
-    newest = next(reversed(list(attempts(record.history, began))), None)
+    newest = next(reversed(list(argo_releases(record, began))), None)
     if newest is None:
         return before
     since = format_time(newest.began)

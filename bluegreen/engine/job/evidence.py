@@ -7,6 +7,7 @@ from typing import Final
 
 from attrs import define, evolve
 
+from bluegreen.core.attempts import adopts
 from bluegreen.core.record import Record
 from bluegreen.core.snapshot import Observed
 from bluegreen.core.spec import RevisionId, Rollout
@@ -28,7 +29,6 @@ from bluegreen.engine.job.state import RolloutState
 from bluegreen.reports.content import ReportContent
 from bluegreen.reports.outline import outline_of
 from bluegreen.views.analysis import gates_in
-from bluegreen.views.attempts import adopts
 from bluegreen.views.unknown_replicas import without_false_outage
 
 STOP_TEXTS: Final = {

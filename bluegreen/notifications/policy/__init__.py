@@ -4,5 +4,5 @@ An event is a change of the record. The engine that saves a decision passes the 
 `PolicyNotifier`. A save is a compare-and-swap, so only one process sees each change, and no event is sent twice. A
 command such as `abort` sends nothing itself: the engine that acts on it does, because that one has the secrets.
 
-Modules: `notifier` (queues the messages), `events` (finds and describes the events), `webhook` and `command`.
+Modules: `notifier` (queues the messages), `events` (describes the events of `core.events`), `webhook` and `command`.
 """

@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 import asyncio
-import logging
 from collections.abc import AsyncGenerator, Callable
 from contextlib import asynccontextmanager
 from contextvars import ContextVar
 from datetime import datetime
 from functools import partial
 from math import inf
-from typing import TYPE_CHECKING, Final, TypeAlias
+from typing import Final, TypeAlias
 
 from attrs import define, field
 
@@ -20,13 +19,9 @@ from bluegreen.core.spec import NotifyRule, Rollout, SecretKeyRef
 from bluegreen.core.spec.notify import notify_secrets
 from bluegreen.errors import PermanentBackendError
 from bluegreen.notifications.delivery import SECRETS_MAX, DeliveryQueue, DeliveryResult, Message
+from bluegreen.notifications.policy.events import RecordChange, ReleaseEvent, events_in
 from bluegreen.ports import Backend, Secrets
 from bluegreen.ports.masking import redacted
-
-if TYPE_CHECKING:
-    from bluegreen.notifications.policy.events import ReleaseEvent
-
-log = logging.getLogger("bluegreen.notifications")
 
 FLUSH_S: Final = 5.0
 """Seconds that a command or an engine waits for pending notifications when it ends."""
@@ -87,27 +82,17 @@ async def shared_notify_queue(flush_s: float = FLUSH_S, on_result: OnResult | No
 
 
 class PolicyNotifier:
-    """Sends the notifications of one engine. Simulations set `enabled` to False."""
+    """Sends the notifications of one engine."""
 
     def __init__(self, backend: Backend) -> None:
-        self.enabled = True
         self._backend = backend
         self._own: _Outbox | None = None
 
     def on_saved(self, rollout: Rollout, before: Record | None, after: Record, seen: Snapshot, now: datetime) -> None:
-        """Queue the notifications for a decision that the engine has saved. This never waits and never raises."""
-        if not (rollout.policy.notify and self.enabled):
-            return
-        if hasattr(asyncio.get_running_loop(), "wall_time"):
-            return  # virtual time is only used in tests, which must not notify real receivers
-        try:
-            from bluegreen.notifications.policy.events import RecordChange, events_in
-
-            selector = getattr(self._backend.workloads, "_cli_selector", None) or (rollout.name,)
-            for event in events_in(RecordChange(rollout, before, after, seen, now, selector)):
-                self._submit(event)
-        except Exception:
-            log.exception("cannot create the notifications of %s/%s", rollout.namespace, rollout.name)
+        """Queue the notifications for a decision that the engine has saved. This never waits."""
+        selector = getattr(self._backend.workloads, "_cli_selector", None) or (rollout.name,)
+        for event in events_in(RecordChange(rollout, before, after, seen, now, selector)):
+            self._submit(event)
 
     async def close(self) -> None:
         """Wait up to `FLUSH_S` for the pending messages, unless they are in a shared queue."""

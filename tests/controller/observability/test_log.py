@@ -76,7 +76,7 @@ def test_a_release_is_the_lines_that_the_page_shows(log: io.StringIO) -> None:
             "Paused, revision 06222923cb: analysis inconclusive: metric errors: no data",
         ),
         ("refused by the world", "ensure 2 replicas of revision 06222923cb: workloads ensure: refused"),
-        ("never ready", "Progressing -> Degraded: revision 06222923cb made no progress for 600 s"),
+        ("never ready", "Progressing -> Degraded, revision 06222923cb: revision 06222923cb made no progress for 600 s"),
     ],
 )
 def test_what_a_person_has_to_know_is_a_line_that_says_why(scene: str, says: str, log: io.StringIO) -> None:

@@ -11,11 +11,11 @@ from attrs import evolve
 from bluegreen.backends.memory import World
 from bluegreen.controller.argo.takeover import record_from_argo
 from bluegreen.core import commands
+from bluegreen.core.attempts import attempts
 from bluegreen.core.gates import No, Stage, WaitUntil, Yes
 from bluegreen.core.spec import OnFailure
 from bluegreen.engine.events import Saved, SnapshotTaken
 from bluegreen.testing import virtual_time
-from bluegreen.views.outcomes import outcomes
 from tests.controller.observability.test_metrics import samples
 from tests.controller.stories import Telling, declared
 from tests.metrics.servers.backfill import backfilled_prometheus
@@ -178,7 +178,8 @@ async def test_an_abort_counts_only_when_it_has_been_saved():
 def test_an_abort_after_a_takeover_from_argo_depends_on_how_far_the_release_was(phase, stable, active, expected):
     body = declared(phase=phase, currentPodHash="v2", stableRS=stable, blueGreen={"activeSelector": active})
     record = evolve(record_from_argo(body, PLAIN, START), previous="v1", may_show=(active,))
-    assert [outcome for _, outcome in outcomes(commands.abort(record, "v2", "ann", START))] == [expected]
+    (attempt,) = attempts(commands.abort(record, "v2", "ann", START))
+    assert [outcome for _, outcome in attempt.outcomes] == [expected]
 
 
 @virtual

@@ -1,0 +1,339 @@
+"""Says what happened between two records. Notifications, Kubernetes Events, logs and metrics all start from here.
+
+    events(before, after) -> list[RecordEvent]
+
+To add an event, define its class here, add it to `RecordEvent`, and yield it from a function that `events` calls. Then
+add a `case` to each consumer that should report it. A consumer only chooses words, and ignores other events:
+
+    notifications.policy.events                  the messages of `notify`
+    engine.release_log                           the logger `bluegreen.release`
+    controller.observability.rollout_events      Kubernetes Events
+    controller.observability.log                 the controller's log
+    controller.observability.release_counter     releases by outcome
+    controller.observability.release_durations   how long releases and pauses take
+
+What an engine does, such as a traffic switch or a retry after an error, is not in the record. See `engine.events`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from datetime import datetime
+from typing import TypeAlias
+
+from attrs import evolve, frozen
+
+from bluegreen.core import stored_text
+from bluegreen.core.attempts import Attempt, AttemptOutcome, attempts
+from bluegreen.core.check_gate import check_gate_named
+from bluegreen.core.notes.retirement import failed_hook
+from bluegreen.core.outages import reports_outage
+from bluegreen.core.record import (
+    RECOVERING,
+    Degraded,
+    Entry,
+    GateMemory,
+    Paused,
+    PauseReason,
+    Phase,
+    Promoting,
+    Reason,
+    Record,
+)
+from bluegreen.core.runs import AnalysisRun
+
+
+@frozen
+class AnalysisChanged:
+    """An analysis run was created, or has entered another phase."""
+
+    run: AnalysisRun
+
+
+@frozen
+class GateDecided:
+    """A gate of the current attempt has passed or failed."""
+
+    gate: GateMemory
+
+
+@frozen
+class EntryAdded:
+    """The history has a new entry, such as a start, a completion or an operator's command."""
+
+    entry: Entry
+    attempt: Attempt
+
+
+@frozen
+class AttemptEnded:
+    """An attempt has an outcome, which the new history entry `entry` caused."""
+
+    outcome: AttemptOutcome
+    entry: Entry
+
+
+@frozen
+class PhaseChanged:
+    """The phase, or its revision, attempt, reason or gate has changed. A new message alone is not a change."""
+
+    before: Phase | None
+    after: Phase
+
+
+@frozen
+class PauseEnded:
+    """A pause has ended. `is_resumed` is False if another pause, a failure or a new attempt took its place."""
+
+    reason: PauseReason
+    since: datetime
+    is_resumed: bool
+
+
+@frozen
+class PauseBegan:
+    """The release has begun to wait for an operator or a timer."""
+
+    reason: PauseReason
+
+
+@frozen
+class OperatorNeeded:
+    """The release cannot continue until an operator promotes it, or approves `gate`."""
+
+    gate: str
+
+
+@frozen
+class FailureHandled:
+    """An engine has acted on the failure of an attempt: it rolls the traffic back, or has frozen the release.
+
+    For an operator's abort, this comes one save after the history entry. `record` describes the failed attempt, and is
+    the earlier of the two records if another attempt has started since. `by` is the user who aborted it, if any.
+    """
+
+    record: Record
+    phase: Degraded
+    had_live_traffic: bool
+    by: str
+
+
+@frozen
+class AttemptStalled:
+    """The attempt has become Degraded, but can still recover."""
+
+    phase: Degraded
+
+
+@frozen
+class OutageBegan:
+    """Live traffic is routed to a revision that has no available replica."""
+
+
+@frozen
+class HookFailed:
+    """An `afterRetirement` hook has failed. The release stays complete."""
+
+    gate: GateMemory
+
+
+RecordEvent: TypeAlias = (
+    AnalysisChanged
+    | GateDecided
+    | EntryAdded
+    | AttemptEnded
+    | PhaseChanged
+    | PauseEnded
+    | PauseBegan
+    | OperatorNeeded
+    | FailureHandled
+    | AttemptStalled
+    | OutageBegan
+    | HookFailed
+)
+
+
+def events(before: Record | None, after: Record) -> list[RecordEvent]:
+    """Return what happened between two records of a rollout. `before` is None if there was no record."""
+    return [
+        *_overtaken_abort(before, after),
+        *_gate_events(before, after),
+        *_history_events(before, after),
+        *_operator_events(before, after),
+        *_trouble_events(before, after),
+        *_phase_events(before, after),
+    ]
+
+
+# The history.
+
+
+def new_entries(before: Record | None, after: Record) -> tuple[Entry, ...]:
+    """Return the history entries that `after` has added to `before`. There are none if `after` is the older record."""
+    if before is None or not before.history:
+        return after.history
+    last = before.history[-1]
+    # Old entries are dropped and shortened, and a decision moves a time that is in the future back to its own time.
+    times = (last.at, min(last.at, after.saved_at or last.at))
+    for position, entry in reversed(list(enumerate(after.history))):
+        if entry.at in times and (entry.what, entry.revision, entry.by) == (last.what, last.revision, last.by):
+            return after.history[position + 1 :]
+    return tuple(entry for entry in after.history if entry.at > last.at)
+
+
+def without_commands(record: Record) -> Record:
+    """Return the record without the history entries of the commands that no engine has decided on yet.
+
+    Use it as `before` to get the events of those commands with the next save. Their own save may still fail.
+    """
+    history = record.history
+    while history and (record.saved_at is None or history[-1].at > record.saved_at):
+        history = history[:-1]
+    return record if history is record.history else evolve(record, history=history)
+
+
+def _history_events(before: Record | None, after: Record) -> Iterator[RecordEvent]:
+    added = new_entries(before, after)
+    if not added:
+        return
+    all_attempts = list(attempts(after))
+    owners = {entry: attempt for attempt in all_attempts for entry in attempt.entries}
+    outcomes = {entry: outcome for attempt in all_attempts for entry, outcome in attempt.outcomes}
+    for entry in added:
+        if entry in outcomes:
+            yield AttemptEnded(outcomes[entry], entry)
+        yield EntryAdded(entry, owners[entry])
+
+
+# Gates.
+
+
+def _gate_events(before: Record | None, after: Record) -> Iterator[RecordEvent]:
+    known = before.gates if before else ()
+    runs = {(gate.attempt, gate.run.id, gate.run.phase) for gate in known if gate.run}
+    answers = {(gate.attempt, gate.gate, gate.answer) for gate in known}
+    for gate in after.gates:
+        if gate.run and (gate.attempt, gate.run.id, gate.run.phase) not in runs:
+            yield AnalysisChanged(gate.run)
+    for gate in sorted(after.gates, key=lambda gate: gate.asked_at):
+        is_current = (gate.revision, gate.attempt) == (after.current, after.attempt)
+        if is_current and gate.answer and (gate.attempt, gate.gate, gate.answer) not in answers:
+            yield GateDecided(gate)
+
+
+# Phases and pauses.
+
+
+def reason_and_gate(phase: Phase) -> tuple[Reason | PauseReason | None, str]:
+    """Return why the phase waits or has failed, and the gate that it waits for. They are None and "" if it has none."""
+    match phase:
+        case Paused() | Promoting():
+            return phase.reason, phase.gate
+        case Degraded():
+            return phase.reason, ""
+        case _:
+            return None, ""
+
+
+def pause_of(phase: Phase | None) -> tuple[PauseReason, str] | None:
+    """Return the reason for a pause and the name of the gate that causes it, or None if the rollout is not paused.
+
+    Waiting for a running analysis or hook does not count as a pause.
+    """
+    if not isinstance(phase, Paused | Promoting) or phase.reason in (None, PauseReason.GATE):
+        return None
+    return phase.reason, phase.gate
+
+
+def _stage(record: Record) -> tuple[object, ...]:
+    return type(record.phase), record.phase.revision, record.attempt, reason_and_gate(record.phase)
+
+
+def _phase_events(before: Record | None, after: Record) -> Iterator[RecordEvent]:
+    if before and _stage(before) == _stage(after):
+        return
+    yield PhaseChanged(before.phase if before else None, after.phase)
+    is_same_attempt = before is not None and before.attempt == after.attempt
+    old_pause = pause_of(before.phase) if before else None
+    new_pause = pause_of(after.phase)
+    if is_same_attempt and old_pause == new_pause:
+        return
+    if before and old_pause:
+        is_resumed = is_same_attempt and not new_pause and not isinstance(after.phase, Degraded)
+        yield PauseEnded(old_pause[0], before.phase.since, is_resumed)
+    if new_pause:
+        yield PauseBegan(new_pause[0])
+
+
+def _awaited(record: Record | None) -> tuple[int, PauseReason, str] | None:
+    """Identify the decision that the release needs from an operator, or return None if it needs none."""
+    if record is None or not isinstance(phase := record.phase, Paused | Promoting):
+        return None
+    if phase.gate.startswith(stored_text.APPROVAL_GATE_PREFIX):  # also while the approvals cannot be read
+        return record.attempt, PauseReason.PERSON, phase.gate
+    if check_gate_named(phase.gate):  # the job that applied the revision approves this gate
+        return None
+    if phase.reason in (PauseReason.PERSON, PauseReason.INCONCLUSIVE):
+        return record.attempt, phase.reason, phase.gate
+    return None
+
+
+def _operator_events(before: Record | None, after: Record) -> Iterator[RecordEvent]:
+    awaited = _awaited(after)
+    if awaited is None or awaited == _awaited(before):
+        return
+    attempt, reason, gate = awaited
+    if before and reason is PauseReason.PERSON and reason_and_gate(before.phase)[1] != gate:
+        # A release leaves its pause to repair a router or to replace replicas. Its return is not a new request.
+        pending = {(memory.attempt, memory.gate) for memory in before.gates if not memory.answer}
+        if (attempt, gate) in pending:
+            return
+    yield OperatorNeeded(gate)
+
+
+# Failures.
+
+
+def _failure(record: Record | None) -> tuple[int, Reason] | None:
+    """Identify the failure of the record's attempt, or return None if it has not failed."""
+    if record is None or not isinstance(record.phase, Degraded) or record.phase.reason in RECOVERING:
+        return None
+    return record.attempt, record.phase.reason
+
+
+def _is_unhandled_abort(record: Record | None) -> bool:
+    """Return True if the record has an abort that no engine has acted on. An engine adds to the phase's message."""
+    phase = record.phase if record else None
+    return isinstance(phase, Degraded) and phase.reason is Reason.ABORTED and phase.message == phase.why
+
+
+def _failure_handled(record: Record) -> FailureHandled:
+    assert isinstance(record.phase, Degraded)  # both callers have checked this
+    attempt = next(reversed(list(attempts(record))), None)
+    abort = attempt.last(stored_text.ABORTED) if attempt else None
+    had_live_traffic = attempt is not None and attempt.had_live_traffic
+    return FailureHandled(record, record.phase, had_live_traffic, abort.by if abort else "")
+
+
+def _overtaken_abort(before: Record | None, after: Record) -> Iterator[RecordEvent]:
+    """Yield the failure of an attempt that was aborted and then retried or replaced while no engine was running."""
+    if before and _is_unhandled_abort(before) and _failure(before) != _failure(after):
+        yield _failure_handled(before)
+
+
+def _trouble_events(before: Record | None, after: Record) -> Iterator[RecordEvent]:
+    phase = after.phase
+    is_known = _failure(before) == _failure(after) and not _is_unhandled_abort(before)
+    if _failure(after) and not is_known and not _is_unhandled_abort(after):
+        yield _failure_handled(after)
+
+    same_attempt = before if before and before.attempt == after.attempt else None
+    was_degraded = same_attempt is not None and isinstance(same_attempt.phase, Degraded)
+    if isinstance(phase, Degraded) and phase.reason in RECOVERING and not was_degraded:
+        yield AttemptStalled(phase)
+
+    if reports_outage(after) and not (before and reports_outage(before)):
+        yield OutageBegan()
+
+    if (hook := failed_hook(after)) and not (same_attempt and failed_hook(same_attempt)):
+        yield HookFailed(hook)
