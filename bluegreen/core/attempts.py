@@ -8,8 +8,7 @@ from itertools import pairwise
 
 from attrs import frozen
 
-from bluegreen.core import stored_text
-from bluegreen.core.record import Entry, Record
+from bluegreen.core.record import Entry, EntryKind, Record
 from bluegreen.core.spec import RevisionId
 
 
@@ -49,15 +48,11 @@ class Attempt:
     accepting a frozen release. A failure is listed once, even if a frozen release is aborted or undone later.
     """
 
-    def last(self, what: str) -> Entry | None:
-        """Return the attempt's latest entry of this kind, or None."""
-        return next((entry for entry in reversed(self.entries) if entry.what == what), None)
-
 
 def attempts(record: Record) -> Iterator[Attempt]:
     """Yield the attempts in the record's history, oldest first. Each entry belongs to exactly one."""
     history = record.history
-    starts = (position for position, entry in enumerate(history) if entry.what == stored_text.STARTED)
+    starts = (position for position, entry in enumerate(history) if entry.kind is EntryKind.STARTED)
     reader = _AttemptReader(record)
     for first, end in pairwise(sorted({0, *starts, len(history)})):
         yield reader.read(history[first:end], history[end] if end < len(history) else None)
@@ -65,7 +60,7 @@ def attempts(record: Record) -> Iterator[Attempt]:
 
 def adopts(entry: Entry, revision: RevisionId | None) -> bool:
     """Return True if the history entry says that bluegreen took over this revision when it already had live traffic."""
-    return entry.what == stored_text.ADOPTED and stored_text.adopted_revision(revision) in entry.why
+    return entry.kind is EntryKind.ADOPTED and entry.stable is not None and entry.stable == revision
 
 
 class _Progress(Enum):
@@ -94,7 +89,7 @@ class _AttemptReader:
 
     def read(self, entries: tuple[Entry, ...], next_start: Entry | None) -> Attempt:
         """Return the attempt that consists of `entries`. `next_start` is None if it is the latest attempt."""
-        start = entries[0] if entries[0].what == stored_text.STARTED else None
+        start = entries[0] if entries[0].kind is EntryKind.STARTED else None
         is_adoption = is_retry = is_undo = False
         if start:
             self._start(start.revision)
@@ -103,8 +98,8 @@ class _AttemptReader:
             is_adoption = adopts(previous.entries[-1], start.revision)
             is_retry = previous.start is not None and previous.start.revision == start.revision
 
-        promotion = (stored_text.PROMOTING, stored_text.COMPLETED, stored_text.FROZEN)
-        was_promoted = any(entry.what in promotion for entry in entries)
+        promotion = (EntryKind.PROMOTING, EntryKind.COMPLETED, EntryKind.FROZEN)
+        was_promoted = any(entry.kind in promotion for entry in entries)
         # A revision can also be live without a promotion of ours, as after a takeover from Argo's controller.
         had_live_traffic = was_promoted or (next_start is None and self._record.current in self._record.may_show)
 
@@ -125,17 +120,21 @@ class _AttemptReader:
 
     def _read(self, entry: Entry, is_undo: bool, had_live_traffic: bool) -> AttemptOutcome | None:
         """Return the outcome that an entry of the attempt causes, if any."""
-        match entry.what:
-            case stored_text.COMPLETED:
+        match entry.kind:
+            case EntryKind.COMPLETED:
                 return self._complete(entry, is_undo)
-            case stored_text.ABORTED | stored_text.FROZEN:
+            case EntryKind.ABORTED | EntryKind.FROZEN:
                 return self._fail(entry, had_live_traffic)
-            case stored_text.ACCEPTED:
+            case EntryKind.ACCEPTED:
                 self._make_stable(entry.revision)
-            case stored_text.ADOPTED:
-                self._adopt(entry)
-            case stored_text.PROMOTING if entry.why and not self._lineage:
-                self._lineage.append(RevisionId(entry.why.split()[-1]))  # "moving traffic from revision ID"
+            case EntryKind.ADOPTED if entry.stable:
+                self._make_stable(entry.stable)
+            case EntryKind.ADOPTED:
+                self._take_over(entry)
+            case EntryKind.PROMOTING if entry.stable and not self._lineage:
+                self._lineage.append(entry.stable)
+            case _:
+                pass
         return None
 
     def _make_stable(self, revision: RevisionId | None) -> None:
@@ -143,20 +142,17 @@ class _AttemptReader:
             del self._lineage[self._lineage.index(revision) :]
         self._lineage.append(revision)
 
-    def _adopt(self, entry: Entry) -> None:
-        words = entry.why.split()
-        if words[:1] == ["revision"] and len(words) > 1:
-            self._make_stable(RevisionId(words[1]))
-            return
-        # A takeover from Argo's controller, whose entry ends with Argo's phase.
+    def _take_over(self, entry: Entry) -> None:
+        """Continue the attempt that Argo's controller started."""
         self._revision = entry.revision
-        by_phase = {"Healthy": _Progress.COMPLETED, "Degraded": _Progress.CLOSED}
-        self._progress = by_phase.get("".join(words[-1:]), _Progress.RUNNING)
-        if self._progress is _Progress.COMPLETED:
+        if entry.argo_phase == "Healthy":
+            self._progress = _Progress.COMPLETED
             self._make_stable(entry.revision)
+        else:
+            self._progress = _Progress.CLOSED if entry.argo_phase == "Degraded" else _Progress.RUNNING
 
     def _complete(self, entry: Entry, is_undo: bool) -> AttemptOutcome | None:
-        changes_nothing = self._progress is _Progress.CLOSED or was_stable(entry)
+        changes_nothing = self._progress is _Progress.CLOSED or entry.stable == entry.revision
         replaces_failure = bool(self._frozen.intersection(self._lineage[-1:]))
         self._make_stable(entry.revision)
         self._progress = _Progress.COMPLETED
@@ -169,7 +165,7 @@ class _AttemptReader:
         was_frozen = entry.revision in self._frozen
         self._progress = _Progress.CLOSED
         self._revision = entry.revision
-        if entry.what == stored_text.FROZEN:
+        if entry.kind is EntryKind.FROZEN:
             self._frozen.add(entry.revision)
         else:
             self._frozen.discard(entry.revision)
@@ -179,8 +175,3 @@ class _AttemptReader:
         if progress is _Progress.CLOSED:
             return None
         return AttemptOutcome.ROLLED_BACK if had_live_traffic else AttemptOutcome.ABORTED
-
-
-def was_stable(completion: Entry) -> bool:
-    """Return True if the revision of a `Completed` entry was the stable one already."""
-    return bool(completion.why)

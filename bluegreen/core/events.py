@@ -19,19 +19,20 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from datetime import datetime
-from typing import TypeAlias
+from operator import attrgetter
+from typing import Final, TypeAlias
 
 from attrs import evolve, frozen
 
-from bluegreen.core import stored_text
 from bluegreen.core.attempts import Attempt, AttemptOutcome, attempts
 from bluegreen.core.check_gate import check_gate_named
-from bluegreen.core.notes.retirement import failed_hook
+from bluegreen.core.gate_names import APPROVAL_GATE_PREFIX
 from bluegreen.core.outages import reports_outage
 from bluegreen.core.record import (
     RECOVERING,
     Degraded,
     Entry,
+    EntryKind,
     GateMemory,
     Paused,
     PauseReason,
@@ -39,7 +40,11 @@ from bluegreen.core.record import (
     Promoting,
     Reason,
     Record,
+    Rollback,
+    UnmetNeed,
+    has_failed,
 )
+from bluegreen.core.retirement import failed_hook
 from bluegreen.core.runs import AnalysisRun
 
 
@@ -137,6 +142,13 @@ class HookFailed:
     gate: GateMemory
 
 
+@frozen
+class DependencyUnmet:
+    """A rollout that `after` names has gone missing, or has become older than a live revision needs."""
+
+    need: UnmetNeed
+
+
 RecordEvent: TypeAlias = (
     AnalysisChanged
     | GateDecided
@@ -150,6 +162,7 @@ RecordEvent: TypeAlias = (
     | AttemptStalled
     | OutageBegan
     | HookFailed
+    | DependencyUnmet
 )
 
 
@@ -162,10 +175,13 @@ def events(before: Record | None, after: Record) -> list[RecordEvent]:
         *_operator_events(before, after),
         *_trouble_events(before, after),
         *_phase_events(before, after),
+        *_finding_events(before, after),
     ]
 
 
 # The history.
+
+_SUBJECT: Final = attrgetter("kind", "gate", "revision", "by")
 
 
 def new_entries(before: Record | None, after: Record) -> tuple[Entry, ...]:
@@ -176,7 +192,7 @@ def new_entries(before: Record | None, after: Record) -> tuple[Entry, ...]:
     # Old entries are dropped and shortened, and a decision moves a time that is in the future back to its own time.
     times = (last.at, min(last.at, after.saved_at or last.at))
     for position, entry in reversed(list(enumerate(after.history))):
-        if entry.at in times and (entry.what, entry.revision, entry.by) == (last.what, last.revision, last.by):
+        if entry.at in times and _SUBJECT(entry) == _SUBJECT(last):
             return after.history[position + 1 :]
     return tuple(entry for entry in after.history if entry.at > last.at)
 
@@ -269,7 +285,7 @@ def _awaited(record: Record | None) -> tuple[int, PauseReason, str] | None:
     """Identify the decision that the release needs from an operator, or return None if it needs none."""
     if record is None or not isinstance(phase := record.phase, Paused | Promoting):
         return None
-    if phase.gate.startswith(stored_text.APPROVAL_GATE_PREFIX):  # also while the approvals cannot be read
+    if phase.gate.startswith(APPROVAL_GATE_PREFIX):  # also while the approvals cannot be read
         return record.attempt, PauseReason.PERSON, phase.gate
     if check_gate_named(phase.gate):  # the job that applied the revision approves this gate
         return None
@@ -294,25 +310,25 @@ def _operator_events(before: Record | None, after: Record) -> Iterator[RecordEve
 # Failures.
 
 
-def _failure(record: Record | None) -> tuple[int, Reason] | None:
+def _failure(record: Record | None) -> tuple[object, ...] | None:
     """Identify the failure of the record's attempt, or return None if it has not failed."""
-    if record is None or not isinstance(record.phase, Degraded) or record.phase.reason in RECOVERING:
-        return None
-    return record.attempt, record.phase.reason
+    return _stage(record) if record and has_failed(record) else None
 
 
 def _is_unhandled_abort(record: Record | None) -> bool:
-    """Return True if the record has an abort that no engine has acted on. An engine adds to the phase's message."""
-    phase = record.phase if record else None
-    return isinstance(phase, Degraded) and phase.reason is Reason.ABORTED and phase.message == phase.why
+    """Return True if the record has an abort that no engine has acted on."""
+    if record is None or record.findings.rollback is not Rollback.REQUESTED:
+        return False
+    return isinstance(record.phase, Degraded) and record.phase.reason is Reason.ABORTED
 
 
 def _failure_handled(record: Record) -> FailureHandled:
     assert isinstance(record.phase, Degraded)  # both callers have checked this
-    attempt = next(reversed(list(attempts(record))), None)
-    abort = attempt.last(stored_text.ABORTED) if attempt else None
-    had_live_traffic = attempt is not None and attempt.had_live_traffic
-    return FailureHandled(record, record.phase, had_live_traffic, abort.by if abort else "")
+    if not record.history:
+        return FailureHandled(record, record.phase, had_live_traffic=False, by="")
+    *_, attempt = attempts(record)
+    by = next((entry.by for entry in attempt.entries if entry.kind is EntryKind.ABORTED), "")
+    return FailureHandled(record, record.phase, attempt.had_live_traffic, by)
 
 
 def _overtaken_abort(before: Record | None, after: Record) -> Iterator[RecordEvent]:
@@ -332,8 +348,13 @@ def _trouble_events(before: Record | None, after: Record) -> Iterator[RecordEven
     if isinstance(phase, Degraded) and phase.reason in RECOVERING and not was_degraded:
         yield AttemptStalled(phase)
 
-    if reports_outage(after) and not (before and reports_outage(before)):
-        yield OutageBegan()
-
     if (hook := failed_hook(after)) and not (same_attempt and failed_hook(same_attempt)):
         yield HookFailed(hook)
+
+
+def _finding_events(before: Record | None, after: Record) -> Iterator[RecordEvent]:
+    if reports_outage(after) and not (before and reports_outage(before)):
+        yield OutageBegan()
+    for need in after.findings.unmet_needs:
+        if before is None or need not in before.findings.unmet_needs:
+            yield DependencyUnmet(need)

@@ -15,11 +15,10 @@ from typing import Final, TextIO
 from bluegreen.controller.observability.object_metrics import Name
 from bluegreen.controller.observability.rollout_events import RolloutTracker, format_failure, is_persistent
 from bluegreen.controller.status.parser import format_time
-from bluegreen.core import stored_text
 from bluegreen.core.caches import LruDict
 from bluegreen.core.events import EntryAdded, PauseBegan, PauseEnded, PhaseChanged, RecordEvent
 from bluegreen.core.json_values import printable
-from bluegreen.core.record import Degraded, Phase, Reason, Record
+from bluegreen.core.record import Degraded, EntryKind, Phase, Reason, Record
 from bluegreen.engine import release_log
 from bluegreen.engine.events import Event, Failed, Saved
 from bluegreen.errors import BluegreenError
@@ -104,7 +103,7 @@ def _is_worth_a_line(event: RecordEvent) -> bool:
         case PauseBegan() | PauseEnded():
             return True
         case EntryAdded(entry):  # a client's abort is in the record before the save, so the phase may not change
-            return entry.what == stored_text.ABORTED
+            return entry.kind is EntryKind.ABORTED
         case _:
             return False
 

@@ -33,9 +33,9 @@ from bluegreen.controller.observability.release_counter import ReleaseCounter
 from bluegreen.controller.observability.release_durations import Duration
 from bluegreen.controller.observability.rollout_events import RolloutEvent, RolloutTracker
 from bluegreen.controller.runtime.workqueue import WorkQueue, WorkTiming
-from bluegreen.core import stored_text
 from bluegreen.core.actions import Ensure, Forget, Point, Prepare, Retire
 from bluegreen.core.events import EntryAdded
+from bluegreen.core.record import EntryKind
 from bluegreen.engine.events import Acted, Decided, Event, Finished, Saved
 from bluegreen.notifications.delivery import DeliveryResult
 
@@ -125,7 +125,7 @@ class ControllerMetrics:
             case Saved():
                 self._writes.labels("record").inc()
                 added = (change.entry for change in tracker.record_events if isinstance(change, EntryAdded))
-                if any(entry.what == stored_text.STARTED for entry in added):
+                if any(entry.kind is EntryKind.STARTED for entry in added):
                     counters.values.clear()
             case Acted(Ensure() | Retire() | Forget() | Prepare() | Point() as action):
                 self._writes.labels(type(action).__name__.lower()).inc()

@@ -9,10 +9,9 @@ from attrs import frozen
 
 from bluegreen.controller.observability.rollout_events import RolloutTracker
 from bluegreen.controller.status.duration import argo_releases
-from bluegreen.core import stored_text
 from bluegreen.core.actions import Point
 from bluegreen.core.events import EntryAdded, PauseEnded
-from bluegreen.core.record import Entry, PauseReason, Phase, Promoting, Record, elapsed
+from bluegreen.core.record import Entry, EntryKind, PauseReason, Phase, Promoting, Record, elapsed
 from bluegreen.core.snapshot import Observed, RouterState, Slot
 from bluegreen.core.spec import RevisionId
 from bluegreen.engine.events import Acting, Decided, Event, Saved, SnapshotTaken
@@ -103,8 +102,8 @@ class DurationTracker:
                 yield Duration("progression", max(total_s - self._paused_s, 0.0), release.result)
                 yield Duration("manual_pause", self._paused_s, release.result)
         for entry in added:
-            if entry.what == stored_text.STARTED:
+            if entry.kind is EntryKind.STARTED:
                 self._paused_s = 0.0
             off_stable = any(state and state.active != record.stable for state in self._routers.values())
-            if entry.what == stored_text.ABORTED and off_stable:
+            if entry.kind is EntryKind.ABORTED and off_stable:
                 self._rollback_since = entry.at

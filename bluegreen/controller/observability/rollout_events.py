@@ -12,11 +12,11 @@ from collections.abc import Iterator
 from attrs import frozen
 
 from bluegreen.controller.approvals.decisions import ApprovalIgnored
-from bluegreen.core import stored_text
 from bluegreen.core.actions import Action, Ensure, Point, Prepare, Retire, reworded
-from bluegreen.core.attempts import Attempt, attempts
+from bluegreen.core.attempts import Attempt
 from bluegreen.core.events import (
     AnalysisChanged,
+    DependencyUnmet,
     EntryAdded,
     HookFailed,
     PauseBegan,
@@ -27,7 +27,7 @@ from bluegreen.core.events import (
     without_commands,
 )
 from bluegreen.core.json_values import printable
-from bluegreen.core.record import Entry, PauseReason, Phase, Promoting, Reason, Record
+from bluegreen.core.record import Entry, EntryKind, PauseReason, Phase, Promoting, Record
 from bluegreen.core.restrictions.dependencies import older_dependencies
 from bluegreen.core.runs import AnalysisPhase, AnalysisRun
 from bluegreen.core.snapshot import Observed, RevisionState, Shown, Slot
@@ -107,11 +107,9 @@ class RolloutTracker:
                 yield RolloutEvent("RolloutAddedToInformer", "The controller saw this Rollout for the first time")
             if rollout_event := _record_event(event, record, observation):
                 yield rollout_event
-            if isinstance(event, EntryAdded) and event.entry.what == stored_text.COMPLETED:
+            if isinstance(event, EntryAdded) and event.entry.kind is EntryKind.COMPLETED:
                 yield from self._first_switches
                 self._first_switches = []
-        if observation:
-            yield from _dependency_events(self.previous_phase, record, observation)
 
 
 def is_persistent(event: Failed) -> bool:
@@ -138,6 +136,9 @@ def _record_event(event: RecordEvent, record: Record, observation: SnapshotTaken
             revision = _format_revision(record.current, observation)
             message = f"Hook {hook.gate} of {revision} failed, but the release is not rolled back: {hook.why}"
             return RolloutEvent("RolloutHookFailed", message, warning=True, about=f"attempt {record.attempt}")
+        case DependencyUnmet(need) if observation:
+            warning = older_dependencies(observation.rollout, record, observation.snapshot).get(need)
+            return RolloutEvent("DependencyUnmet", warning, warning=True, about=warning) if warning else None
         case PauseBegan(reason):
             argo_reason = PauseReason.PERSON if reason is PauseReason.CLOCK else reason
             return RolloutEvent("RolloutPaused", f"Rollout is paused ({argo_reason}): {record.phase.message}")
@@ -154,62 +155,57 @@ def _entry_event(
     revision = _format_revision(entry.revision, observation)
     because = f": {entry.why}" if entry.why else ""
     by = f" (by {entry.by})" if entry.by else ""
-    match entry.what:
-        case stored_text.STARTED if not attempt.is_retry and not attempt.is_adoption:  # a retry has its own Event
+    match entry.kind:
+        case EntryKind.STARTED if not attempt.is_retry and not attempt.is_adoption:  # a retry has its own Event
             return RolloutEvent("RolloutUpdated", f"Rollout updated to {revision}{because}")
-        case stored_text.COMPLETED if not attempt.is_adoption:
+        case EntryKind.COMPLETED if not attempt.is_adoption:
             names = ", ".join(router.name for router in observation.snapshot.layers) if observation else ""
             live = f": live on {names}" if names else ""
             return RolloutEvent("RolloutCompleted", f"Rollout completed update to {revision}{live}")
-        case stored_text.ABORTED:
+        case EntryKind.ABORTED:
             return RolloutEvent("RolloutAborted", f"Rollout aborted update to {revision}{because}{by}", warning=True)
-        case "Frozen":
+        case EntryKind.FROZEN:
             return RolloutEvent(
                 "RolloutFrozen",
                 f"Rollout froze the failed update to {revision} instead of rolling back{because}",
                 warning=True,
             )
-        case stored_text.RETRIED:
+        case EntryKind.RETRIED:
             return RolloutEvent("RolloutRetry", f"Rollout is retrying {revision}{by}")
-        case stored_text.PROMOTED_FULLY if record.request:
+        case EntryKind.PROMOTED_FULLY if record.request:
             return RolloutEvent("RolloutRetry", f"Rollout is retrying {revision} and skipping all gates{by}")
-        case Reason.PROGRESS_DEADLINE:
+        case EntryKind.PROGRESS_DEADLINE:
             return RolloutEvent("ProgressDeadlineExceeded", entry.why, warning=True)
-        case Reason.BACKEND:
+        case EntryKind.BACKEND:
             return RolloutEvent("ReconciliationError", entry.why, warning=True)
+        case EntryKind.APPROVED | EntryKind.REJECTED if _has_approval_rule(entry.gate, observation):
+            message = f"{entry.by} {entry.kind.lower()} gate {entry.gate} for {revision}{because}"
+            about = f"{record.attempt}/{entry.gate}/{entry.by}"
+            return RolloutEvent(f"Rollout{entry.kind}", message, entry.kind is EntryKind.REJECTED, about)
         case _:
-            return _decision_event(entry, record, observation)
+            return None
 
 
-def _decision_event(entry: Entry, record: Record, observation: SnapshotTaken | None) -> RolloutEvent | None:
-    """Return the Event for a history entry about a RolloutApproval, or None for any other entry."""
-    verb, _, gate = entry.what.partition(" ")
-    rules = observation.rollout.policy.approvals if observation else ()
-    if verb not in (stored_text.APPROVED, stored_text.REJECTED) or not any(rule.gate == gate for rule in rules):
-        return None
-    message = f"{entry.by} {verb.lower()} gate {gate} for {_format_revision(entry.revision, observation)}"
-    message += f": {entry.why}" if entry.why else ""
-    return RolloutEvent(f"Rollout{verb}", message, verb == stored_text.REJECTED, f"{record.attempt}/{gate}/{entry.by}")
-
-
-def _dependency_events(before: Phase | None, record: Record, observation: SnapshotTaken) -> Iterator[RolloutEvent]:
-    """Yield an Event for each warning about an older dependency that the status did not have before this save."""
-    for warning in older_dependencies(observation.rollout, record, observation.snapshot):
-        if warning in record.phase.message and not (before and warning in before.message):
-            yield RolloutEvent("DependencyUnmet", warning, warning=True, about=warning)
+def _has_approval_rule(gate: str, observation: SnapshotTaken | None) -> bool:
+    """Return True if the gate counts RolloutApproval objects, and not operators' commands."""
+    return observation is not None and any(rule.gate == gate for rule in observation.rollout.policy.approvals)
 
 
 def _resumed_by(record: Record) -> str:
+    """Name the latest command of the current attempt that can end a pause, and its user. Return "" if there is none."""
     verbs = {
-        stored_text.PROMOTED: "promoted",
-        stored_text.PROMOTED_FULLY: "promoted fully",
-        stored_text.RESUMED: "requested",
+        EntryKind.PROMOTED: "promoted",
+        EntryKind.PROMOTED_FULLY: "promoted fully",
+        EntryKind.RESUMED: "requested",
     }
-    entries = [attempt.entries for attempt in attempts(record)][-1] if record.history else ()
-    commands = [
-        entry for entry in entries if entry.by and (entry.what in verbs or entry.what.startswith(stored_text.APPROVED))
-    ]
-    return f": {verbs.get(commands[-1].what, commands[-1].what.lower())} by {commands[-1].by}" if commands else ""
+    for entry in reversed(record.history):
+        if entry.kind is EntryKind.STARTED:
+            break
+        if entry.by and entry.kind in verbs:
+            return f": {verbs[entry.kind]} by {entry.by}"
+        if entry.by and entry.kind is EntryKind.APPROVED:
+            return f": approved {entry.gate} by {entry.by}"
+    return ""
 
 
 def _analysis_event(run: AnalysisRun, record: Record, observation: SnapshotTaken | None) -> RolloutEvent | None:

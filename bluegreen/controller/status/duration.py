@@ -13,10 +13,9 @@ from typing import Any, Final
 from attrs import frozen
 
 from bluegreen.controller.status.parser import format_time, parse_time
-from bluegreen.core import stored_text
 from bluegreen.core.attempts import attempts
 from bluegreen.core.events import pause_of
-from bluegreen.core.record import Entry, PauseReason, Record
+from bluegreen.core.record import Entry, EntryKind, PauseReason, Record, WaiverKind
 from bluegreen.core.spec import RevisionId, Rollout
 
 _ROLLBACKS: Final = ("RolledBack", "FastRolledBack")
@@ -51,17 +50,17 @@ def argo_releases(record: Record, began: datetime | None = None) -> Iterator[Arg
             if began:
                 yield ArgoRelease(began, "Superseded", start)
             began = None if attempt.is_adoption else start.at
-            result = "FastPromoted" if stored_text.PROMOTE_FULL in start.why else ""
+            result = "FastPromoted" if start.waiver is WaiverKind.PROMOTE_FULL else ""
         for entry in attempt.entries:
             seen.append(entry.revision)
-            if entry.what == stored_text.PROMOTED_FULLY:
+            if entry.kind is EntryKind.PROMOTED_FULLY:
                 result = "FastPromoted"
-            elif entry.what == stored_text.COMPLETED:
+            elif entry.kind is EntryKind.COMPLETED:
                 if began:
                     yield ArgoRelease(began, result or "Promoted", entry)
                 began = None
                 stable = entry.revision
-            elif entry.what == stored_text.ABORTED and began:
+            elif entry.kind is EntryKind.ABORTED and began:
                 yield ArgoRelease(began, result if result in _ROLLBACKS else "Aborted", entry)
                 began = None
     if began:
@@ -70,7 +69,7 @@ def argo_releases(record: Record, began: datetime | None = None) -> Iterator[Arg
 
 def _rollback_result(start: Entry, stable: RevisionId | None, seen: list[RevisionId | None]) -> str:
     """Return Argo's name for the kind of rollback that `start` begins, or "". `seen` has the earlier revisions."""
-    if start.revision == stable or stored_text.FAST_TRACK in start.why:
+    if start.revision == stable or start.waiver is WaiverKind.FAST_TRACK:
         return "FastRolledBack"
     is_older = stable in seen and start.revision in seen[: seen.index(stable)]
     return "RolledBack" if is_older else ""
@@ -82,7 +81,7 @@ def duration_of(rollout: Rollout, record: Record, before: Mapping[str, Any], now
     `before` is the field's previous value. A pause that ends on a timer does not count as a manual pause.
     """
     unfinished = "rolloutStartedAt" in before and "finishedAt" not in before
-    start_in_history = any(entry.what == stored_text.STARTED for entry in record.history)
+    start_in_history = any(entry.kind is EntryKind.STARTED for entry in record.history)
     began = parse_time(before["rolloutStartedAt"], now) if unfinished and not start_in_history else None
     newest = next(reversed(list(argo_releases(record, began))), None)
     if newest is None:

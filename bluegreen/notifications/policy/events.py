@@ -10,8 +10,7 @@ from typing import Final
 
 from attrs import evolve, frozen
 
-from bluegreen.core import stored_text
-from bluegreen.core.attempts import Attempt, AttemptOutcome, was_stable
+from bluegreen.core.attempts import Attempt, AttemptOutcome
 from bluegreen.core.decide import closed_window
 from bluegreen.core.events import (
     AttemptEnded,
@@ -23,10 +22,11 @@ from bluegreen.core.events import (
     OutageBegan,
     events,
 )
+from bluegreen.core.gate_names import APPROVAL_GATE_PREFIX
 from bluegreen.core.gates import PROMOTION
 from bluegreen.core.json_values import printable
 from bluegreen.core.outages import unserved_routers, with_unready_reasons
-from bluegreen.core.record import Entry, Paused, Reason, Record, elapsed
+from bluegreen.core.record import Entry, EntryKind, Paused, Reason, Record, Rollback, elapsed
 from bluegreen.core.release_variables import container_images, main_image
 from bluegreen.core.snapshot import Observed, RevisionState, Snapshot
 from bluegreen.core.spec import JSON, RevisionId, Rollout
@@ -36,8 +36,6 @@ TEXT_MAX: Final = 1500
 """Maximum length of a notification's sentence, in characters. The command to type is not counted."""
 _ROLLED_BACK: Final = "is rolled back"
 _ROLLING_BACK: Final = "is being rolled back"
-_SWITCHING: Final = re.compile(r"rolling traffic back to (revision \S+) \(waiting for [^;]*\)")
-"""The part of a status message about a switch that has just begun. It is out of date when a notification is read."""
 _OUTPUT: Final = re.compile(r"(?P<lines>(?:(?<!\n)\n++ {4}.*)+)(?P<rest>\n+)?")
 """A program's output in a status message: indented lines, which another sentence may follow."""
 
@@ -122,10 +120,10 @@ def events_in(change: RecordChange) -> Iterator[ReleaseEvent]:
                 yield _approval_needed(change, gate)
             case FailureHandled():
                 yield _failed(change, event)
-            case AttemptEnded(AttemptOutcome.ROLLED_BACK, entry) if before and entry.what == stored_text.STARTED:
+            case AttemptEnded(AttemptOutcome.ROLLED_BACK, entry) if before and entry.kind is EntryKind.STARTED:
                 why = f"revision {entry.revision} was declared again"
                 yield ReleaseEvent("rolledBack", change, before, _ROLLING_BACK, why)
-            case EntryAdded(entry, attempt) if entry.what == stored_text.COMPLETED and not was_stable(entry):
+            case EntryAdded(entry, attempt) if entry.kind is EntryKind.COMPLETED and entry.stable != entry.revision:
                 yield _completed(change, entry, attempt)
             case AttemptStalled(phase):
                 yield ReleaseEvent("unhealthy", change, after, "is not making progress", phase.why)
@@ -143,7 +141,7 @@ def events_in(change: RecordChange) -> Iterator[ReleaseEvent]:
 def _approval_needed(change: RecordChange, gate: str) -> ReleaseEvent:
     after = change.after
     name, *options = change.selector
-    short_gate = gate.removeprefix(stored_text.APPROVAL_GATE_PREFIX)
+    short_gate = gate.removeprefix(APPROVAL_GATE_PREFIX)
     request = ["promote", name] if gate == PROMOTION else ["approve", name, "--gate", short_gate]
     command = shlex.join(["bluegreen", *request, "--revision", str(after.current), *options])
     closed = closed_window(change.rollout, after, change.snapshot, change.at) if isinstance(after.phase, Paused) else ""
@@ -158,22 +156,18 @@ def _approval_needed(change: RecordChange, gate: str) -> ReleaseEvent:
 def _failed(change: RecordChange, failure: FailureHandled) -> ReleaseEvent:
     record = failure.record
     phase = failure.phase
-    traffic = _traffic_text(change, record, phase.message.removeprefix(phase.why))
-    why = phase.why + traffic if phase.message.startswith(phase.why) else phase.message or phase.why
+    why = phase.message or phase.why
+    if record.findings.rollback is Rollback.SWITCHING:  # the status names routers, and is out of date when this is read
+        why = f"{phase.why}; traffic returns to revision {record.stable}"
+        stable = _state(change, record.stable)
+        if stable is None or stable.available < change.rollout.replicas:
+            why += " as soon as it has enough available replicas"
     if phase.reason is Reason.FROZEN:
         return ReleaseEvent("rolledBack", change, record, "failed after its promotion", why)
     if failure.had_live_traffic:
-        summary = _ROLLED_BACK if stored_text.ALL_TRAFFIC_ON in traffic else _ROLLING_BACK
+        summary = _ROLLED_BACK if record.findings.rollback is Rollback.DONE else _ROLLING_BACK
         return ReleaseEvent("rolledBack", change, record, summary, why, failure.by)
     return ReleaseEvent("aborted", change, record, "was aborted before its promotion", why, failure.by)
-
-
-def _traffic_text(change: RecordChange, record: Record, status: str) -> str:
-    """Reword the part of a status message that follows the cause of a failure."""
-    stable = _state(change, record.stable)
-    is_ready = stable is not None and stable.available >= change.rollout.replicas
-    condition = "" if is_ready else " as soon as it has enough available replicas"
-    return _SWITCHING.sub(rf"traffic returns to \1{condition}", status)
 
 
 def _completed(change: RecordChange, completion: Entry, attempt: Attempt) -> ReleaseEvent:

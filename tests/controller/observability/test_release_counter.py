@@ -12,6 +12,7 @@ from bluegreen.backends.memory import World
 from bluegreen.controller.argo.takeover import record_from_argo
 from bluegreen.core import commands
 from bluegreen.core.attempts import attempts
+from bluegreen.core.decide.moments import clamped
 from bluegreen.core.gates import No, Stage, WaitUntil, Yes
 from bluegreen.core.spec import OnFailure
 from bluegreen.engine.events import Saved, SnapshotTaken
@@ -155,6 +156,15 @@ async def test_an_outcome_counts_once_if_its_save_is_not_confirmed_or_an_old_rec
     for event in reads * 2:
         controller.heard(event)
     assert await counted(controller) == {"completed": 2, "undone": 1, "aborted": 1}
+
+
+@virtual
+async def test_an_outcome_does_not_count_again_after_the_clock_is_set_back():
+    controller = Telling(declared())
+    async with driving(PLAIN, controller.heard) as (_, world):
+        pass
+    controller.heard(Saved(clamped(world.record, START.replace(year=START.year - 1)), "2"))
+    assert await counted(controller) == {"completed": 1}
 
 
 @virtual
