@@ -103,11 +103,12 @@ class RolloutTracker:
         self.record_events = events(before, record)
         self.previous_phase = before.phase if before else None
         for event in self.record_events:
-            if isinstance(event, EntryAdded) and event.entry is event.attempt.start is record.history[0]:
+            entry = event.entry if isinstance(event, EntryAdded) else None
+            if entry and entry.kind is EntryKind.STARTED and entry == record.history[0]:
                 yield RolloutEvent("RolloutAddedToInformer", "The controller saw this Rollout for the first time")
             if rollout_event := _record_event(event, record, observation):
                 yield rollout_event
-            if isinstance(event, EntryAdded) and event.entry.kind is EntryKind.COMPLETED:
+            if entry and entry.kind is EntryKind.COMPLETED:
                 yield from self._first_switches
                 self._first_switches = []
 
