@@ -209,16 +209,10 @@ def without_commands(record: Record) -> Record:
 
 
 def _history_events(before: Record | None, after: Record) -> Iterator[RecordEvent]:
-    added = new_entries(before, after)
-    if not added:
-        return
-    all_attempts = list(attempts(after))
-    owners = {entry: attempt for attempt in all_attempts for entry in attempt.entries}
-    outcomes = {entry: outcome for attempt in all_attempts for entry, outcome in attempt.outcomes}
-    for entry in added:
-        if entry in outcomes:
-            yield AttemptEnded(outcomes[entry], entry)
-        yield EntryAdded(entry, owners[entry])
+    added = {id(entry) for entry in new_entries(before, after)}  # two entries of one decision can be equal
+    for attempt in attempts(after) if added else ():
+        yield from (EntryAdded(entry, attempt) for entry in attempt.entries if id(entry) in added)
+        yield from (AttemptEnded(outcome, entry) for entry, outcome in attempt.outcomes if id(entry) in added)
 
 
 # Gates.

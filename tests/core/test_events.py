@@ -206,7 +206,7 @@ def test_a_change_has_its_events_once(before, after, classes, expected):
     assert events(after, after) == []
 
 
-def test_a_new_entry_comes_with_its_attempt_and_after_the_outcome_that_it_causes():
+def test_a_start_ends_the_running_attempt_and_belongs_to_the_next():
     entries = history("Started v1, Completed v1, Started v2, Started v3")
     after = evolve(STARTING, history=entries)
     *_, latest = attempts(after)

@@ -96,7 +96,7 @@ class DurationTracker:
             elif isinstance(event, PauseEnded) and event.reason is not PauseReason.CLOCK and at:
                 self._paused_s += elapsed(event.since, at).total_seconds()
         for release in argo_releases(record):
-            if release.ended and release.ended in added:
+            if release.ended and any(entry is release.ended for entry in added):
                 total_s = (release.ended.at - release.began).total_seconds()
                 yield Duration("rollout", total_s, release.result)
                 yield Duration("progression", max(total_s - self._paused_s, 0.0), release.result)

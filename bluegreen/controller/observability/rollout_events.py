@@ -104,7 +104,7 @@ class RolloutTracker:
         self.previous_phase = before.phase if before else None
         for event in self.record_events:
             entry = event.entry if isinstance(event, EntryAdded) else None
-            if entry and entry.kind is EntryKind.STARTED and entry == record.history[0]:
+            if entry and entry.kind is EntryKind.STARTED and entry is record.history[0]:
                 yield RolloutEvent("RolloutAddedToInformer", "The controller saw this Rollout for the first time")
             if rollout_event := _record_event(event, record, observation):
                 yield rollout_event

@@ -50,7 +50,7 @@ async def run_command(
                 start_new_session=True,
             )
         except (OSError, ValueError) as error:
-            reason = getattr(error, "strerror", None) or "a value contains a NUL character"
+            reason = error.strerror if isinstance(error, OSError) else "a value contains a NUL character"
             remedy = "check the command in notify, and that the program is executable"
             raise PermanentBackendError(f"cannot start {rule.command[0]}: {reason}", remedy=remedy) from None
         if code := await _wait(process):

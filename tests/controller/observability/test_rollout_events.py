@@ -6,9 +6,13 @@ import pytest
 
 from bluegreen import Engine, Healthy
 from bluegreen.backends.memory import World
+from bluegreen.controller.observability.release_durations import DurationTracker
+from bluegreen.controller.observability.rollout_events import RolloutTracker
+from bluegreen.engine.events import Saved
 from bluegreen.ports import Stored
-from tests.controller.stories import SCENES, Heard, story
+from tests.controller.stories import SCENES, Heard, played, story
 from tests.support.engines import driving, virtual
+from tests.support.sentences import deciding
 from tests.support.worlds import rollout
 
 FIRST = [
@@ -68,6 +72,22 @@ def test_an_abort_says_who_and_why_and_where_traffic_goes() -> None:
 )
 def test_what_follows_the_new_replicas_is_told_in_order(scene: str, reasons: list[str]) -> None:
     assert [reason for reason, _ in told(scene)] == [*BEGUN, *reasons]
+
+
+@pytest.mark.parametrize("scene", SCENES)
+def test_no_event_or_duration_depends_on_a_sentence(scene: str) -> None:
+    def reported(*, scramble: bool) -> list[object]:
+        with deciding(scramble=scramble):
+            heard = played(*SCENES[scene])
+        tracker, durations = RolloutTracker(), DurationTracker()
+        found: list[object] = []
+        for event in heard.events:
+            found += [rollout_event.reason for rollout_event in tracker.on_event(event)]
+            found += durations.on_event(event, tracker)
+            found += map(type, tracker.record_events if isinstance(event, Saved) else ())
+        return found
+
+    assert reported(scramble=True) == reported(scramble=False) != []
 
 
 def test_what_went_wrong_is_a_warning() -> None:
