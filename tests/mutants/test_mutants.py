@@ -15,12 +15,12 @@ from tests.mutants.sandbox import ROOT, Unusable, Verdict, copy, examine, run
 
 BUGS = all_bugs()
 AREAS = {
-    "decide": ("bluegreen/core/decide/",),
+    "decide": ("bluegreen/core/decide/", "bluegreen/core/gate_order.py", "bluegreen/core/preview.py"),
     "analysis": ("bluegreen/core/analysis/", "bluegreen/core/runs.py"),
     "engine": ("bluegreen/engine/",),
     "commands": ("bluegreen/core/commands.py", "bluegreen/core/history.py"),
     "gates": ("bluegreen/core/gates.py", "bluegreen/core/restrictions/"),
-    "record": ("bluegreen/core/record.py", "bluegreen/codec.py"),
+    "record": ("bluegreen/core/record/", "bluegreen/codec.py"),
     "memory": ("bluegreen/backends/memory/",),
     "lint": ("bluegreen/lint/", "bluegreen/manifests/syntax/allowances.py"),
     "cli": (
