@@ -209,10 +209,14 @@ def without_commands(record: Record) -> Record:
 
 
 def _history_events(before: Record | None, after: Record) -> Iterator[RecordEvent]:
-    added = {id(entry) for entry in new_entries(before, after)}  # two entries of one decision can be equal
+    added = new_entries(before, after)
+
+    def is_new(entry: Entry) -> bool:
+        return any(entry is other for other in added)  # two entries of one decision can be equal
+
     for attempt in attempts(after) if added else ():
-        yield from (EntryAdded(entry, attempt) for entry in attempt.entries if id(entry) in added)
-        yield from (AttemptEnded(outcome, entry) for entry, outcome in attempt.outcomes if id(entry) in added)
+        yield from (EntryAdded(entry, attempt) for entry in attempt.entries if is_new(entry))
+        yield from (AttemptEnded(outcome, entry) for entry, outcome in attempt.outcomes if is_new(entry))
 
 
 # Gates.
