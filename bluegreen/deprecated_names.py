@@ -76,6 +76,7 @@ RENAMED: Final = {
     "bluegreen.core.record:FAST_TRACK": "bluegreen.core.record:WaiverKind.FAST_TRACK",
     "bluegreen.core.record:FIRST_DEPLOYMENT": "bluegreen.core.record:WaiverKind.FIRST_DEPLOYMENT",
     "bluegreen.core.runs:Came": "bluegreen.core.runs:ResultKind",
+    "bluegreen.core.stored_text": "bluegreen.core.record",
     "bluegreen.core.snapshot:Trouble": "bluegreen.core.snapshot:ActionFailure",
     "bluegreen.decide": "bluegreen.core.decide",
     "bluegreen.engine.events:Looked": "bluegreen.engine.events:SnapshotTaken",

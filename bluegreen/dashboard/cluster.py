@@ -36,6 +36,7 @@ from bluegreen.controller.status.parser import status_in
 from bluegreen.controller.status.record_condition import record_in
 from bluegreen.core.gate_names import APPROVAL_GATE_PREFIX, WINDOW_GATE
 from bluegreen.core.record import Promoting, Record, is_frozen
+from bluegreen.core.units import plural
 from bluegreen.dashboard.buttons import Button
 from bluegreen.dashboard.rows import RolloutRow, RowGroup, row_of_record, unreadable_row
 from bluegreen.dashboard.source import READ_TIMEOUT_S, RolloutListing, RolloutSource, hold_lines
@@ -46,7 +47,6 @@ from bluegreen.errors import BackendError, RecordDamaged, SpecError
 from bluegreen.manifests.calendars import calendar_of, first_problem
 from bluegreen.manifests.kinds.windows import DeclaredCalendar
 from bluegreen.views.rollout import images_of
-from bluegreen.views.text import plural
 
 _NOT_MANAGED: Final = "not managed by the bluegreen controller"
 _REVIEW_CACHE_S: Final = 30.0

@@ -37,9 +37,10 @@ from bluegreen.core.snapshot import (
 )
 from bluegreen.core.spec import JSON, PolicyValue, RevisionId, Rollout, policy_values
 from bluegreen.core.standing import Serving, Standing, confirmed_live, standing_of
+from bluegreen.core.units import plural
 from bluegreen.views.activity import activity_of
 from bluegreen.views.analysis import GateView, gates_in, json_value
-from bluegreen.views.text import one_line, plural, with_indented_log, with_revision_numbers, without_log
+from bluegreen.views.text import one_line, with_indented_log, with_revision_numbers, without_log
 
 NO_TARGET = "nothing"
 """The value of `LayerView.active` if a router sends traffic to no revision. It is part of the JSON output."""

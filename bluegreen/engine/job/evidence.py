@@ -7,6 +7,7 @@ from typing import Final
 
 from attrs import define, evolve
 
+from bluegreen.core.attempts import adopts
 from bluegreen.core.outages import with_unknown_replicas
 from bluegreen.core.record import Record
 from bluegreen.core.snapshot import Observed
@@ -27,7 +28,6 @@ from bluegreen.engine.job.outcome import (
 from bluegreen.engine.job.report import ReleaseReport, ReleaseResult, UnwrittenReport
 from bluegreen.engine.job.state import RolloutState
 from bluegreen.views.analysis import gates_in
-from bluegreen.views.attempts import adopts
 from bluegreen.views.report_content import ReportContent
 
 STOP_TEXTS: Final = {

@@ -41,7 +41,7 @@ async def run_command(
             environment = {**base_environment(), **own, **variables, **details}
             process = await start_child(command, environment, folder or ".", stdin=text, stderr=errors)
         except (OSError, ValueError) as error:
-            reason = getattr(error, "strerror", None) or "a value contains a NUL character"
+            reason = error.strerror if isinstance(error, OSError) else "a value contains a NUL character"
             remedy = "check the command in notify, and that the program is executable"
             raise PermanentBackendError(f"cannot start {rule.command[0]}: {reason}", remedy=remedy) from None
         if code := await wait_for_child(process):

@@ -128,6 +128,18 @@ def test_how_a_release_ended_is_in_argos_words(how: Release, status: str) -> Non
     test()
 
 
+async def _abort_elsewhere(engine: Engine, _: World) -> None:
+    revision = await _waiting(engine)
+    await Engine(engine.rollout, engine.backend, clock=engine.clock).abort(revision, by="ann")
+    await asyncio.sleep(20)
+
+
+@virtual
+async def test_a_pause_that_another_process_aborts_is_a_manual_pause() -> None:
+    told = await played(rollout(auto_promotion_enabled=False), _abort_elsewhere)
+    assert 100 <= (await number(told, "rollout_manual_pause_duration_seconds_sum", status="Aborted") or 0) <= 120
+
+
 @virtual
 async def test_a_switch_takes_from_the_decision_until_the_layer_has_followed() -> None:
     async def release(engine: Engine, world: World) -> None:
