@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import re
+import subprocess
+import sys
 from collections import Counter
 from pathlib import Path
 
@@ -63,7 +65,7 @@ ONE_OF_EACH = (
 HARMLESS = """Nothing is wrong here.
 first: tests/core/test_record.py
 
-@@ bluegreen/core/record.py
+@@ bluegreen/core/record/__init__.py
 -    return max(now - since, timedelta(0))
 +    return max(timedelta(0), now - since)
 """
@@ -89,6 +91,16 @@ def test_it_says_what_goes_wrong_and_who_should_notice(bug: Bug) -> None:
         assert f"def {name}" in (ROOT / path).read_text(), test
     assert bug.hunks[0].file.startswith(AREAS[bug.area])
     assert set(bug.rules) <= set(SAFETY_MODEL)
+
+
+def test_no_planted_bug_uses_an_undefined_name(tmp_path: Path) -> None:
+    """Any test would notice the NameError, so the bug would prove nothing."""
+    for bug in BUGS:
+        for number, text in enumerate(bug.changed(ROOT).values()):
+            (tmp_path / f"{bug.name}-{number}.py").write_text(text)
+    ruff = [sys.executable, "-m", "ruff", "check", "--isolated", "--no-cache", "--select=F821", "--quiet"]
+    found = subprocess.run([*ruff, "--target-version=py311", tmp_path], capture_output=True, text=True, check=False)
+    assert (found.returncode, found.stdout) == (0, "")
 
 
 def test_there_are_enough_of_them_everywhere() -> None:
