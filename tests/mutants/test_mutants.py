@@ -180,11 +180,11 @@ def test_tests_that_never_end_are_a_hang(monkeypatch: pytest.MonkeyPatch) -> Non
 
 @pytest.mark.search
 def test_the_project_itself_is_left_alone() -> None:
-    before = (ROOT / "bluegreen" / "core" / "record.py").read_text()
+    before = (ROOT / "bluegreen" / "core" / "record" / "__init__.py").read_text()
     with copy() as root:
         parsed("record", "nothing-is-wrong", HARMLESS).plant(root)
-        assert (root / "bluegreen" / "core" / "record.py").read_text() != before
-    assert (ROOT / "bluegreen" / "core" / "record.py").read_text() == before
+        assert (root / "bluegreen" / "core" / "record" / "__init__.py").read_text() != before
+    assert (ROOT / "bluegreen" / "core" / "record" / "__init__.py").read_text() == before
     assert not root.exists()
 
 
