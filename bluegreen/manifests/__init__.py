@@ -23,14 +23,15 @@ How a manifest becomes a `Rollout`
     syntax.values    converts nodes to JSON values (`syntax.scalars` interprets unquoted scalars)
     schema.fields    wraps a value and its path in a `Field`, which reports errors to `syntax.problems`
     kinds, analysis.templates
-                     read each object into a `Declared...` class, using a table of fields and `schema.readers`
+                     read each object into a `Declared...` class, by the tables of its fields (`schema.table`)
     references       finds the Services and the workload that a rollout refers to
     link             combines each rollout with its Services, its policy and its analysis templates
     dependency_check compares the `after` lists of the rollouts
     assemble         runs these steps in order, and returns a `Loaded` or raises `ManifestError`
 
-Start with `assemble`, `schema.fields` and `kinds.rollout`. `schema.pod_types` and `schema.pod_rules` validate pod
-templates as Kubernetes does. The `analysis` package has its own overview.
+Start with `assemble`, `schema.table` and `kinds.rollout`. `schema.pod_types` and `schema.pod_rules` validate pod
+templates as Kubernetes does. `json_schema` puts the JSON Schema together from the same tables. The `analysis` package
+has its own overview.
 """
 
 from __future__ import annotations

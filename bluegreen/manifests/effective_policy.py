@@ -62,7 +62,7 @@ class EffectivePolicy:
                     sources[name] = source
         for key, analysis_metrics in metrics.items():
             for entry in analysis_metrics:
-                settings = {name: entry.settings[name] for name in NO_DATA_RULES if name in entry.settings}
+                settings = {name: entry.settings[name] for name in NO_DATA_RULES.readers if name in entry.settings}
                 sources |= {f"{key}/{entry.metric.name}.{name}": setting.source for name, setting in settings.items()}
         gates = merged.pop("gates", ())
         values = {snake_case(name.replace(".", "_")): value for name, value in merged.items()}

@@ -20,9 +20,9 @@ from bluegreen.core.snapshot import Slot
 from bluegreen.core.spec import RouterSpec
 from bluegreen.manifests import ManifestError, load_path, read_analysis, read_text
 from bluegreen.manifests.analysis.metric import METRIC
-from bluegreen.manifests.json_schema.document import SPECS
-from bluegreen.manifests.json_schema.providers import PROVIDER_TYPES
-from bluegreen.manifests.json_schema.routers import ROUTER_TYPES
+from bluegreen.manifests.analysis.provider_options import PROVIDER_TYPES
+from bluegreen.manifests.json_schema import SPECS
+from bluegreen.manifests.kinds.router_options import ROUTER_TYPES
 from bluegreen.manifests.schema.fields import Field, Reader, Unreadable, fields
 from bluegreen.manifests.schema.readers import anything
 from bluegreen.manifests.syntax.problems import ProblemList
@@ -140,7 +140,11 @@ def test_the_items_of_a_list_are_validated() -> None:
 
 def test_every_field_has_a_description_in_the_schema_and_in_the_crds() -> None:
     roots = [crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"] for crd in (*bluegreen_crds(), *argo_crds()[:-1])]
-    schemas = [*SPECS.values(), *PROVIDER_TYPES.values(), *(root["properties"]["spec"] for root in roots)]
+    schemas = [
+        *(spec.schema for spec in SPECS.values()),
+        *PROVIDER_TYPES.values(),
+        *(root["properties"]["spec"] for root in roots),
+    ]
     parts = [(place, part) for schema in schemas for place, part in walk(schema)]
     assert [
         (*place, key)
@@ -164,7 +168,7 @@ def test_the_schema_has_the_fields_and_types_of_the_reader(version, kind, monkey
             tables[at.path[1:]] = (at, dict(readers))
         return fields(at, readers, *arguments, **options)
 
-    spec = filled(SPECS[version, kind])
+    spec = filled(SPECS[version, kind].schema)
     spec.pop("defaultFor", None)  # a default policy has fewer fields
     path = tmp_path / "filled.yaml"
     path.write_text(
@@ -176,15 +180,16 @@ def test_the_schema_has_the_fields_and_types_of_the_reader(version, kind, monkey
                 patch.setattr(module, "fields", recording)
         with suppress(ManifestError):
             read_analysis(path, {}) if kind == "AnalysisRun" else read_text(path.read_text())
-    for place, part in walk(SPECS[version, kind]):
+    for place, part in walk(SPECS[version, kind].schema):
         is_router_option = "routers" in place and len(set(place) & ROUTER_TYPES.keys()) > 0
         if "properties" not in part or is_router_option or place[-2:] == ("gates", 0):
             continue
-        at, readers = (tables[()][0], METRIC) if place[-2:] == ("metrics", 0) else tables[place]
+        at, readers = (tables[()][0], METRIC.readers) if place[-2:] == ("metrics", 0) else tables[place]
         assert part["properties"].keys() == readers.keys(), place
         for key, reader in readers.items():
             schema = validator().evolve(schema=part["properties"][key])
-            if reader is not anything and not (place[-2:] == ("routers", 0) and key in ROUTER_TYPES):
+            is_checked_later = getattr(reader, "_read", None) is anything
+            if not is_checked_later and not (place[-2:] == ("routers", 0) and key in ROUTER_TYPES):
                 accepted = [value for value in SAMPLES if accepts(reader, at.child(key), value)]
                 # A required field is left out, because the reader may report its absence in a later step.
                 broken = {error.validator for value in accepted for error in schema.iter_errors(value)}

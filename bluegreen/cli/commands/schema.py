@@ -6,7 +6,7 @@ import json
 
 import click
 
-from bluegreen.manifests.json_schema.document import manifest_schema
+from bluegreen.manifests.json_schema import manifest_schema
 
 
 @click.command("schema")

@@ -3,9 +3,9 @@
 The `argoproj.io` CRDs are for clusters that never had Argo Rollouts. Argo's own CRDs also work, and are left unchanged.
 Scale and status are subresources, as in Argo's CRDs, so autoscalers and Argo's clients see no difference.
 
-The fields of each spec and their descriptions, which `kubectl explain` shows, come from `manifests.json_schema`. The
-API server checks only the types of the fields in the manifest parser's main tables, so that it rejects a string where a
-number is required. All other values are preserved, because they may belong to Argo or to a newer version. The
+The fields of each spec and their descriptions, which `kubectl explain` shows, come from the tables of the manifest
+reader. The API server checks only the simple types of the fields in the main tables, so that it rejects a string where
+a number is required. All other values are preserved, because they may belong to Argo or to a newer version. The
 controller reports a misspelled field or a wrong value with its path and a suggestion.
 """
 
@@ -28,49 +28,40 @@ from bluegreen.backends.kubernetes.client.kinds import (
     Kind,
     Object,
 )
-from bluegreen.controller.install.calendar_schema import CALENDAR_SCHEMA
 from bluegreen.manifests.analysis.templates import RUN, TEMPLATE
-from bluegreen.manifests.json_schema.document import SPECS
-from bluegreen.manifests.json_schema.shapes import Schema
-from bluegreen.manifests.kinds.policy import POLICY, DefaultFor
-from bluegreen.manifests.kinds.rollout import BLUE_GREEN, SPEC
-from bluegreen.manifests.schema.fields import Reader, mapping
-from bluegreen.manifests.schema.readers import (
-    boolean,
-    fractional_seconds,
-    integer,
-    name,
-    seconds,
-    string_map,
-    text,
-    timestamp,
-)
+from bluegreen.manifests.kinds.policy import POLICY, POLICY_SPEC, DefaultFor
+from bluegreen.manifests.kinds.rollout import ARGO_SPEC, BLUE_GREEN, OWN_SPEC
+from bluegreen.manifests.kinds.windows import CALENDAR, TIME_PATTERN
+from bluegreen.manifests.schema.readers import boolean, fractional_seconds, integer, seconds, timestamp
+from bluegreen.manifests.schema.table import Schema, Table, ValueType
 
 _ANY: Final[Schema] = {"x-kubernetes-preserve-unknown-fields": True}
 _UNCHECKED: Final[Schema] = {**_ANY, "nullable": True}
 _OBJECT: Final[Schema] = {"type": "object", **_ANY}
 """The schema of an object with arbitrary fields."""
 _INTEGER: Final[Schema] = {"type": "integer", "format": "int32"}
-_TYPES: Final[Mapping[Reader, Schema]] = {
+_TYPES: Final[Mapping[ValueType[Any], Schema]] = {
     boolean: {"type": "boolean"},
     fractional_seconds: {"type": "number"},
     integer: _INTEGER,
-    mapping: _OBJECT,
     timestamp: {"type": "string", "format": "date-time"},
-    name: {"type": "string"},
     seconds: _INTEGER,
-    string_map: {"type": "object", "additionalProperties": {"type": "string"}},
-    text: {"type": "string"},
 }
+"""The types that the API server checks. Adding one would make it reject objects that it stores today."""
 
 
-def _object_schema(readers: Mapping[str, Reader], **nested: Schema) -> Schema:
-    """Return the OpenAPI schema of an object with one property for each key of `readers`. Other fields are allowed.
+def _checked(table: Table, **nested: Schema) -> Schema:
+    """Return the OpenAPI schema that checks the types of a table's fields. Other fields are allowed.
 
-    `readers` maps each field name to its parser, which determines the field's type. A keyword argument sets the schema
-    of the field with that name explicitly.
+    A keyword argument sets the schema of the field with that name explicitly.
     """
-    return {**_OBJECT, "properties": {key: nested.get(key) or _TYPES.get(readers[key], _ANY) for key in readers}}
+    properties = {row.name: nested.get(row.name) or _TYPES.get(row.type, _ANY) for row in table.rows}
+    return {**_OBJECT, "properties": properties}
+
+
+def _spec(table: Table, **nested: Schema) -> Schema:
+    """Return the OpenAPI schema of a kind's spec, with all of its nested fields and their descriptions."""
+    return _described(_checked(table, **nested), table.schema)
 
 
 def _described(checked: Schema, source: Schema) -> Schema:
@@ -92,15 +83,47 @@ def _described(checked: Schema, source: Schema) -> Schema:
     return schema
 
 
-_BLUE_GREEN: Final = _object_schema(BLUE_GREEN, maxUnavailable={"x-kubernetes-int-or-string": True})
-_STRATEGY: Final[Schema] = {**_OBJECT, "properties": {"blueGreen": _BLUE_GREEN, "canary": _OBJECT}}
+_DATED: Final[Schema] = {"anyOf": [{"required": ["from"]}, {"required": ["to"]}]}
+_RECURRING: Final[Schema] = {"anyOf": [{"required": ["schedule"]}, {"required": ["duration"]}]}
+_CALENDAR_RULES: Final[Mapping[str, Schema]] = {
+    "windows[]": {"oneOf": [{"required": ["schedule", "duration"], "not": _DATED}, {"not": _RECURRING}]},
+    "schedule": {"pattern": r"^\s*\S+(\s+\S+){4}\s*$"},
+    "duration": {"pattern": "^([0-9]+([.][0-9]+)?(h|m|s))+$"},
+    "from": {"pattern": TIME_PATTERN},
+    "to": {"pattern": TIME_PATTERN},
+}
+"""Extra validation of a ReleaseCalendar, by field name. `NAME[]` is an item of a list."""
 
-_OWN_ROLLOUT: Final = _object_schema(SPEC, strategy=_STRATEGY, policy=_object_schema(POLICY))
-_ARGO_ROLLOUT: Final = _object_schema({key: SPEC[key] for key in SPEC if key != "policy"}, strategy=_STRATEGY)
+
+def _calendar(source: Schema, name: str = "spec") -> Schema:
+    """Convert the JSON Schema of a ReleaseCalendar's field `name` to an OpenAPI schema.
+
+    An invalid calendar holds the promotions of the whole cluster, so the API server checks more than for the other
+    kinds. It cannot check the numbers in a cron expression, or the name of a time zone.
+
+    Unknown fields are kept, so that the controller reports a misspelled `to` or `namespaceSelector`. Dropping them
+    would silently change when and where the calendar applies.
+    """
+    schema: Schema = {key: source[key] for key in ("description", "enum", "required") if key in source}
+    schema["type"] = source["type"][0]
+    if "properties" in source:
+        schema["properties"] = {key: _calendar(field, key) for key, field in source["properties"].items()}
+        schema |= _ANY
+    for key in ("items", "additionalProperties"):
+        if isinstance(source.get(key), dict):
+            schema[key] = _calendar(source[key], f"{name}[]")
+    return {**schema, **_CALENDAR_RULES.get(name, {})}
+
+
+_BLUE_GREEN: Final = _checked(BLUE_GREEN, maxUnavailable={"x-kubernetes-int-or-string": True})
+_STRATEGY: Final[Schema] = {**_OBJECT, "properties": {"blueGreen": _BLUE_GREEN, "canary": _OBJECT}}
+_OWN_ROLLOUT: Final = _spec(OWN_SPEC, strategy=_STRATEGY, policy=_checked(POLICY))
+_ARGO_ROLLOUT: Final = _spec(ARGO_SPEC, strategy=_STRATEGY)
 _DEFAULT_FOR: Final[Schema] = {"type": "string", "enum": [str(scope) for scope in DefaultFor]}
-_ROLLOUT_POLICY: Final = _object_schema({"rolloutRef": mapping, "defaultFor": text, **POLICY}, defaultFor=_DEFAULT_FOR)
-_ANALYSIS_TEMPLATE: Final = _object_schema(TEMPLATE)
-_ANALYSIS_RUN: Final = _object_schema(RUN)
+_ROLLOUT_POLICY: Final = _spec(POLICY_SPEC, rolloutRef=_OBJECT, defaultFor=_DEFAULT_FOR)
+_ANALYSIS_TEMPLATE: Final = _spec(TEMPLATE)
+_ANALYSIS_RUN: Final = _spec(RUN)
+_CALENDAR: Final = _calendar(CALENDAR.schema)
 
 _TIME: Final = _TYPES[timestamp]
 _DURATION: Final[Schema] = {
@@ -161,9 +184,7 @@ def bluegreen_crds() -> list[Object]:
     """Return bluegreen's own CRDs."""
     return [
         _definition(OWN_ROLLOUT, "", _OWN_ROLLOUT, _ROLLOUT_COLUMNS, _ROLLOUT_SUBRESOURCES, _OWN_ROLLOUT_STATUS),
-        _definition(
-            RELEASE_CALENDAR, "", CALENDAR_SCHEMA, (("Description", "string", ".spec.windows[0].description"), _AGE)
-        ),
+        _definition(RELEASE_CALENDAR, "", _CALENDAR, (("Description", "string", ".spec.windows[0].description"), _AGE)),
         _definition(ROLLOUT_POLICY, "", _ROLLOUT_POLICY, _POLICY_COLUMNS),
     ]
 
@@ -213,7 +234,6 @@ def _definition(
         "plural": kind.plural,
         "singular": kind.name.lower(),
     }
-    source = SPECS.get((kind.version, kind.name), {})
     version: dict[str, Any] = {
         "name": kind.version.partition("/")[2],
         "served": True,
@@ -221,10 +241,10 @@ def _definition(
         "additionalPrinterColumns": [{"name": name, "type": type_, "jsonPath": path} for name, type_, path in columns],
         "schema": {
             "openAPIV3Schema": {
-                **({"description": source["description"]} if source else {}),
+                **({"description": spec["description"]} if "description" in spec else {}),
                 "type": "object",
                 "required": ["spec"],
-                "properties": {"spec": _described(spec, source), "status": status},
+                "properties": {"spec": spec, "status": status},
             }
         },
     }

@@ -8,18 +8,18 @@ from __future__ import annotations
 import math
 import re
 from collections.abc import Iterator, Sequence
-from typing import TYPE_CHECKING, Any
+from functools import cache
+
+from attrs import fields
 
 from bluegreen.core.spec.analysis import Analysis, Metric
 from bluegreen.core.spec.dependencies import dependency_problems
 from bluegreen.core.spec.notify import notify_problems
-from bluegreen.core.spec.policy import Hook, HookPoint, OnDeadline
+from bluegreen.core.spec.policy import Hook, HookPoint, OnDeadline, RolloutPolicy
 from bluegreen.core.spec.restriction_check import approval_problems, window_problems
+from bluegreen.core.spec.rollout import BlueGreen, Rollout
 from bluegreen.core.spec.sequential_check import sequential_test_problems
 from bluegreen.errors import Problem
-
-if TYPE_CHECKING:
-    from bluegreen.core.spec.rollout import Rollout
 
 PROMOTION = "promotion"
 """The name of the manual promotion gate, which the `promote` command passes."""
@@ -32,50 +32,39 @@ COUNT_MAX = 10_000
 MOST = 2**63 // 10**9
 """Maximum for any number in a rollout. In seconds, it is the 292 years that fit in a Go duration."""
 
-_MINIMUMS: Sequence[tuple[tuple[str, ...], int, tuple[str, ...]]] = (
-    (("replicas",), 0, ("spec", "replicas")),
-    (("min_ready_seconds",), 0, ("spec", "minReadySeconds")),
-    (("progress_deadline_seconds",), 1, ("spec", "progressDeadlineSeconds")),
-    (("rollback_window_revisions",), 0, ("spec", "rollbackWindow", "revisions")),
-    (("revision_history_limit",), 0, ("spec", "revisionHistoryLimit")),
-    (("successful_run_history_limit",), 0, ("spec", "analysis", "successfulRunHistoryLimit")),
-    (("unsuccessful_run_history_limit",), 0, ("spec", "analysis", "unsuccessfulRunHistoryLimit")),
-    (("strategy", "preview_replica_count"), 1, ("spec", "strategy", "blueGreen", "previewReplicaCount")),
-    (("strategy", "auto_promotion_seconds"), 0, ("spec", "strategy", "blueGreen", "autoPromotionSeconds")),
-    (("strategy", "scale_down_delay_seconds"), 0, ("spec", "strategy", "blueGreen", "scaleDownDelaySeconds")),
-    (
-        ("strategy", "scale_down_delay_revision_limit"),
-        0,
-        ("spec", "strategy", "blueGreen", "scaleDownDelayRevisionLimit"),
-    ),
-    (
-        ("strategy", "abort_scale_down_delay_seconds"),
-        0,
-        ("spec", "strategy", "blueGreen", "abortScaleDownDelaySeconds"),
-    ),
-    (("policy", "layer_deadline_seconds"), 1, ("spec", "policy", "layerDeadlineSeconds")),
-    (("policy", "settle_seconds"), 0, ("spec", "policy", "settleSeconds")),
-    (("policy", "drain_min_seconds"), 0, ("spec", "policy", "drain", "minSeconds")),
-    (("policy", "drain_max_seconds"), 0, ("spec", "policy", "drain", "maxSeconds")),
-)
-"""(attribute path, minimum, manifest path) for each numeric field. A value of None is unset, and always valid."""
+
+@cache
+def _minimums(model: type, path: tuple[str, ...]) -> list[tuple[str, int, tuple[str, ...]]]:
+    """Return the name, the minimum and the manifest path of each attribute that is declared with `at_least`."""
+    minimums = []
+    for attribute in fields(model):
+        if "minimum" in attribute.metadata:
+            camel_case = re.sub("_(.)", lambda letter: letter[1].upper(), attribute.name)
+            place = attribute.metadata["place"] or (camel_case,)
+            minimums.append((attribute.name, attribute.metadata["minimum"], (*path, *place)))
+    return minimums
 
 
 def problems(rollout: Rollout) -> list[Problem]:
     """Return all validation problems of a rollout, or an empty list if it is valid. Never raises."""
     errors: list[Problem] = []
-    for attributes, minimum, path in _MINIMUMS:
-        value: Any = rollout
-        for attribute in attributes:
-            value = getattr(value, attribute)
-        if value is not None and (isinstance(value, bool) or not isinstance(value, int | float)):
-            # Stop here, because the remaining checks compare these values.
-            return [Problem(path, f"{value!r} is not a number", "write the number without quotes")]
-        if value is not None and value < minimum:
-            errors.append(Problem(path, f"{value} is too small", f"the minimum is {minimum}"))
-        elif value is not None and not value <= MOST:
-            reason = "too large" if value > MOST else "not a number"
-            errors.append(Problem(path, f"{value} is {reason}", f"the maximum is {MOST}"))
+    for part, minimums in (
+        (rollout, _minimums(Rollout, ("spec",))),
+        (rollout.strategy, _minimums(BlueGreen, ("spec", "strategy", "blueGreen"))),
+        (rollout.policy, _minimums(RolloutPolicy, ("spec", "policy"))),
+    ):
+        for attribute, minimum, path in minimums:
+            value = getattr(part, attribute)
+            if value is None:  # unset
+                continue
+            if isinstance(value, bool) or not isinstance(value, int | float):
+                # Stop here, because the remaining checks compare these values.
+                return [Problem(path, f"{value!r} is not a number", "write the number without quotes")]
+            if value < minimum:
+                errors.append(Problem(path, f"{value} is too small", f"the minimum is {minimum}"))
+            elif not value <= MOST:
+                reason = "too large" if value > MOST else "not a number"
+                errors.append(Problem(path, f"{value} is {reason}", f"the maximum is {MOST}"))
     errors += _name_problems(rollout) + _relation_problems(rollout)
     errors += hook_problems(rollout.policy.hooks, ("spec", "policy", "hooks"))
     errors += approval_problems(rollout.policy.approvals, ("spec", "policy", "approvals"))

@@ -17,7 +17,9 @@ FORMATS: Final = ("text", "event")
 RULES_MAX: Final = 20
 """Maximum number of entries in one `notify` list."""
 _URL: Final = re.compile(r"(?i:https?)://(\[[0-9A-Fa-f:.]+\]|[^\s/?#@:\[\]]+)(:[0-9]{1,5})?([/?#]\S*)?")
-_NAMES: Final = {"header": r"[!#$%&'*+.^_`|~0-9A-Za-z-]+", "variable": r"[A-Za-z_][A-Za-z0-9_]*"}
+HEADER_NAME: Final = re.compile(r"[!#$%&'*+.^_`|~0-9A-Za-z-]+")
+VARIABLE_NAME: Final = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
+_NAMES: Final = {"header": HEADER_NAME, "variable": VARIABLE_NAME}
 
 _Path = tuple[str | int, ...]
 
@@ -115,7 +117,7 @@ def _pair_problems(values: object, secrets: object, path: _Path, noun: str) -> I
     seen: set[str] = set()
     for name in (*values, *secrets):
         normalized = str(name).lower() if noun == "header" else name
-        if not isinstance(name, str) or not re.fullmatch(_NAMES[noun], name):
+        if not isinstance(name, str) or not _NAMES[noun].fullmatch(name):
             yield Problem(path, f"invalid {noun} name {name!r}", "use only letters, digits and _")
         elif normalized in seen:
             yield Problem(path, f"duplicate {noun} {name}", "remove one of the two entries")

@@ -10,7 +10,7 @@ from attrs import field, frozen
 from bluegreen.core.spec.analysis import SecretKeyRef
 from bluegreen.core.spec.dependencies import Dependency
 from bluegreen.core.spec.notify import NotifyRule, as_tuple
-from bluegreen.core.spec.values import JSON, convert_enums, keys_only, without_models
+from bluegreen.core.spec.values import JSON, at_least, convert_enums, keys_only, without_models
 from bluegreen.core.spec.windows import Window
 
 
@@ -177,13 +177,13 @@ class RolloutPolicy:
     """
 
     routers: tuple[RouterSpec, ...] = (RouterSpec(),)
-    layer_deadline_seconds: int = 120
-    settle_seconds: float = 2
-    drain_min_seconds: float = 5
+    layer_deadline_seconds: int = field(default=120, metadata=at_least(1))
+    settle_seconds: float = field(default=2, metadata=at_least(0))
+    drain_min_seconds: float = field(default=5, metadata=at_least(0, "drain", "minSeconds"))
     on_failure: OnFailure = OnFailure.ROLLBACK
     hooks: tuple[Hook, ...] = ()
     local: LocalSpec = LocalSpec()
-    drain_max_seconds: float | None = None
+    drain_max_seconds: float | None = field(default=None, metadata=at_least(0, "drain", "maxSeconds"))
     declared_gates: tuple[GateSpec, ...] = ()
     sources: Mapping[str, PolicySource] = field(factory=dict[str, PolicySource], eq=_defaults_in)
     approvals: tuple[ApprovalRule, ...] = field(default=(), kw_only=True)

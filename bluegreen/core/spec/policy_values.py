@@ -12,14 +12,16 @@ from bluegreen.core.spec.policy import PolicySource, RolloutPolicy
 from bluegreen.core.spec.rollout import Rollout
 from bluegreen.core.spec.values import JSON
 
-_ATTRIBUTES: Final[Mapping[str, str]] = {
+POLICY_DEFAULTS: Final[Mapping[str, str]] = {
     "settleSeconds": "settle_seconds",
     "drain.minSeconds": "drain_min_seconds",
     "drain.maxSeconds": "drain_max_seconds",
     "layerDeadlineSeconds": "layer_deadline_seconds",
     "onFailure": "on_failure",
 }
-_METRIC_ATTRIBUTES: Final[Mapping[str, str]] = {"onNoData": "on_no_data", "minSamples": "min_samples"}
+"""The fields of a policy that can have a default, and their attributes."""
+METRIC_DEFAULTS: Final[Mapping[str, str]] = {"onNoData": "on_no_data", "minSamples": "min_samples"}
+"""The same for the settings of a metric."""
 
 
 @frozen
@@ -39,7 +41,7 @@ def policy_values(rollout: Rollout) -> dict[str, PolicyValue]:
     policy = rollout.policy
     built_in = RolloutPolicy()
     values = dict[str, PolicyValue]()
-    for name, attribute in _ATTRIBUTES.items():
+    for name, attribute in POLICY_DEFAULTS.items():
         value = getattr(policy, attribute)
         fallback = PolicySource.BUILT_IN if value == getattr(built_in, attribute) else PolicySource.ROLLOUT
         values[name] = PolicyValue(_plain(value), policy.sources.get(name, fallback))
@@ -47,7 +49,7 @@ def policy_values(rollout: Rollout) -> dict[str, PolicyValue]:
     analyses[POST_ANALYSIS] = rollout.strategy.post_promotion_analysis
     for key, analysis in analyses.items():
         for metric in analysis.metrics if analysis else ():
-            for setting, attribute in _METRIC_ATTRIBUTES.items():
+            for setting, attribute in METRIC_DEFAULTS.items():
                 if source := policy.sources.get(name := f"{key}/{metric.name}.{setting}"):
                     values[name] = PolicyValue(_plain(getattr(metric, attribute)), source)
     return values

@@ -12,6 +12,7 @@ from bluegreen.core.spec.windows import Window, WindowKind
 from bluegreen.errors import Problem
 
 APPROVAL_RULES_MAX: Final = 20
+APPROVAL_DEADLINE_ACTIONS: Final = (OnDeadline.HOLD, OnDeadline.ABORT)
 APPROVERS_MAX: Final = 20
 """Maximum for `minApprovals`, and the number of approvers of one gate that the record stores."""
 WINDOWS_MAX: Final = 100
@@ -50,7 +51,7 @@ def _rule_faults(rule: ApprovalRule, earlier: Sequence[ApprovalRule]) -> Iterato
     elif rule.deadline_seconds is not None and not _is_count(rule.deadline_seconds, DURATION_MAX_S):
         remedy = f"use a number from 1 to {DURATION_MAX_S}"
         yield "deadlineSeconds", f"{rule.deadline_seconds!r} is out of range", remedy
-    if rule.on_deadline not in (OnDeadline.HOLD, OnDeadline.ABORT):
+    if rule.on_deadline not in APPROVAL_DEADLINE_ACTIONS:
         yield "onDeadline", f"a missing approval cannot end in {str(rule.on_deadline)!r}", "use hold or abort"
 
 

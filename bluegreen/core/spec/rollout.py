@@ -13,7 +13,7 @@ from attrs import evolve, field, frozen
 
 from bluegreen.core.spec.analysis import Analysis, Metric
 from bluegreen.core.spec.policy import RolloutPolicy
-from bluegreen.core.spec.values import JSON, RevisionId, convert_enums, keys_only, without_models
+from bluegreen.core.spec.values import JSON, RevisionId, at_least, convert_enums, keys_only, without_models
 from bluegreen.errors import Problem, SpecError
 
 if TYPE_CHECKING:
@@ -57,13 +57,13 @@ class BlueGreen:
 
     active_service: str
     preview_service: str = ""
-    preview_replica_count: int | None = None
+    preview_replica_count: int | None = field(default=None, metadata=at_least(1))
     auto_promotion_enabled: bool = True
-    auto_promotion_seconds: int = 0
-    scale_down_delay_seconds: int = 30
+    auto_promotion_seconds: int = field(default=0, metadata=at_least(0))
+    scale_down_delay_seconds: int = field(default=30, metadata=at_least(0))
     """Delay before the previous revision is scaled down. 0 scales it down as soon as the rollback window opens."""
-    scale_down_delay_revision_limit: int | None = None
-    abort_scale_down_delay_seconds: int = 30
+    scale_down_delay_revision_limit: int | None = field(default=None, metadata=at_least(0))
+    abort_scale_down_delay_seconds: int = field(default=30, metadata=at_least(0))
     """Delay before an aborted revision is scaled down. 0 keeps it running indefinitely, as in Argo."""
     max_unavailable: int | str = "25%"
     """The number or percentage of replicas that may be unavailable during a restart. At least one is always allowed."""
@@ -134,15 +134,17 @@ class Rollout:
     workload_ref: WorkloadRef | None = None
     """The workload that provides the pod template, if `template` does not."""
     namespace: str = "default"
-    replicas: int = 1
-    min_ready_seconds: int = 0
-    progress_deadline_seconds: int = 600
+    replicas: int = field(default=1, metadata=at_least(0))
+    min_ready_seconds: int = field(default=0, metadata=at_least(0))
+    progress_deadline_seconds: int = field(default=600, metadata=at_least(1))
     progress_deadline_abort: bool = False
-    rollback_window_revisions: int | None = None
-    revision_history_limit: int = 10
-    successful_run_history_limit: int = 5
+    rollback_window_revisions: int | None = field(default=None, metadata=at_least(0, "rollbackWindow", "revisions"))
+    revision_history_limit: int = field(default=10, metadata=at_least(0))
+    successful_run_history_limit: int = field(default=5, metadata=at_least(0, "analysis", "successfulRunHistoryLimit"))
     """The number of successful analysis runs to keep from earlier attempts."""
-    unsuccessful_run_history_limit: int = 5
+    unsuccessful_run_history_limit: int = field(
+        default=5, metadata=at_least(0, "analysis", "unsuccessfulRunHistoryLimit")
+    )
     """The number of unsuccessful analysis runs to keep from earlier attempts."""
     paused: bool = False
     paused_by_hand: bool | None = None

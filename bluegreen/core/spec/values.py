@@ -57,6 +57,14 @@ def convert_enums(cls: type, fields: list[Attribute[Any]]) -> list[Attribute[Any
     return [converting(field) for field in fields]
 
 
+def at_least(minimum: int, *place: str) -> dict[str, Any]:
+    """Return the `metadata` that sets the minimum of an attribute of `Rollout`, `BlueGreen` or `RolloutPolicy`.
+
+    `place` is the path of its manifest field, if that is not the attribute's name in camel case.
+    """
+    return {"minimum": minimum, "place": place}
+
+
 def keys_only(value: object) -> str:
     """Return the `repr` of a mapping without its values, which may be secrets. Any other value is hidden entirely."""
     return "{" + ", ".join(f"{key!r}: ..." for key in value) + "}" if isinstance(value, Mapping) else "..."

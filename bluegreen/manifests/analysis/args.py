@@ -9,8 +9,9 @@ from attrs import field, frozen
 
 from bluegreen.core.spec import JSON, Arg, PodTemplateHash, SecretKeyRef
 from bluegreen.errors import did_you_mean
-from bluegreen.manifests.schema.fields import Field, Unreadable, fields, items
-from bluegreen.manifests.schema.readers import choice, name, text
+from bluegreen.manifests.schema.fields import Field, Unreadable
+from bluegreen.manifests.schema.readers import choice, name, or_empty, text
+from bluegreen.manifests.schema.table import STRING, Row, Table, instance_of, list_of, reads, reads_table
 from bluegreen.manifests.syntax.scalars import repr_json
 
 NAME_MAX = 128
@@ -66,22 +67,66 @@ class Arguments:
     open: frozenset[str] | None = None
 
 
-def args(at: Field) -> tuple[DeclaredArg, ...]:
-    """Read an `args` list and report duplicate names. Raises `Unreadable` if the field is not a list."""
-    if at.is_mapping:
-        at.type_error("a list", "write args: [{name: NAME, value: VALUE}]")
-    at.limit(ARGS_MAX, "arguments", "remove some arguments")
-    declared = items(at, _arg)
-    seen = set[str]()
-    for arg in declared:
-        if arg.name in seen:
-            arg.at.child("name").error(f'duplicate argument "{arg.name}"', "rename or remove one of the two arguments")
-        seen.add(arg.name)
-    return declared
+secret_key_ref = instance_of(
+    SecretKeyRef,
+    Row("name", name, "The name of the Secret.", required=("the name of the Secret is required", "")),
+    Row("key", text, "The key in the Secret.", required=("the key in the Secret is required", "")),
+    description="One key of a Secret.",
+)
 
 
-def _arg(at: Field) -> DeclaredArg:
-    values = fields(at, {"name": _arg_name, "value": _value, "valueFrom": _value_from})
+@reads_table(Row("fieldPath", text, "The path of the field, such as metadata.labels['team'].", required=True))
+def _field_ref(at: Field, table: Table) -> str:
+    path = table(at).get("fieldPath")
+    path_field = at.child("fieldPath")
+    if path_field.value is None:
+        path_field.type_error("a field path in the Rollout", "for example, write fieldPath: metadata.labels['app']")
+    if path is None:
+        raise Unreadable
+    if not _split_path(path):
+        path_field.type_error(
+            "a field path in the Rollout", "use a path such as metadata.labels['app'] or spec.replicas"
+        )
+    return str(path)
+
+
+@reads_table(
+    Row("secretKeyRef", secret_key_ref),
+    Row("fieldRef", _field_ref, "A string or number from the Rollout."),
+    Row(
+        "podTemplateHashValue",
+        choice(PodTemplateHash),
+        "The ID of the new revision (Latest) or of the stable revision.",
+    ),
+)
+def _value_from(at: Field, table: Table) -> tuple[str, JSON]:
+    """Read an argument's `valueFrom`. Return the one key that is set, such as `secretKeyRef`, and its parsed value."""
+    values = table(at)
+    if at.valid and len(values) != 1:
+        message = "the value can have only one source" if values else "missing: a source for the value is required"
+        at.error(message, "set one of secretKeyRef, fieldRef or podTemplateHashValue")
+    if len(values) != 1:
+        raise Unreadable
+    return next(iter(values.items()))
+
+
+@reads(STRING)
+def _arg_name(at: Field) -> str:
+    value = text(at)
+    if len(value) > NAME_MAX or not _NAME.fullmatch(value):
+        at.type_error(
+            "a valid argument name", "use only letters, digits, -, _ and ., and start and end with a letter, digit or _"
+        )
+    return value
+
+
+@reads_table(
+    Row("name", _arg_name, "The name of the argument.", required=True),
+    Row("value", or_empty(text), "The value. A template can omit it, so that each Rollout must supply it."),
+    Row("valueFrom", _value_from, "The source of the value. Set exactly one field."),
+)
+def _arg(at: Field, table: Table) -> DeclaredArg:
+    values = table(at)
     at.require("name", "an argument needs a name")
     if "value" in values and "valueFrom" in values:
         at.child("valueFrom").error("value and valueFrom cannot both be set", "remove value or valueFrom", key=True)
@@ -95,51 +140,21 @@ def _arg(at: Field) -> DeclaredArg:
     return DeclaredArg(at, argument, values.get("value"), value if kind == "fieldRef" else "", deferred)
 
 
-def _arg_name(at: Field) -> str:
-    value = text(at)
-    if len(value) > NAME_MAX or not _NAME.fullmatch(value):
-        at.type_error(
-            "a valid argument name", "use only letters, digits, -, _ and ., and start and end with a letter, digit or _"
-        )
-    return value
+_args = list_of(_arg, limit=(ARGS_MAX, "arguments", "remove some arguments"))
 
 
-def _value(at: Field) -> str:
-    return "" if at.value == "" else text(at)
-
-
-def _value_from(at: Field) -> tuple[str, JSON]:
-    """Read an argument's `valueFrom`. Return the one key that is set, such as `secretKeyRef`, and its parsed value."""
-    values = fields(
-        at,
-        {"secretKeyRef": secret_key_ref, "fieldRef": _field_ref, "podTemplateHashValue": choice(PodTemplateHash)},
-    )
-    if at.valid and len(values) != 1:
-        message = "the value can have only one source" if values else "missing: a source for the value is required"
-        at.error(message, "set one of secretKeyRef, fieldRef or podTemplateHashValue")
-    if len(values) != 1:
-        raise Unreadable
-    return next(iter(values.items()))
-
-
-def secret_key_ref(at: Field) -> SecretKeyRef:
-    """Read a `secretKeyRef`, which refers to one key of a Secret."""
-    required = {"name": ("the name of the Secret is required", ""), "key": ("the key in the Secret is required", "")}
-    return SecretKeyRef(**fields(at, {"name": name, "key": text}, required))
-
-
-def _field_ref(at: Field) -> str:
-    path = fields(at, {"fieldPath": text}).get("fieldPath")
-    path_field = at.child("fieldPath")
-    if path_field.value is None:
-        path_field.type_error("a field path in the Rollout", "for example, write fieldPath: metadata.labels['app']")
-    if path is None:
-        raise Unreadable
-    if not _split_path(path):
-        path_field.type_error(
-            "a field path in the Rollout", "use a path such as metadata.labels['app'] or spec.replicas"
-        )
-    return str(path)
+@reads(_args.schema)
+def args(at: Field) -> tuple[DeclaredArg, ...]:
+    """Read an `args` list and report duplicate names. Raises `Unreadable` if the field is not a list."""
+    if at.is_mapping:
+        at.type_error("a list", "write args: [{name: NAME, value: VALUE}]")
+    declared = _args(at)
+    seen = set[str]()
+    for arg in declared:
+        if arg.name in seen:
+            arg.at.child("name").error(f'duplicate argument "{arg.name}"', "rename or remove one of the two arguments")
+        seen.add(arg.name)
+    return declared
 
 
 def _split_path(path: str) -> list[str]:

@@ -16,8 +16,9 @@ from bluegreen.errors import nearest
 from bluegreen.manifests.analysis.metric_rules import SETTINGS, MetricSetting, SettingsBySource, settings_for
 from bluegreen.manifests.analysis.provider import ProviderQuery, provider
 from bluegreen.manifests.analysis.substitution import CONDITIONS, SubstitutedText, Substitution
-from bluegreen.manifests.schema.fields import Field, Reader, fields, mapping, report_unknown, snake_case
+from bluegreen.manifests.schema.fields import Field, fields, mapping, report_unknown
 from bluegreen.manifests.schema.readers import integer, text
+from bluegreen.manifests.schema.table import INTEGER_OR_STRING, STRING, Row, Table, reads
 from bluegreen.manifests.syntax.problems import Path
 from bluegreen.plugins import METRICS, installed
 
@@ -40,7 +41,7 @@ _ALIASES: Mapping[str, str] = {
 _ELSEWHERE: Mapping[str, str] = {
     **dict.fromkeys(("query", "address", "url", "jsonPath", "headers"), "provider, under the provider's name"),
     **dict.fromkeys(("threshold", "thresholdRange", "min", "max"), "successCondition, such as result[0] >= 0.99"),
-    **dict.fromkeys(SETTINGS, "a RolloutPolicy, under metrics and this metric's name"),
+    **dict.fromkeys(SETTINGS.readers, "a RolloutPolicy, under metrics and this metric's name"),
     "dryRun": "the template's spec, as dryRun: [{metricName: NAME}]",
     "measurementRetention": "the template's spec, next to metrics",
     "args": "the template's spec, next to metrics",
@@ -74,6 +75,81 @@ class ResolvedMetric:
     gives_list: bool = False
 
 
+@reads(STRING)
+def _name(at: Field) -> str:
+    name = text(at)
+    if len(name) > NAME_MAX:
+        at.fail(f"the name is too long ({len(name)} characters)", f"the maximum is {NAME_MAX}")
+    return name
+
+
+@reads(INTEGER_OR_STRING)
+def _integer(at: Field) -> int:
+    """Read an integer, which may be written as a string."""
+    if isinstance(at.value, str) and re.fullmatch("-?[0-9]{1,9}", at.value):
+        return int(at.value)
+    return integer(at)
+
+
+@reads(INTEGER_OR_STRING)
+def _count(at: Field) -> int | None:
+    return _integer(at) or None  # Argo treats 0 as unset
+
+
+@reads(STRING)
+def _duration_s(at: Field) -> float:
+    if not isinstance(at.value, str):
+        at.type_error(
+            "a duration", f"write {at.value}s" if type(at.value) is int else "use a value such as 30s, 5m or 1h30m"
+        )
+    try:
+        return duration_s(at.value)
+    except UnitError as error:
+        at.fail(str(error), error.remedy)
+
+
+METRIC = Table(
+    Row(
+        "name", _name, "The name of the metric. Must be unique in the analysis.", required=("a metric needs a name", "")
+    ),
+    Row(
+        "interval",
+        _duration_s,
+        "The time between measurements, such as 30s. Required if count is 2 or more.",
+        attribute="interval_seconds",
+        default="",
+    ),
+    Row(
+        "initialDelay",
+        _duration_s,
+        "The delay before the first measurement, such as 1m.",
+        attribute="initial_delay_seconds",
+        default="{}s",
+    ),
+    Row("count", _count, "The number of measurements.", default="1"),
+    Row("failureLimit", _integer, "The number of failed measurements to tolerate, or -1 for any number."),
+    Row("inconclusiveLimit", _integer, "The number of inconclusive measurements to tolerate."),
+    Row("consecutiveErrorLimit", _integer, "The number of provider errors in a row to tolerate."),
+    Row(
+        "consecutiveSuccessLimit",
+        _integer,
+        "The metric passes as soon as this many measurements in a row succeed.",
+        default="",
+    ),
+    # `metric` also compiles the conditions.
+    Row("successCondition", text, "An expression that is true for a good measurement, such as result[0] >= 0.99."),
+    Row("failureCondition", text, "An expression that is true for a bad measurement, such as result[0] > 500."),
+    Row(
+        "provider",
+        provider,
+        "The system to query, and the query. Set exactly one provider.",
+        required=("a metric needs a provider", ""),
+    ),
+    model=Metric,
+)
+
+
+@reads(METRIC.schema)
 def known_fields(at: Field) -> Field:
     """Report each unknown field name in the metric `at`, with a suggested correction. Return `at` unchanged.
 
@@ -83,32 +159,31 @@ def known_fields(at: Field) -> Field:
     """
     for key in mapping(at):
         child = at.child(key)
-        if key in METRIC or at.problems.full:
+        if key in METRIC.readers or at.problems.full:
             continue
         if key in _ALIASES:
             child.error("unknown field", f"did you mean {_ALIASES[key]}?", key=True)
-        elif key in _ELSEWHERE or nearest(key, METRIC):
-            report_unknown(child, METRIC, _ELSEWHERE, siblings=at.value)
+        elif key in _ELSEWHERE or nearest(key, METRIC.readers):
+            report_unknown(child, METRIC.readers, _ELSEWHERE, siblings=at.value)
         elif key in installed(METRICS):
             child.error("unknown field", f"write provider: {{{key}: ...}}", key=True)
             at.document.reported.add((*at.path, "provider"))  # do not also report the provider as missing
         else:
-            child.error("unknown field", _VALID_FIELDS, key=True)
+            child.error("unknown field", f"valid metric fields: {', '.join(METRIC.readers)}", key=True)
     return at
 
 
 def metric(at: Field, template: str, substitution: Substitution, settings: SettingsBySource) -> ResolvedMetric:
     """Substitute arguments into a metric, then read and validate it. Raises `Unreadable` if it cannot be read."""
     at = substitution.metric(at)
-    readers = {**METRIC, **dict.fromkeys(CONDITIONS, lambda condition: _condition(condition, substitution.texts))}
-    required = {"name": ("a metric needs a name", ""), "provider": ("a metric needs a provider", "")}
-    declared = fields(at, readers, required)
+    conditions = dict.fromkeys(CONDITIONS, lambda condition: _condition(condition, substitution.texts))
+    declared = fields(at, {**METRIC.readers, **conditions}, METRIC.required)
     provider_query: ProviderQuery = declared.pop("provider")
     overrides = settings_for(settings, template, declared["name"])
     if _skip_consistency_check(at, substitution, declared):
         declared = {key: value for key, value in declared.items() if key not in _RELATED_FIELDS}
-    values = {_ATTRIBUTES[key]: value for key, value in declared.items()}
-    values |= {snake_case(key): setting.value for key, setting in overrides.items()}
+    values = METRIC.attributes(declared)
+    values |= SETTINGS.attributes({key: setting.value for key, setting in overrides.items()})
     result = Metric(provider=provider_query.name, query=provider_query.query, **values)
     if "minSamples" in overrides and overrides["minSamples"].source is not PolicySource.ROLLOUT and not result.both:
         # A default applies to metrics with any count, so cap it at this metric's count.
@@ -183,7 +258,7 @@ def _condition(at: Field, texts: Mapping[Path, SubstitutedText]) -> str:
             if substituted and not substituted.guessed
             else ""
         )
-        is_cut = "end of condition" in error.message and _LOOP.search(source)
+        is_cut = index >= len(source) and _LOOP.search(source)
         remedy = "put the condition in quotes, because in YAML a # after a space starts a comment" if is_cut else ""
         remedy = error.remedy or remedy
         at.error(f"{error.message}{suffix}", remedy, index=substituted.origin(index) if substituted else index)
@@ -203,53 +278,3 @@ def _check_default_conditions(provider_query: ProviderQuery) -> None:
         provider_query.at.error(
             f"the provider's default condition is invalid: {error.message}", "set a successCondition", key=True
         )
-
-
-def _name(at: Field) -> str:
-    name = text(at)
-    if len(name) > NAME_MAX:
-        at.fail(f"the name is too long ({len(name)} characters)", f"the maximum is {NAME_MAX}")
-    return name
-
-
-def _integer(at: Field) -> int:
-    """Read an integer, which may be written as a string."""
-    if isinstance(at.value, str) and re.fullmatch("-?[0-9]{1,9}", at.value):
-        return int(at.value)
-    return integer(at)
-
-
-def _count(at: Field) -> int | None:
-    return _integer(at) or None  # Argo treats 0 as unset
-
-
-def _duration_s(at: Field) -> float:
-    if not isinstance(at.value, str):
-        at.type_error(
-            "a duration", f"write {at.value}s" if type(at.value) is int else "use a value such as 30s, 5m or 1h30m"
-        )
-    try:
-        return duration_s(at.value)
-    except UnitError as error:
-        at.fail(str(error), error.remedy)
-
-
-METRIC: Mapping[str, Reader] = {
-    "name": _name,
-    "interval": _duration_s,
-    "initialDelay": _duration_s,
-    "count": _count,
-    "failureLimit": _integer,
-    "inconclusiveLimit": _integer,
-    "consecutiveErrorLimit": _integer,
-    "consecutiveSuccessLimit": _integer,
-    **dict.fromkeys(CONDITIONS, text),  # compiled in `metric`
-    "provider": provider,
-}
-_VALID_FIELDS = f"valid metric fields: {', '.join(METRIC)}"
-_ATTRIBUTES: Mapping[str, str] = {
-    **{key: snake_case(key) for key in METRIC},
-    "interval": "interval_seconds",
-    "initialDelay": "initial_delay_seconds",
-}
-"""Maps manifest field names to the attributes of `Metric`."""

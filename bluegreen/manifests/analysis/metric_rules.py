@@ -12,15 +12,29 @@ from attrs import evolve, frozen
 
 from bluegreen.core.conditions.functions import compile_pattern
 from bluegreen.core.spec import Comparison, Direction, Metric, OnNoData, PolicySource, SequentialTest
-from bluegreen.manifests.schema.fields import Field, Reader, fields, items, mapping, snake_case
+from bluegreen.core.spec.policy_values import METRIC_DEFAULTS
+from bluegreen.manifests.schema.fields import Field
 from bluegreen.manifests.schema.readers import choice, fractional_seconds, integer, text
+from bluegreen.manifests.schema.table import (
+    INTEGER,
+    NUMBER,
+    STRING,
+    Row,
+    Table,
+    ValueType,
+    instance_of,
+    list_of,
+    map_of,
+    reads,
+    reads_table,
+)
 from bluegreen.manifests.syntax.problems import shortened
 
 RULES_MAX = 100
 """Maximum number of rules in one `dryRun` or `measurementRetention` list."""
 EVERY = "*"
 """The key in a policy's `metrics` whose settings apply to all metrics."""
-_RETENTION = 10
+RETENTION = Metric("any", "any").retention
 """The number of measurements to keep if the retention limit is 0, as in Argo."""
 
 
@@ -40,38 +54,17 @@ class MetricRule:
         return compile_pattern(self.pattern).search(metric.name) is not None
 
 
-def dry_runs(at: Field) -> tuple[MetricRule, ...]:
-    """Read the rules of a `dryRun` list."""
-    return _rules(at, {})
-
-
-def retentions(at: Field) -> tuple[MetricRule, ...]:
-    """Read the rules of a `measurementRetention` list."""
-    return _rules(at, {"limit": _limit})
-
-
-def _rules(at: Field, extra_readers: Mapping[str, Reader]) -> tuple[MetricRule, ...]:
-    at.limit(RULES_MAX, "rules", "use one pattern to match several metrics")
-    required = {"metricName": ("a metric name or pattern is required", "write metricName: .* to match all metrics")}
-
-    def rule(item: Field) -> MetricRule:
-        for key in extra_readers:
-            item.require(key, "the number of measurements to keep is required")
-        values = fields(item, {"metricName": _pattern, **extra_readers}, required)
-        return MetricRule(item, values["metricName"], values.get("limit"))
-
-    rules = items(at, rule)
-    report_repeated_rules(rules)
-    return rules
-
-
+@reads(INTEGER)
 def _limit(at: Field) -> int:
     number = integer(at)
     if number < 0:
-        at.error(f"{number} is too small", "set the number of measurements to keep; 0 means the default of 10")
+        at.error(
+            f"{number} is too small", f"set the number of measurements to keep; 0 means the default of {RETENTION}"
+        )
     return number
 
 
+@reads(STRING)
 def _pattern(at: Field) -> str:
     value = text(at)
     try:
@@ -79,6 +72,44 @@ def _pattern(at: Field) -> str:
     except ValueError as error:
         at.fail(f"invalid regular expression: {error}", "write a metric name, or .* to match all metrics")
     return value
+
+
+_METRIC_NAME = Row(
+    "metricName",
+    _pattern,
+    "A metric name, or a regular expression that matches metric names.",
+    required=("a metric name or pattern is required", "write metricName: .* to match all metrics"),
+)
+
+
+@reads_table(_METRIC_NAME)
+def _dry_run(at: Field, table: Table) -> MetricRule:
+    return MetricRule(at, table(at)["metricName"])
+
+
+@reads_table(
+    _METRIC_NAME, Row("limit", _limit, f"The number of measurements to keep. 0 means {RETENTION}.", required=True)
+)
+def _retention(at: Field, table: Table) -> MetricRule:
+    at.require("limit", "the number of measurements to keep is required")
+    values = table(at)
+    return MetricRule(at, values["metricName"], values.get("limit"))
+
+
+def _rules(rule: ValueType[MetricRule]) -> ValueType[tuple[MetricRule, ...]]:
+    """Return the type of a list of rules with different patterns."""
+    listed = list_of(rule, limit=(RULES_MAX, "rules", "use one pattern to match several metrics"))
+
+    def read(at: Field) -> tuple[MetricRule, ...]:
+        rules = listed(at)
+        report_repeated_rules(rules)
+        return rules
+
+    return ValueType(read, listed.schema)
+
+
+dry_runs = _rules(_dry_run)
+retentions = _rules(_retention)
 
 
 def report_repeated_rules(rules: Iterable[MetricRule]) -> None:
@@ -104,7 +135,7 @@ def apply_rules(
             message = "this name or pattern matches no metric of this analysis"
             rule.at.child("metricName").error(message, f"available: {names}")
     for metric in metrics:
-        kept = [rule.limit or _RETENTION for rule in retention if rule.matches(metric)]
+        kept = [rule.limit or RETENTION for rule in retention if rule.matches(metric)]
         dry = metric.dry_run or any(rule.matches(metric) for rule in dry_run)
         yield evolve(metric, dry_run=dry, retention=kept[-1] if kept else metric.retention)
 
@@ -122,31 +153,70 @@ SettingsBySource = Mapping[PolicySource, SettingsByMetric]
 """The metric settings of all policies that apply to a rollout: its own policy and the defaults."""
 
 
-def metric_settings(at: Field) -> dict[str, MetricSettings]:
-    """Read the `metrics` field of a policy. Raises `Unreadable` if it is not a mapping."""
-    return _settings(at, SETTINGS)
+@reads(NUMBER)
+def _fraction(at: Field) -> float:
+    if isinstance(at.value, bool) or not isinstance(at.value, int | float):
+        remedy = "a typical value is 0.98" if at.path[-1] == "confidence" else "write a fraction: 0.25 means 25%"
+        at.type_error("a number", remedy)
+    return float(at.value)
 
 
-def default_metric_settings(at: Field) -> dict[str, MetricSettings]:
-    """Read the `metrics` field of a RolloutPolicy that sets the defaults for a namespace or the cluster.
+_comparison = instance_of(
+    Comparison,
+    Row("direction", choice(Direction), "Which values are worse."),
+    Row("tolerance", _fraction, "How much worse the new revision may be, as a fraction of the median."),
+    Row("confidence", _fraction, "The statistical confidence that is required to fail the metric."),
+)
+_sequential_test = instance_of(
+    SequentialTest,
+    Row(
+        "acceptableRate",
+        _fraction,
+        "The error rate of a good build, as a fraction: 0.01 means 1%.",
+        required=("a sequential test needs the error rate of a good build", "for example, 0.01 for 1%"),
+    ),
+    Row(
+        "unacceptableRate",
+        _fraction,
+        "The error rate that must fail the metric, as a fraction.",
+        required=("a sequential test needs the error rate to detect", "for example, 0.05 for 5%"),
+    ),
+    Row("falseAlarmRate", _fraction, "The share of good builds that may fail, if errors are independent."),
+)
+SETTINGS = Table(
+    Row("onNoData", choice(OnNoData), "How to count a measurement without data."),
+    Row(
+        "minSamples",
+        integer,
+        "The number of measurements that must return data.",
+        default="1, or 0 with onNoData: pass",
+    ),
+    Row(
+        "timeoutSeconds",
+        fractional_seconds,
+        "The timeout for one measurement.",
+        default="{}, or longer if the provider needs it",
+    ),
+    Row("errorBackoffSeconds", fractional_seconds, "The delay after a provider error, which doubles with each error."),
+    Row("errorTotalSeconds", fractional_seconds, "Retries stop after this many seconds of provider errors."),
+    Row("comparison", _comparison, "Measures the new and the active revision, and compares the results."),
+    Row("sequentialTest", _sequential_test, "Judges the numbers of errors and requests, instead of a threshold."),
+    model=Metric,
+)
+NO_DATA_RULES = Table(*(row for row in SETTINGS.rows if row.name in METRIC_DEFAULTS), model=Metric)
+"""The metric settings that a namespace or cluster default policy can set."""
 
-    Such a policy may only set how metrics handle missing data, such as `minSamples`. Other metric settings are errors.
-    """
-    elsewhere = dict.fromkeys(SETTINGS, "the policy of the rollout that uses the metric")
-    settings = _settings(at, NO_DATA_RULES, elsewhere)
-    for entry in settings.values():
-        if entry.fields.get("minSamples", 0) < 0:
-            entry.at.child("minSamples").error(f"{entry.fields['minSamples']} is too small", "the minimum is 0")
-    return settings
+
+@reads(NO_DATA_RULES.schema)
+def _default_settings(at: Field) -> MetricSettings:
+    values = NO_DATA_RULES.read(at, dict.fromkeys(SETTINGS.readers, "the policy of the rollout that uses the metric"))
+    if values.get("minSamples", 0) < 0:
+        at.child("minSamples").error(f"{values['minSamples']} is too small", "the minimum is 0")
+    return MetricSettings(at, values)
 
 
-def _settings(
-    at: Field, readers: Mapping[str, Reader], elsewhere: Mapping[str, str] | None = None
-) -> dict[str, MetricSettings]:
-    def read(entry: Field) -> MetricSettings:
-        return MetricSettings(entry, fields(entry, readers, elsewhere=elsewhere))
-
-    return fields(at, dict.fromkeys(mapping(at), read))
+metric_settings = map_of(ValueType(lambda at: MetricSettings(at, SETTINGS(at)), SETTINGS.schema))
+default_metric_settings = map_of(_default_settings)
 
 
 def merge_settings(policies: Iterable[SettingsByMetric]) -> SettingsByMetric:
@@ -191,34 +261,3 @@ def settings_for(settings: SettingsBySource, template: str, metric: str) -> dict
                 fields = entries[key].fields
                 effective |= {name: MetricSetting(value, at.child(name), source) for name, value in fields.items()}
     return effective
-
-
-def _comparison(at: Field) -> Comparison:
-    return Comparison(**fields(at, {"direction": choice(Direction), "tolerance": _fraction, "confidence": _fraction}))
-
-
-def _sequential_test(at: Field) -> SequentialTest:
-    required = {
-        "acceptableRate": ("a sequential test needs the error rate of a good build", "for example, 0.01 for 1%"),
-        "unacceptableRate": ("a sequential test needs the error rate to detect", "for example, 0.05 for 5%"),
-    }
-    rates = fields(at, dict.fromkeys((*required, "falseAlarmRate"), _fraction), required)
-    return SequentialTest(**{snake_case(key): rate for key, rate in rates.items()})
-
-
-def _fraction(at: Field) -> float:
-    if isinstance(at.value, bool) or not isinstance(at.value, int | float):
-        remedy = "a typical value is 0.98" if at.path[-1] == "confidence" else "write a fraction: 0.25 means 25%"
-        at.type_error("a number", remedy)
-    return float(at.value)
-
-
-SETTINGS: Mapping[str, Reader] = {
-    "onNoData": choice(OnNoData),
-    "minSamples": integer,
-    "comparison": _comparison,
-    "sequentialTest": _sequential_test,
-    **dict.fromkeys(("timeoutSeconds", "errorBackoffSeconds", "errorTotalSeconds"), fractional_seconds),
-}
-NO_DATA_RULES: Mapping[str, Reader] = {key: SETTINGS[key] for key in ("onNoData", "minSamples")}
-"""The metric settings that a namespace or cluster default policy can set."""

@@ -13,6 +13,7 @@ from bluegreen.core.spec import JSON, SecretKeyRef
 from bluegreen.errors import did_you_mean
 from bluegreen.manifests.schema.fields import Field, Unreadable, mapping
 from bluegreen.manifests.schema.pod import job
+from bluegreen.manifests.schema.table import reads, reference
 from bluegreen.manifests.syntax.problems import shortened
 from bluegreen.plugins import METRICS, NoSuchPlugin, check_of, find, installed, secret_refs_of
 
@@ -54,6 +55,7 @@ class ProviderQuery:
         return query
 
 
+@reads(reference("MetricProvider"))
 def provider(at: Field) -> ProviderQuery:
     """Read a metric's `provider` field. Raises `Unreadable` if the provider is unknown or the field is malformed."""
     query = _single_field(at, "expected exactly one provider", "for example, write prometheus: {...}")

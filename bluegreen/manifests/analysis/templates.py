@@ -9,10 +9,11 @@ from attrs import define, field, frozen
 
 from bluegreen.manifests.analysis.args import DeclaredArg, args
 from bluegreen.manifests.analysis.metric import METRIC, known_fields
-from bluegreen.manifests.analysis.metric_rules import MetricRule, dry_runs, retentions
-from bluegreen.manifests.schema.fields import TOGETHER, Field, Reader, Unreadable, fields, items, meant_object
-from bluegreen.manifests.schema.object_meta import name_and_namespace
-from bluegreen.manifests.schema.readers import boolean, name, seconds, string_map
+from bluegreen.manifests.analysis.metric_rules import RETENTION, MetricRule, dry_runs, retentions
+from bluegreen.manifests.schema.fields import TOGETHER, Field, Unreadable, meant_object
+from bluegreen.manifests.schema.object_meta import added_metadata, name_and_namespace
+from bluegreen.manifests.schema.readers import boolean, name, seconds
+from bluegreen.manifests.schema.table import BOOLEAN, Row, Table, list_of, reads
 from bluegreen.manifests.syntax.problems import dotted, shortened
 
 TEMPLATES_MAX = 100
@@ -61,6 +62,75 @@ class DeclaredTemplate:
     analysis: DeclaredAnalysis
 
 
+_REFERENCE = Table(
+    Row(
+        "templateName",
+        name,
+        "The name of the template.",
+        required=("a template name is required", "write templateName: NAME"),
+        attribute="name",
+    ),
+    Row("clusterScope", boolean, "If true, the template is a ClusterAnalysisTemplate.", attribute="cluster"),
+    model=TemplateRef,
+)
+
+
+@reads(_REFERENCE.schema)
+def _reference(at: Field) -> TemplateRef:
+    if isinstance(at.value, str):
+        at.type_error("a mapping", f"write {{templateName: {shortened(at.value)}}}")
+    beside = f"{dotted(at.path[:-2])}, beside templates and not inside one of its entries"
+    elsewhere = {
+        **{key: "an item of the template's metrics" for key in METRIC.readers if key != "name"},
+        **dict.fromkeys(("args", "metrics", "dryRun", "measurementRetention", "analysisRunMetadata"), beside),
+    }
+    return TemplateRef(at.child("templateName"), **_REFERENCE.attributes(_REFERENCE.read(at, elsewhere)))
+
+
+@reads(BOOLEAN)
+def _reject_terminate(at: Field) -> None:
+    if boolean(at):
+        at.error("the run is set to terminate, so there is nothing to measure", "remove this field")
+
+
+_MEASUREMENTS = (
+    Row("args", args, "Arguments, which metrics use as {{args.NAME}}."),
+    Row("metrics", list_of(known_fields), "The metrics to measure."),
+    Row("dryRun", dry_runs, "Metrics that are measured but do not affect the verdict."),
+    Row(
+        "measurementRetention",
+        retentions,
+        "How many measurements to keep for each metric.",
+        attribute="retention",
+        default=str(RETENTION),
+    ),
+)
+TEMPLATE = Table(
+    *_MEASUREMENTS,
+    Row("templates", list_of(_reference), "The templates whose metrics are included."),
+    description="Metrics that decide whether a revision is good.",
+)
+_TTL = Table(
+    Row("secondsAfterCompletion", seconds, "Seconds to keep a finished run, unless one of the other fields applies."),
+    Row("secondsAfterSuccess", seconds, "Seconds to keep a successful run."),
+    Row("secondsAfterFailure", seconds, "Seconds to keep a failed run."),
+)
+RUN = Table(
+    *_MEASUREMENTS,
+    Row("terminate", _reject_terminate, "If true, the controller stops the run."),
+    Row("ttlStrategy", _TTL, "When the controller deletes the finished run."),
+    description="One run of an analysis.",
+)
+_IN_ROLLOUT = Table(
+    *TEMPLATE.rows,
+    Row("analysisRunMetadata", added_metadata, "Metadata for the AnalysisRuns that the controller creates."),
+)
+_MISPLACED_FIELDS: Mapping[str, str] = {
+    **dict.fromkeys(METRIC.readers, "an item of metrics"),
+    **dict.fromkeys(_REFERENCE.readers, "templates: [{templateName: NAME}]"),
+}
+
+
 def template(at: Field, kind: str) -> DeclaredTemplate:
     """Read an AnalysisTemplate, ClusterAnalysisTemplate or AnalysisRun document, and report its errors."""
     name, namespace = name_and_namespace(at)
@@ -69,9 +139,7 @@ def template(at: Field, kind: str) -> DeclaredTemplate:
     if spec.value is None:
         spec.error("missing: a spec is required", "add spec: with args and metrics")
     try:
-        analysis = _analysis(
-            spec, fields(spec, RUN if kind == "AnalysisRun" else TEMPLATE, elsewhere=_MISPLACED_FIELDS)
-        )
+        analysis = _analysis(spec, (RUN if kind == "AnalysisRun" else TEMPLATE).read(spec, _MISPLACED_FIELDS))
     except Unreadable:
         pass
     else:
@@ -80,9 +148,10 @@ def template(at: Field, kind: str) -> DeclaredTemplate:
     return DeclaredTemplate(at, kind, name, "" if kind.startswith("Cluster") else namespace, analysis)
 
 
+@reads(_IN_ROLLOUT.schema)
 def rollout_analysis(at: Field) -> DeclaredAnalysis:
     """Read a Rollout's prePromotionAnalysis or postPromotionAnalysis. Raises `Unreadable` if it is not a mapping."""
-    values = fields(at, {**TEMPLATE, "analysisRunMetadata": _run_metadata}, elsewhere=_MISPLACED_FIELDS)
+    values = _IN_ROLLOUT.read(at, _MISPLACED_FIELDS)
     if not at.child("templates").value and not at.child("metrics").value and at.valid:
         at.error(
             "missing: the analysis has no templates or metrics", "write templates: [{templateName: NAME}]", key=True
@@ -90,32 +159,10 @@ def rollout_analysis(at: Field) -> DeclaredAnalysis:
     return _analysis(at, values)
 
 
-def _run_metadata(at: Field) -> None:
-    """Validate `analysisRunMetadata`. The value is not kept, because the controller reads it from the Rollout."""
-    fields(at, {"labels": string_map, "annotations": string_map})
-
-
 def _analysis(at: Field, values: Mapping[str, Any]) -> DeclaredAnalysis:
-    names = {"measurementRetention": "retention", "dryRun": "dry_run"}
-    return DeclaredAnalysis(at, **{names.get(key, key): value for key, value in values.items() if key in TEMPLATE})
-
-
-def _reference(at: Field) -> TemplateRef:
-    if isinstance(at.value, str):
-        at.type_error("a mapping", f"write {{templateName: {shortened(at.value)}}}")
-    required = {"templateName": ("a template name is required", "write templateName: NAME")}
-    beside = f"{dotted(at.path[:-2])}, beside templates and not inside one of its entries"
-    elsewhere = {
-        **{key: "an item of the template's metrics" for key in METRIC if key != "name"},
-        **dict.fromkeys(("args", "metrics", "dryRun", "measurementRetention", "analysisRunMetadata"), beside),
-    }
-    values = fields(at, {"templateName": name, "clusterScope": boolean}, required, elsewhere)
-    return TemplateRef(at.child("templateName"), values["templateName"], values.get("clusterScope", False))
-
-
-def _reject_terminate(at: Field) -> None:
-    if boolean(at):
-        at.error("the run is set to terminate, so there is nothing to measure", "remove this field")
+    # The other fields, such as ttlStrategy, are only validated. The controller reads them from the object.
+    kept = {key: value for key, value in values.items() if key in TEMPLATE.readers}
+    return DeclaredAnalysis(at, **TEMPLATE.attributes(kept))
 
 
 TemplatesByName = Mapping[tuple[str, str, str], DeclaredTemplate]
@@ -201,23 +248,3 @@ class TemplateCollector:
         names = [other.name for other in (*ancestors[begin:], target)]
         chain = names if len(names) <= 12 else [*names[:6], "...", *names[-5:]]
         reference.at.error(f"circular template reference: {' -> '.join(chain)}", "remove one of these references")
-
-
-TTL = ("secondsAfterCompletion", "secondsAfterSuccess", "secondsAfterFailure")
-"""The `ttlStrategy` fields, which set when a finished AnalysisRun is deleted. The last two override the first."""
-_MISPLACED_FIELDS: Mapping[str, str] = {
-    **dict.fromkeys(METRIC, "an item of metrics"),
-    **dict.fromkeys(("templateName", "clusterScope"), "templates: [{templateName: NAME}]"),
-}
-TEMPLATE: Mapping[str, Reader] = {
-    "args": args,
-    "metrics": lambda at: items(at, known_fields),
-    "dryRun": dry_runs,
-    "measurementRetention": retentions,
-    "templates": lambda at: items(at, _reference),
-}
-RUN: Mapping[str, Reader] = {
-    **{key: reader for key, reader in TEMPLATE.items() if key != "templates"},
-    "terminate": _reject_terminate,
-    "ttlStrategy": lambda at: fields(at, dict.fromkeys(TTL, seconds)),
-}

@@ -2,36 +2,36 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 
 from bluegreen.core.spec import ApprovalRule, OnDeadline
-from bluegreen.core.spec.restriction_check import approval_problems
-from bluegreen.manifests.schema.fields import Field, Reader, fields, indexed_items, snake_case
+from bluegreen.core.spec.restriction_check import APPROVAL_DEADLINE_ACTIONS, approval_problems
+from bluegreen.manifests.schema.fields import Field
 from bluegreen.manifests.schema.readers import integer, seconds, text
+from bluegreen.manifests.schema.table import Row, enum_schema, instance_of, list_of, reads
 
 
-def approvals(at: Field) -> tuple[ApprovalRule, ...]:
-    """Read a list of approval rules. `core.spec.check` validates their values."""
-    return indexed_items(at, _rule)
-
-
-def _rule(at: Field) -> ApprovalRule:
-    required = {"gate": ("an approval needs the name of its gate", "for example, write gate: business")}
-    return ApprovalRule(**{snake_case(key): value for key, value in fields(at, _RULE, required).items()})
-
-
+@reads(enum_schema(APPROVAL_DEADLINE_ACTIONS))
 def _on_deadline(at: Field) -> OnDeadline:
-    if text(at) not in (OnDeadline.HOLD, OnDeadline.ABORT):
-        at.type_error("hold or abort", "a deadline cannot replace an approval")
+    if text(at) not in APPROVAL_DEADLINE_ACTIONS:
+        at.type_error(" or ".join(APPROVAL_DEADLINE_ACTIONS), "a deadline cannot replace an approval")
     return OnDeadline(at.value)
 
 
-_RULE: Mapping[str, Reader] = {
-    "gate": text,
-    "minApprovals": integer,
-    "deadlineSeconds": seconds,
-    "onDeadline": _on_deadline,
-}
+_rule = instance_of(
+    ApprovalRule,
+    Row(
+        "gate",
+        text,
+        "The name for bluegreen approve and for RBAC. window sets who may override a closed window.",
+        required=("an approval needs the name of its gate", "for example, write gate: business"),
+    ),
+    Row("minApprovals", integer, "The number of different users who must approve."),
+    Row("deadlineSeconds", seconds, "The time limit for the approvals.", default="no limit"),
+    Row("onDeadline", _on_deadline, "The action when the time limit expires."),
+    description="A gate that waits for RolloutApproval objects.",
+)
+approvals = list_of(_rule, indexed=True)
 
 
 def with_added(rules: Iterable[ApprovalRule], added: Iterable[ApprovalRule]) -> tuple[ApprovalRule, ...]:

@@ -3,17 +3,27 @@
 from __future__ import annotations
 
 from bluegreen.core.spec import Dependency
-from bluegreen.manifests.schema.fields import Field, fields, indexed_items
+from bluegreen.manifests.schema.fields import Field
 from bluegreen.manifests.schema.readers import host_name, name, text
+from bluegreen.manifests.schema.table import Row, Table, list_of, reads_table
 
 
-def dependencies(at: Field) -> tuple[Dependency, ...]:
-    """Read a list of dependencies. `core.spec.check` validates their values."""
-    return indexed_items(at, _dependency)
-
-
-def _dependency(at: Field) -> Dependency:
+@reads_table(
+    Row(
+        "name",
+        name,
+        "The name of the rollout.",
+        required=("a dependency needs the name of its rollout", "for example, write name: api"),
+    ),
+    Row("namespace", host_name, "Its namespace.", default="the namespace of this rollout"),
+    Row("version", text, "The lowest acceptable value of its pod label app.kubernetes.io/version."),
+    model=Dependency,
+    description="A rollout whose old revision must be gone before this one is promoted.",
+)
+def _dependency(at: Field, table: Table) -> Dependency:
     if isinstance(at.value, str):
         at.type_error("a mapping", "write {name: NAME}")
-    required = {"name": ("a dependency needs the name of its rollout", "for example, write name: api")}
-    return Dependency(**fields(at, {"name": name, "namespace": host_name, "version": text}, required))
+    return Dependency(**table.attributes(table(at)))
+
+
+dependencies = list_of(_dependency, indexed=True)

@@ -3,15 +3,14 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Sequence
 from typing import Any, Final
 
 from bluegreen.core.spec import NotifyRule, SecretKeyRef
 from bluegreen.core.spec.notify import EVENTS, FORMATS
-from bluegreen.errors import did_you_mean
-from bluegreen.manifests.kinds.hooks import named_values, secret_source, variable_name
-from bluegreen.manifests.schema.fields import Field, Unreadable, fields, indexed_items, items
-from bluegreen.manifests.schema.readers import header_name, http_url, texts
+from bluegreen.manifests.kinds.hooks import HEADERS, secret_source, variables, web_url
+from bluegreen.manifests.schema.fields import Field, Unreadable
+from bluegreen.manifests.schema.readers import choice, texts
+from bluegreen.manifests.schema.table import Row, Table, list_of, reads_table
 from bluegreen.manifests.syntax.masking import CHAT_WEBHOOK
 
 _SECRET_HEADER: Final = re.compile(r"(?i).*(authorization|cookie|token|secret|password|api-?key)")
@@ -20,26 +19,37 @@ _FREE_TEXT: Final = re.compile(r"(?<!\$)\$\((BLUEGREEN_(?:WHY|BY|GATE|COMMAND))\
 _USE_SECRET: Final = "put it in a Secret, and write {field}: {{secretKeyRef: {{name: NAME, key: KEY}}}}"
 
 
-def notify(at: Field) -> tuple[NotifyRule, ...]:
-    """Read the `notify` field. Raises `Unreadable` if it is not a list."""
-    return indexed_items(at, _rule)
+_WEBHOOK = Table(
+    Row("url", web_url, "The HTTP or HTTPS URL to post to. Must not contain credentials. Set either url or urlFrom."),
+    Row("urlFrom", secret_source, "The URL from a Secret."),
+    HEADERS,
+    Row("format", choice(FORMATS), "The body: text for a chat service, or event for the event's fields."),
+    model=NotifyRule,
+)
 
 
-def _rule(at: Field) -> NotifyRule:
-    readers = {
-        "webhook": _webhook,
-        "command": texts,
-        "env": lambda child: named_values(child, variable_name, "variable"),
-        "events": lambda child: items(child, _one_of(EVENTS)),
-    }
-    values = fields(at, readers)
+@reads_table(
+    Row("webhook", _WEBHOOK, "An HTTP POST request."),
+    Row("command", texts, "A program that gets the text on its standard input. Not in the controller."),
+    Row("env", variables, "Environment variables for the command."),
+    Row("events", list_of(choice(EVENTS)), "The events to send.", default="all"),
+    model=NotifyRule,
+    description="A receiver of notifications. Set exactly one of webhook and command.",
+)
+def _rule(at: Field, table: Table) -> NotifyRule:
+    values = table(at)
     if "webhook" in values and "command" in values:
         at.error("expected either webhook or command, found both", "write one entry for each receiver", key=True)
     if not at.valid:
         raise Unreadable
     _warn_of_secrets(at)
     _warn_of_free_text(at)
-    return NotifyRule(**values.pop("webhook", {}), **_split("env", values.pop("env", {})), **values)
+    webhook = values.pop("webhook", {})
+    pairs = {**_split("headers", webhook.pop("headers", {})), **_split("env", values.pop("env", {}))}
+    return NotifyRule(**_WEBHOOK.attributes(webhook), **table.attributes(values), **pairs)
+
+
+notify = list_of(_rule, indexed=True)
 
 
 def _command_texts(at: Field) -> list[Field]:
@@ -66,26 +76,6 @@ def _warn_of_free_text(at: Field) -> None:
         if match := _FREE_TEXT.search(str(text.value)):
             remedy = f"""read it from the environment, as in [sh, -c, 'PROGRAM "${match[1]}"']"""
             text.warn(f"{match[0]} is never inserted, because it can contain free text", remedy, rule="not-inserted")
-
-
-def _webhook(at: Field) -> dict[str, Any]:
-    readers = {
-        "url": lambda child: http_url(child, "https://HOST/PATH"),
-        "urlFrom": secret_source,
-        "headers": lambda child: named_values(child, header_name, "header"),
-        "format": _one_of(FORMATS),
-    }
-    values = fields(at, readers)
-    return {"url_from": values.pop("urlFrom", None), **_split("headers", values.pop("headers", {})), **values}
-
-
-def _one_of(known: Sequence[str]) -> Callable[[Field], str]:
-    def read(at: Field) -> str:
-        if at.value not in known:
-            at.type_error(" or ".join(known), did_you_mean(str(at.value), dict.fromkeys(known)))
-        return str(at.value)
-
-    return read
 
 
 def _split(name: str, values: dict[str, str | SecretKeyRef]) -> dict[str, Any]:

@@ -10,25 +10,17 @@ from typing import Any
 
 from attrs import field, frozen
 
-from bluegreen.core.spec import GateSpec, LocalSpec, OnFailure, ProbeSpec, RouterSpec
+from bluegreen.core.spec import GateSpec, LocalSpec, OnFailure, ProbeSpec, RolloutPolicy, RouterSpec
+from bluegreen.core.spec.policy_values import POLICY_DEFAULTS
 from bluegreen.errors import SpecError, did_you_mean, nearest
 from bluegreen.manifests.analysis.metric_rules import SettingsByMetric, default_metric_settings, metric_settings
 from bluegreen.manifests.kinds.approvals import approvals
 from bluegreen.manifests.kinds.dependencies import dependencies
 from bluegreen.manifests.kinds.hooks import hooks
 from bluegreen.manifests.kinds.notify import notify
-from bluegreen.manifests.kinds.windows import policy_windows
-from bluegreen.manifests.schema.fields import (
-    Field,
-    Reader,
-    Unreadable,
-    fields,
-    indexed_items,
-    items,
-    mapping,
-    report_unknown,
-    snake_case,
-)
+from bluegreen.manifests.kinds.router_options import ROUTER_TYPES
+from bluegreen.manifests.kinds.windows import WINDOWS_DESCRIPTION, policy_windows
+from bluegreen.manifests.schema.fields import Field, Reader, Unreadable, fields, items, mapping, report_unknown
 from bluegreen.manifests.schema.object_meta import name_and_namespace
 from bluegreen.manifests.schema.readers import (
     boolean,
@@ -41,6 +33,20 @@ from bluegreen.manifests.schema.readers import (
     seconds,
     text,
     texts,
+)
+from bluegreen.manifests.schema.table import (
+    OBJECT,
+    STRING,
+    Row,
+    Table,
+    ValueType,
+    described,
+    instance_of,
+    list_of,
+    map_of,
+    nullable,
+    reads,
+    reads_table,
 )
 from bluegreen.plugins import make_gate
 
@@ -78,45 +84,30 @@ class DeclaredPolicy:
         return settings
 
 
-def policy(at: Field) -> DeclaredPolicy:
-    """Read a RolloutPolicy document, and report its errors."""
-    name, namespace = name_and_namespace(at)
-    spec = at.child("spec")
-    is_default = spec.is_mapping and spec.child("defaultFor").value is not None
-    elsewhere = dict.fromkeys(POLICY, "the policy of a single rollout, not in a default policy") if is_default else None
-    if elsewhere:
-        elsewhere["windows"] = "a ReleaseCalendar, which applies to many rollouts, not in a default policy"
-    try:
-        values = fields(spec, {**_FOR, **(DEFAULT if is_default else POLICY)}, elsewhere=elsewhere)
-    except Unreadable:
-        return DeclaredPolicy(spec, name=name, namespace=namespace)
-    rollout = values.pop("rolloutRef", "")
-    default_for = values.pop("defaultFor", None)
-    if is_default and spec.child("rolloutRef").value is not None:
-        spec.child("rolloutRef").error("rolloutRef and defaultFor cannot both be set", "remove one of the two fields")
-    elif not is_default:
-        spec.require("rolloutRef", "a policy must refer to a rollout", "write rolloutRef: {name: NAME}")
-    return DeclaredPolicy(spec, values, name, namespace, rollout, default_for)
+_probe_url = http_url("http://127.0.0.1:8080/healthz")
+_probe = instance_of(
+    ProbeSpec,
+    Row(
+        "url",
+        _probe_url,
+        "A URL that reaches the active revision through this router.",
+        required=("a probe needs a URL", "write url: http://HOST:PORT/PATH"),
+    ),
+    Row("header", header_name, "The response header that holds the ID of the revision."),
+    Row("previewUrl", _probe_url, "A URL that reaches the preview.", default="the same as url"),
+    Row("previewHeaders", headers, "Request headers that select the preview."),
+)
 
 
-def inline_policy(at: Field) -> DeclaredPolicy:
-    """Read a Rollout's `spec.policy`. Raises `Unreadable` if it is not a mapping."""
-    return DeclaredPolicy(at, fields(at, POLICY, elsewhere=dict.fromkeys(_FOR, "a separate RolloutPolicy")))
-
-
-def _rollout_ref(at: Field) -> str:
-    return str(fields(at, {"name": name}, {"name": ("the name of the rollout is required", "")})["name"])
-
-
-def _routers(at: Field) -> tuple[RouterSpec, ...]:
-    at.limit(
-        ROUTERS_MAX, "routers", "use fewer routers; the limit exists because a promotion switches them one at a time"
-    )
-    return indexed_items(at, _router)
-
-
-def _router(at: Field) -> RouterSpec:
-    common: Mapping[str, Reader] = {"name": text, "probe": _probe}
+@reads_table(
+    Row("name", text, "The name that messages use for the router.", default="the router type"),
+    Row("probe", _probe, "An HTTP check that confirms each traffic switch."),
+    *(Row(kind, ValueType(mapping, options)) for kind, options in ROUTER_TYPES.items()),
+    description="A router. Set exactly one router type, which may come from a plugin.",
+    others=described(nullable(OBJECT), "The options of a router from a plugin."),
+)
+def _router(at: Field, table: Table) -> RouterSpec:
+    common = {key: reader for key, reader in table.readers.items() if key not in ROUTER_TYPES}
     kinds = [key for key in mapping(at) if key not in common]
     known = {"service": None, **common}
     misspelt = [key for key in kinds if key not in known and nearest(key, known)]
@@ -132,25 +123,38 @@ def _router(at: Field) -> RouterSpec:
     return RouterSpec(kind, values.get("name", kind), values.get(kind, {}), values.get("probe"))
 
 
-def _probe(at: Field) -> ProbeSpec:
-    required = {"url": ("a probe needs a URL", "write url: http://HOST:PORT/PATH")}
-    readers = {"url": http_url, "header": header_name, "previewUrl": http_url, "previewHeaders": headers}
-    return ProbeSpec(**{snake_case(key): value for key, value in fields(at, readers, required).items()})
+_FEWER_ROUTERS = "use fewer routers; the limit exists because a promotion switches them one at a time"
+_routers = list_of(_router, indexed=True, limit=(ROUTERS_MAX, "routers", _FEWER_ROUTERS))
 
 
-def _drain(at: Field) -> dict[str, float]:
-    return fields(at, {"minSeconds": fractional_seconds, "maxSeconds": fractional_seconds})
+@reads_table(
+    Row("name", text, "The name for messages and for bluegreen approve.", default="the name of the plugin"),
+    description="A gate. Set exactly one key that names a plugin.",
+    others=described(nullable(OBJECT), "The options of the gate plugin."),
+)
+def _gate(at: Field, table: Table) -> GateSpec:
+    kinds = [key for key in mapping(at) if key not in table.readers]
+    if len(kinds) != 1:
+        named = ", ".join(kinds) if kinds else "none"
+        at.fail(f"expected exactly one gate plugin, found {named}", "for example, write officeHours: {...}", key=True)
+    values = fields(at, {**table.readers, kinds[0]: mapping})
+    spec = GateSpec(kinds[0], values.get("name", kinds[0]), values.get(kinds[0], {}))
+    try:
+        make_gate(spec)
+    except SpecError as error:
+        for problem in error.problems:
+            at.child(spec.kind).descend(problem.path).error(problem.message, problem.remedy)
+        raise Unreadable from error
+    return spec
 
 
-def _local(at: Field) -> LocalSpec:
-    readers = {"command": texts, "listen": _listen, "hosts": _hosts, "trustedProxies": _trusted_proxies}
-    return LocalSpec(**{snake_case(key): value for key, value in fields(at, readers).items()})
+@reads({"type": ["array", "object"], "items": _gate.schema, "maxProperties": 0})
+def _gates(at: Field) -> tuple[GateSpec, ...]:
+    """Read the list of gate plugins. An empty mapping is accepted as an empty list."""
+    return () if at.value == {} else items(at, _gate)
 
 
-def _trusted_proxies(at: Field) -> tuple[str, ...]:
-    return items(at, _network)
-
-
+@reads(STRING)
 def _network(at: Field) -> str:
     try:
         return str(ip_network(text(at), strict=False))
@@ -158,17 +162,7 @@ def _network(at: Field) -> str:
         at.type_error("an IP address or a CIDR range", "use a value such as 10.0.0.5 or 10.0.0.0/8")
 
 
-def _listen(at: Field) -> dict[str, str]:
-    return fields(at, dict.fromkeys(mapping(at), _address))
-
-
-def _hosts(at: Field) -> dict[str, str]:
-    for key in mapping(at):
-        if not _is_address(key):
-            at.child(key).error("expected host:port", "use a key such as prometheus.monitoring:9090", key=True)
-    return _listen(at)
-
-
+@reads(STRING)
 def _address(at: Field) -> str:
     if isinstance(at.value, int) and not isinstance(at.value, bool):
         at.type_error("host:port", f"write 127.0.0.1:{at.value}")
@@ -184,49 +178,124 @@ def _is_address(text: str) -> bool:
     return bool(good) and 1 <= int(port) <= 65535
 
 
-def _gates(at: Field) -> tuple[GateSpec, ...]:
-    """Read the list of gate plugins. An empty mapping is accepted as an empty list."""
-    return () if at.value == {} else items(at, _gate)
+_addresses = map_of(_address)
 
 
-def _gate(at: Field) -> GateSpec:
-    kinds = [key for key in mapping(at) if key != "name"]
-    if len(kinds) != 1:
-        named = ", ".join(kinds) if kinds else "none"
-        at.fail(f"expected exactly one gate plugin, found {named}", "for example, write officeHours: {...}", key=True)
-    values = fields(at, {"name": text, kinds[0]: mapping})
-    spec = GateSpec(kinds[0], values.get("name", kinds[0]), values.get(kinds[0], {}))
-    try:
-        make_gate(spec)
-    except SpecError as error:
-        for problem in error.problems:
-            at.child(spec.kind).descend(problem.path).error(problem.message, problem.remedy)
-        raise Unreadable from error
-    return spec
+@reads(_addresses.schema)
+def _hosts(at: Field) -> dict[str, str]:
+    for key in mapping(at):
+        if not _is_address(key):
+            at.child(key).error("expected host:port", "use a key such as prometheus.monitoring:9090", key=True)
+    return _addresses(at)
 
 
-POLICY: Mapping[str, Reader] = {
-    "routers": _routers,
-    "layerDeadlineSeconds": seconds,
-    "settleSeconds": fractional_seconds,
-    "drain": _drain,
-    "onFailure": choice(OnFailure),
-    "local": _local,
-    "gates": _gates,
-    "approvals": approvals,
-    "after": dependencies,
-    "closePreview": boolean,
-    "notify": notify,
-    "windows": policy_windows,
-    "hooks": hooks,
-    "metrics": metric_settings,
-}
+_local = instance_of(
+    LocalSpec,
+    Row("command", texts, "The command that starts a replica, if the container has no command."),
+    Row("listen", _addresses, "The host:port on which each Service listens, by Service name."),
+    Row("hosts", _hosts, "A replacement host:port for the host:port of a metric provider."),
+    Row("trustedProxies", list_of(_network), "Addresses or CIDR ranges of proxies whose X-Forwarded headers are kept."),
+)
+_DRAIN = Table(
+    Row(
+        "minSeconds",
+        fractional_seconds,
+        "The minimum time for which a revision keeps running after it loses traffic.",
+        attribute="drain_min_seconds",
+    ),
+    Row(
+        "maxSeconds",
+        fractional_seconds,
+        "The maximum time to wait for open connections to close.",
+        attribute="drain_max_seconds",
+        default="no limit",
+    ),
+    model=RolloutPolicy,
+)
+POLICY = Table(
+    Row("routers", _routers, "The routers that a promotion switches, in order.", default="one service router"),
+    Row("layerDeadlineSeconds", seconds, "Seconds that each router may take to switch before an abort."),
+    Row("settleSeconds", fractional_seconds, "Seconds for a switch to reach clients."),
+    Row("drain", _DRAIN, "How long a revision keeps running after it loses live traffic."),
+    Row(
+        "onFailure",
+        choice(OnFailure),
+        "The action if a release fails after traffic has moved. rollback returns traffic to the previous revision. "
+        "freeze leaves traffic where it is.",
+    ),
+    Row("local", _local, "Settings for the local backend, which runs replicas as processes."),
+    Row("gates", _gates, "Gates from plugins."),
+    Row("approvals", approvals, "Approvals that a promotion needs, added to those of defaults. Controller only."),
+    Row("after", dependencies, "Rollouts that must be released before this one."),
+    Row("closePreview", boolean, "Whether the preview route reaches no revision between releases."),
+    Row("notify", notify, "Webhooks or commands that are notified of events. A release never waits for them."),
+    Row("windows", policy_windows, WINDOWS_DESCRIPTION),
+    Row("hooks", hooks, "Commands, webhooks or Jobs that run during a release."),
+    Row(
+        "metrics",
+        metric_settings,
+        'Extra settings for metrics. Each key is TEMPLATE/METRIC, METRIC, or "*" for all metrics.',
+    ),
+    model=RolloutPolicy,
+)
 DEFAULT: Mapping[str, Reader] = {
-    **{key: POLICY[key] for key in ("settleSeconds", "drain", "layerDeadlineSeconds", "onFailure", "approvals")},
+    **{key: POLICY.readers[key] for key in (name.partition(".")[0] for name in POLICY_DEFAULTS)},
+    "approvals": approvals,
     "metrics": default_metric_settings,
 }
 """The readers for the fields that a namespace or cluster default policy can set."""
-_FOR: Mapping[str, Reader] = {"rolloutRef": _rollout_ref, "defaultFor": choice(DefaultFor)}
+_NOT_IN_DEFAULT: Mapping[str, str] = {
+    **dict.fromkeys(POLICY.readers, "the policy of a single rollout, not in a default policy"),
+    "windows": "a ReleaseCalendar, which applies to many rollouts, not in a default policy",
+}
+_ROLLOUT_REF = Table(
+    Row(
+        "name",
+        name,
+        "The name of a Rollout in the policy's namespace.",
+        required=("the name of the rollout is required", ""),
+    )
+)
+_FOR = Table(
+    Row("rolloutRef", _ROLLOUT_REF, "The Rollout that the policy applies to."),
+    Row(
+        "defaultFor",
+        choice(DefaultFor),
+        "Makes the policy a default for all rollouts in this scope. A default policy can set only settleSeconds, "
+        "drain, layerDeadlineSeconds, onFailure, approvals, and the onNoData and minSamples of metrics.",
+    ),
+)
+POLICY_SPEC = Table(
+    *_FOR.rows,
+    *POLICY.rows,
+    model=RolloutPolicy,
+    description="Settings that Argo's Rollout has no fields for. Set exactly one of rolloutRef and defaultFor.",
+)
+
+
+def policy(at: Field) -> DeclaredPolicy:
+    """Read a RolloutPolicy document, and report its errors."""
+    name, namespace = name_and_namespace(at)
+    spec = at.child("spec")
+    is_default = spec.is_mapping and spec.child("defaultFor").value is not None
+    readers: Mapping[str, Reader] = {**_FOR.readers, **DEFAULT} if is_default else POLICY_SPEC.readers
+    try:
+        values = fields(spec, readers, elsewhere=_NOT_IN_DEFAULT if is_default else None)
+    except Unreadable:
+        return DeclaredPolicy(spec, name=name, namespace=namespace)
+    rollout = values.pop("rolloutRef", {}).get("name", "")
+    default_for = values.pop("defaultFor", None)
+    if is_default and spec.child("rolloutRef").value is not None:
+        spec.child("rolloutRef").error("rolloutRef and defaultFor cannot both be set", "remove one of the two fields")
+    elif not is_default:
+        spec.require("rolloutRef", "a policy must refer to a rollout", "write rolloutRef: {name: NAME}")
+    return DeclaredPolicy(spec, values, name, namespace, rollout, default_for)
+
+
+@reads(POLICY.schema)
+def inline_policy(at: Field) -> DeclaredPolicy:
+    """Read a Rollout's `spec.policy`. Raises `Unreadable` if it is not a mapping."""
+    return DeclaredPolicy(at, POLICY.read(at, dict.fromkeys(_FOR.readers, "a separate RolloutPolicy")))
 
 
 def check_listen(declared: DeclaredPolicy, services: Sequence[str]) -> None:

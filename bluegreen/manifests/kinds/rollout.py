@@ -8,27 +8,50 @@ from typing import Any
 
 from attrs import frozen
 
-from bluegreen.core.spec import JSON, BlueGreen, PodMetadata, ScaleDown, WorkloadRef
+from bluegreen.core.spec import JSON, BlueGreen, Rollout, ScaleDown, WorkloadRef
 from bluegreen.core.spec.check import POST_ANALYSIS, PRE_ANALYSIS
 from bluegreen.manifests.analysis.templates import DeclaredAnalysis, rollout_analysis
 from bluegreen.manifests.kinds.policy import POLICY, DeclaredPolicy, inline_policy
-from bluegreen.manifests.schema.fields import Field, Reader, Unreadable, fields, mapping, snake_case
-from bluegreen.manifests.schema.object_meta import check_selector, name_and_namespace
+from bluegreen.manifests.schema.fields import Field, Unreadable, mapping
+from bluegreen.manifests.schema.object_meta import added_metadata, check_selector, name_and_namespace
 from bluegreen.manifests.schema.pod import PodTemplate, pod
 from bluegreen.manifests.schema.readers import (
+    any_mapping,
     anything,
     boolean,
     choice,
     host_name,
     integer,
     name,
+    or_empty,
     seconds,
-    string_map,
     text,
     timestamp,
 )
+from bluegreen.manifests.schema.table import (
+    INTEGER_OR_STRING,
+    Row,
+    Table,
+    ValueType,
+    enum_schema,
+    reads,
+    reads_table,
+    reference,
+)
 
 WORKLOADS = ("Deployment", "ReplicaSet", "PodTemplate")
+_ANALYSIS_FIELDS = ("templates", "args", "dryRun", "measurementRetention", "analysisRunMetadata")
+_PAUSE_REMEDY = "set autoPromotionEnabled: false to wait for approval, or autoPromotionSeconds: 60 to wait a minute"
+_CANARY_FIELDS: Mapping[str, tuple[str, str]] = {
+    "pause": ("blueGreen has no pause field", _PAUSE_REMEDY),
+    "steps": ("blueGreen has no steps, because all traffic moves at once", f"to pause first, {_PAUSE_REMEDY}"),
+    "maxSurge": ("blueGreen has no maxSurge: the new revision runs alongside the old one", "use previewReplicaCount"),
+    "canaryService": ("blueGreen has no canaryService", "use previewService"),
+    "stableService": ("blueGreen has no stableService", "use activeService"),
+    "analysis": ("blueGreen has no analysis field", "use prePromotionAnalysis or postPromotionAnalysis"),
+    "trafficRouting": ("blueGreen has no trafficRouting", "use routers in a RolloutPolicy"),
+}
+"""The error message and the blueGreen alternative for each field of the canary strategy."""
 
 
 @frozen(eq=False)
@@ -51,6 +74,179 @@ class DeclaredRollout:
     values: Mapping[str, Any]
 
 
+@reads(enum_schema(WORKLOADS))
+def _workload_kind(at: Field) -> str:
+    if at.value not in WORKLOADS:
+        at.type_error(" or ".join(WORKLOADS))
+    return text(at)
+
+
+_INCOMPLETE_REF = "workloadRef needs a kind and a name"
+
+
+@reads_table(
+    Row("apiVersion", text, "The API version of the workload, such as apps/v1."),
+    Row("kind", _workload_kind, "The kind of the workload.", required=(_INCOMPLETE_REF, "write kind: Deployment")),
+    Row("name", name, "The name of the workload.", required=(_INCOMPLETE_REF, "set `name` to the Deployment's name")),
+    Row("scaleDown", choice(ScaleDown), "When to scale down the Deployment's own pods."),
+    model=WorkloadRef,
+)
+def _workload_ref(at: Field, table: Table) -> WorkloadRef:
+    values = table(at)
+    values.pop("apiVersion", None)  # the kind decides it
+    return WorkloadRef(**table.attributes(values))
+
+
+@reads_table(Row("weight", integer, "The weight of the preference, from 1 to 100.", required=True))
+def _weighted(at: Field, table: Table) -> dict[str, JSON]:
+    if not 1 <= table(at).get("weight", 0) <= 100:
+        at.child("weight").error("a weight between 1 and 100 is required")
+    return mapping(at)
+
+
+_REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
+_PREFERRED = "preferredDuringSchedulingIgnoredDuringExecution"
+
+
+@reads_table(
+    Row(_REQUIRED, any_mapping, "New pods must not share a node with the stable revision. Write {}."),
+    Row(_PREFERRED, _weighted, "The scheduler prefers nodes without pods of the stable revision."),
+)
+def _anti_affinity(at: Field, table: Table) -> dict[str, JSON]:
+    values = table(at)
+    if len(mapping(at)) != 1:
+        remedy = f"write {_PREFERRED}: {{weight: 100}}, or {_REQUIRED}: {{}}"
+        at.error("exactly one anti-affinity rule is required", remedy)
+    return values
+
+
+BLUE_GREEN = Table(
+    Row("activeService", host_name, "The name of the Service that carries live traffic.", required=True),
+    Row(
+        "previewService",
+        or_empty(host_name),
+        "The name of a Service that routes to the new revision before its promotion.",
+    ),
+    Row("previewReplicaCount", integer, "The replicas of the new revision until its gates pass.", default="replicas"),
+    Row("autoPromotionEnabled", boolean, "If false, each release waits until an operator promotes it."),
+    Row("autoPromotionSeconds", seconds, "Seconds between passing the checks and the automatic promotion."),
+    Row("scaleDownDelaySeconds", seconds, "Seconds to keep the previous revision running for a fast rollback."),
+    Row(
+        "scaleDownDelayRevisionLimit",
+        integer,
+        "The maximum number of old revisions that keep running.",
+        default="no limit",
+    ),
+    Row("abortScaleDownDelaySeconds", seconds, "Seconds to keep an aborted revision running; 0 is for ever."),
+    Row("antiAffinity", _anti_affinity, "Keeps revisions on different nodes. Set exactly one field."),
+    Row(
+        "activeMetadata",
+        added_metadata,
+        "Metadata that pods have only while their revision is active. Kubernetes only.",
+    ),
+    Row("previewMetadata", added_metadata, "Metadata that pods have only while they are the preview. Kubernetes only."),
+    Row(
+        "maxUnavailable",
+        ValueType(anything, INTEGER_OR_STRING),
+        "The number or percentage of pods that may be unavailable during a restart.",
+    ),
+    Row(PRE_ANALYSIS, rollout_analysis, "An analysis that must pass before live traffic moves."),
+    Row(POST_ANALYSIS, rollout_analysis, "An analysis that runs after live traffic has moved."),
+    model=BlueGreen,
+)
+
+
+@reads(BLUE_GREEN.schema)
+def _blue_green(at: Field) -> dict[str, Any]:
+    for key, advice in _CANARY_FIELDS.items():
+        if key in mapping(at):
+            at.child(key).error(*advice, key=True)
+    in_analysis = dict.fromkeys(_ANALYSIS_FIELDS, f"{PRE_ANALYSIS} or {POST_ANALYSIS}")
+    return BLUE_GREEN.read(at, {**_ELSEWHERE, **in_analysis})
+
+
+@reads({"type": []})  # no value is valid
+def _canary(at: Field) -> None:
+    message = "this version of bluegreen supports only the blueGreen strategy"
+    at.error(message, "write blueGreen: {activeService: NAME}", key=True)
+    at.document.reported.add((*at.path[:-1], "blueGreen"))  # do not also report blueGreen as missing
+
+
+@reads_table(
+    Row(
+        "blueGreen",
+        _blue_green,
+        "Starts the new revision beside the old one, then moves all traffic at once.",
+        required=True,
+    ),
+    Row("canary", _canary, "Not supported by bluegreen. Use blueGreen."),
+)
+def _strategy(at: Field, table: Table) -> dict[str, Any]:
+    if at.value is None:
+        at.type_error("a strategy", "write strategy: {blueGreen: {activeService: NAME}}")
+    values = table.read(at, _ELSEWHERE)
+    at.require("blueGreen", "the blueGreen strategy is required", "write blueGreen: {activeService: NAME}")
+    strategy: dict[str, Any] = values.get("blueGreen", {})
+    return strategy
+
+
+_ROLLBACK_WINDOW = Table(
+    Row(
+        "revisions",
+        integer,
+        "The maximum age of the rollback's target, in revisions.",
+        attribute="rollback_window_revisions",
+    ),
+    model=Rollout,
+)
+_HISTORY_LIMITS = Table(
+    Row("successfulRunHistoryLimit", integer, "The number of successful analysis runs to keep."),
+    Row("unsuccessfulRunHistoryLimit", integer, "The number of unsuccessful analysis runs to keep."),
+    model=Rollout,
+)
+ARGO_SPEC = Table(
+    Row("replicas", integer, "The desired number of replicas."),
+    Row(
+        "selector",
+        ValueType(anything, reference("LabelSelector")),
+        "Must match the labels of the pod template. Optional with workloadRef.",
+    ),
+    Row("template", pod, "The pod template. Changing it starts a release."),
+    Row(
+        "workloadRef",
+        _workload_ref,
+        "An existing workload that provides the pod template, instead of template. Also set replicas.",
+    ),
+    Row("minReadySeconds", seconds, "Seconds for which a replica must be ready to count as available."),
+    Row("strategy", _strategy, "How a new revision replaces the old one.", required=True),
+    Row("revisionHistoryLimit", integer, "The number of scaled-down revisions to keep for undo."),
+    Row("paused", boolean, "If true, no promotion starts. Scaling and aborts still work."),
+    Row(
+        "restartAt",
+        timestamp,
+        "The controller replaces pods that are older than this time, such as 2030-01-31T09:30:00Z.",
+    ),
+    Row("progressDeadlineSeconds", seconds, "Seconds without progress after which the rollout is Degraded."),
+    Row("progressDeadlineAbort", boolean, "If true, an expired progress deadline aborts the release."),
+    Row("rollbackWindow", _ROLLBACK_WINDOW, "Lets a rollback to a recent stable revision skip the gates."),
+    Row("analysis", _HISTORY_LIMITS, "How many analysis runs of earlier attempts are kept."),
+    model=Rollout,
+    description="An application and its blue-green strategy.",
+)
+OWN_SPEC = Table(
+    *ARGO_SPEC.rows,
+    Row("policy", inline_policy, "The fields of a RolloutPolicy, without rolloutRef and defaultFor."),
+    model=Rollout,
+    description=ARGO_SPEC.schema["description"],
+)
+_ELSEWHERE: Mapping[str, str] = {
+    **dict.fromkeys(POLICY.readers, "the spec of a RolloutPolicy"),
+    **dict.fromkeys((key for key in ARGO_SPEC.readers if key != "template"), "the Rollout's spec"),
+    **dict.fromkeys(BLUE_GREEN.readers, "spec.strategy.blueGreen"),
+    "policy": "a RolloutPolicy (spec.policy requires apiVersion bluegreen.dev/v1alpha1)",
+}
+
+
 def rollout(at: Field, *, own_group: bool) -> DeclaredRollout:
     """Read a Rollout document, and report its errors.
 
@@ -60,11 +256,11 @@ def rollout(at: Field, *, own_group: bool) -> DeclaredRollout:
     spec = at.child("spec")
     if spec.value is None:
         spec.error("missing: a spec is required", "add spec: with selector, template and strategy")
-    readers = SPEC if own_group else {key: reader for key, reader in SPEC.items() if key != "policy"}
+    table = OWN_SPEC if own_group else ARGO_SPEC
     values: dict[str, Any] = {}
     template: PodTemplate | None = None
     try:
-        values = fields(spec, readers, elsewhere=_ELSEWHERE)
+        values = table.read(spec, _ELSEWHERE)
     except Unreadable:
         pass
     else:
@@ -75,13 +271,12 @@ def rollout(at: Field, *, own_group: bool) -> DeclaredRollout:
     strategy: dict[str, Any] = {"activeService": "", **values.pop("strategy", {})}
     analyses = {key: strategy.pop(key) for key in (PRE_ANALYSIS, POST_ANALYSIS) if key in strategy}
     policy = values.pop("policy", None)
-    values |= values.pop("analysis", {})
-    if window := values.pop("rollbackWindow", None):
-        values["rollback_window_revisions"] = window.get("revisions")
     values.pop("selector", None)
-    return DeclaredRollout(
-        at, name, namespace, BlueGreen(**_snake(strategy)), template, policy, analyses, _snake(values)
-    )
+    history_limits = _HISTORY_LIMITS.attributes(values.pop("analysis", {}))
+    rollback_window = _ROLLBACK_WINDOW.attributes(values.pop("rollbackWindow", {}))
+    attributes = table.attributes(values) | history_limits | rollback_window
+    blue_green = BlueGreen(**BLUE_GREEN.attributes(strategy))
+    return DeclaredRollout(at, name, namespace, blue_green, template, policy, analyses, attributes)
 
 
 def _check_parts(spec: Field) -> None:
@@ -94,118 +289,4 @@ def _check_parts(spec: Field) -> None:
         child = spec.child(key)
         if child.value is None and not (key == "template" and spec.child("workloadRef").value is not None):
             with suppress(Unreadable):
-                SPEC[key](child)
-
-
-def _workload_ref(at: Field) -> WorkloadRef:
-    remedies = {"kind": "write kind: Deployment", "name": "set `name` to the Deployment's name"}
-    required = {key: ("workloadRef needs a kind and a name", remedy) for key, remedy in remedies.items()}
-    readers = {"apiVersion": text, "kind": _workload_kind, "name": name, "scaleDown": choice(ScaleDown)}
-    values = fields(at, readers, required)
-    return WorkloadRef(values["name"], values["kind"], values.get("scaleDown", ScaleDown.NEVER))
-
-
-def _workload_kind(at: Field) -> str:
-    if at.value not in WORKLOADS:
-        at.type_error(" or ".join(WORKLOADS))
-    return text(at)
-
-
-def _metadata(at: Field) -> PodMetadata:
-    return PodMetadata(**fields(at, {"labels": string_map, "annotations": string_map}))
-
-
-def _strategy(at: Field) -> dict[str, Any]:
-    if at.value is None:
-        at.type_error("a strategy", "write strategy: {blueGreen: {activeService: NAME}}")
-    values = fields(at, {"blueGreen": _blue_green, "canary": _canary}, elsewhere=_ELSEWHERE)
-    at.require("blueGreen", "the blueGreen strategy is required", "write blueGreen: {activeService: NAME}")
-    strategy: dict[str, Any] = values.get("blueGreen", {})
-    return strategy
-
-
-def _canary(at: Field) -> None:
-    message = "this version of bluegreen supports only the blueGreen strategy"
-    at.error(message, "write blueGreen: {activeService: NAME}", key=True)
-    at.document.reported.add((*at.path[:-1], "blueGreen"))  # do not also report blueGreen as missing
-
-
-def _blue_green(at: Field) -> dict[str, Any]:
-    for key, advice in _CANARY_FIELDS.items():
-        if key in mapping(at):
-            at.child(key).error(*advice, key=True)
-    in_analysis = dict.fromkeys(_ANALYSIS_FIELDS, f"{PRE_ANALYSIS} or {POST_ANALYSIS}")
-    return fields(at, BLUE_GREEN, elsewhere={**_ELSEWHERE, **in_analysis})
-
-
-def _snake(values: Mapping[str, Any]) -> dict[str, Any]:
-    return {snake_case(key): value for key, value in values.items()}
-
-
-def _anti_affinity(at: Field) -> dict[str, JSON]:
-    preferred, required = (f"{word}DuringSchedulingIgnoredDuringExecution" for word in ("preferred", "required"))
-    values = fields(at, {preferred: _weighted, required: mapping})
-    if len(mapping(at)) != 1:
-        at.error(
-            "exactly one anti-affinity rule is required", f"write {preferred}: {{weight: 100}}, or {required}: {{}}"
-        )
-    return values
-
-
-def _weighted(at: Field) -> dict[str, JSON]:
-    weight = fields(at, {"weight": integer}).get("weight")
-    if weight is None or not 1 <= weight <= 100:
-        at.child("weight").error("a weight between 1 and 100 is required")
-    return mapping(at)
-
-
-BLUE_GREEN: Mapping[str, Reader] = {
-    "activeService": host_name,
-    "previewService": lambda at: "" if at.value == "" else host_name(at),
-    "previewReplicaCount": integer,
-    "autoPromotionEnabled": boolean,
-    "autoPromotionSeconds": seconds,
-    "scaleDownDelaySeconds": seconds,
-    "scaleDownDelayRevisionLimit": integer,
-    "abortScaleDownDelaySeconds": seconds,
-    "antiAffinity": _anti_affinity,
-    "activeMetadata": _metadata,
-    "previewMetadata": _metadata,
-    "maxUnavailable": anything,
-    PRE_ANALYSIS: rollout_analysis,
-    POST_ANALYSIS: rollout_analysis,
-}
-_ANALYSIS_FIELDS = ("templates", "args", "dryRun", "measurementRetention", "analysisRunMetadata")
-_PAUSE_REMEDY = "set autoPromotionEnabled: false to wait for approval, or autoPromotionSeconds: 60 to wait a minute"
-_CANARY_FIELDS: Mapping[str, tuple[str, str]] = {
-    "pause": ("blueGreen has no pause field", _PAUSE_REMEDY),
-    "steps": ("blueGreen has no steps, because all traffic moves at once", f"to pause first, {_PAUSE_REMEDY}"),
-    "maxSurge": ("blueGreen has no maxSurge: the new revision runs alongside the old one", "use previewReplicaCount"),
-    "canaryService": ("blueGreen has no canaryService", "use previewService"),
-    "stableService": ("blueGreen has no stableService", "use activeService"),
-    "analysis": ("blueGreen has no analysis field", "use prePromotionAnalysis or postPromotionAnalysis"),
-    "trafficRouting": ("blueGreen has no trafficRouting", "use routers in a RolloutPolicy"),
-}
-"""The error message and the blueGreen alternative for each field of the canary strategy."""
-SPEC: Mapping[str, Reader] = {
-    "replicas": integer,
-    "selector": anything,
-    "template": pod,
-    "workloadRef": _workload_ref,
-    "minReadySeconds": seconds,
-    "strategy": _strategy,
-    "revisionHistoryLimit": integer,
-    "paused": boolean,
-    "restartAt": timestamp,
-    "progressDeadlineSeconds": seconds,
-    "progressDeadlineAbort": boolean,
-    "rollbackWindow": lambda at: fields(at, {"revisions": integer}),
-    "analysis": lambda at: fields(at, {"successfulRunHistoryLimit": integer, "unsuccessfulRunHistoryLimit": integer}),
-    "policy": inline_policy,
-}
-_ELSEWHERE: Mapping[str, str] = {
-    **dict.fromkeys(POLICY, "the spec of a RolloutPolicy"),
-    **dict.fromkeys((key for key in SPEC if key not in ("policy", "template")), "the Rollout's spec"),
-    **dict.fromkeys(BLUE_GREEN, "spec.strategy.blueGreen"),
-    "policy": "a RolloutPolicy (spec.policy requires apiVersion bluegreen.dev/v1alpha1)",
-}
+                ARGO_SPEC.readers[key](child)

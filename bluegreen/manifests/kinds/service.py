@@ -11,17 +11,17 @@ from attrs import frozen
 
 from bluegreen.core.spec import Service, ServicePort
 from bluegreen.errors import did_you_mean
-from bluegreen.manifests.schema.fields import Field, Reader, Unreadable, fields, items
+from bluegreen.manifests.schema.fields import Field, Unreadable
 from bluegreen.manifests.schema.object_meta import HASH_LABEL, name_and_namespace
 from bluegreen.manifests.schema.pod import PodTemplate
-from bluegreen.manifests.schema.readers import (
-    anything,
-    host_name,
-    port_number,
-    port_or_name,
-    string_map,
-    text,
-    unchecked,
+from bluegreen.manifests.schema.readers import anything, host_name, port_number, port_or_name, string_map, text
+from bluegreen.manifests.schema.table import Row, Table, ValueType, enum_schema, list_of, reads, reads_table
+
+_PROTOCOLS = ("TCP", "UDP", "SCTP")
+_PASSED_ON = (
+    "allocateLoadBalancerNodePorts clusterIP clusterIPs externalIPs externalName externalTrafficPolicy "
+    "healthCheckNodePort internalTrafficPolicy ipFamilies ipFamilyPolicy loadBalancerClass loadBalancerIP "
+    "loadBalancerSourceRanges publishNotReadyAddresses sessionAffinity sessionAffinityConfig trafficDistribution type"
 )
 
 
@@ -34,13 +34,47 @@ class DeclaredService:
     service: Service
 
 
+@reads(enum_schema(_PROTOCOLS))
+def _protocol(at: Field) -> str:
+    if at.value not in _PROTOCOLS:
+        upper = str(at.value).upper()
+        at.type_error(" or ".join(_PROTOCOLS), f"write {upper}" if upper in _PROTOCOLS else "")
+    return text(at)
+
+
+@reads_table(
+    Row("port", port_number, "The port on which the Service listens.", required=True),
+    Row("targetPort", port_or_name, "The number or name of the container port.", default="the same as port"),
+    Row("name", text, "The name of this port."),
+    Row("protocol", _protocol, "The IP protocol."),
+    Row("appProtocol", ValueType(lambda at: str(at.value or ""), {}), "The application protocol, such as http."),
+    Row("nodePort", anything, "The port on each node, for the types NodePort and LoadBalancer."),
+    model=ServicePort,
+)
+def _port(at: Field, table: Table) -> ServicePort:
+    values = table(at)
+    if "port" not in values:
+        at.child("port").fail("missing: a port is required")
+    values.setdefault("targetPort", values["port"])
+    values.pop("nodePort", None)  # a release does not need it
+    return ServicePort(**table.attributes(values))
+
+
+SERVICE = Table(
+    Row("selector", string_map, "Labels that must match the rollout's pod template."),
+    Row("ports", list_of(_port), "The ports of the Service."),
+    *(Row(key, anything, "See the Kubernetes reference for ServiceSpec.") for key in _PASSED_ON.split()),
+    description="The address for a rollout's live traffic or for its preview.",
+)
+
+
 def service(at: Field) -> DeclaredService:
     """Parse the Service manifest whose root is `at`. Errors are recorded on the fields that cause them."""
     name, namespace = name_and_namespace(at, host_name)
     values: dict[str, Any] = {}
     with suppress(Unreadable):
-        values = fields(at.child("spec"), _SPEC)
-    ports = tuple(port for port in values.get("ports", ()) if port is not None)
+        values = SERVICE(at.child("spec"))
+    ports = values.get("ports", ())
     for (number, protocol), times in Counter((port.port, port.protocol) for port in ports).items():
         if times > 1:
             label = f"port {number}" if protocol == "TCP" else f"{protocol} port {number}"
@@ -82,40 +116,3 @@ def check_service(declared: DeclaredService, pod: PodTemplate, role: Mapping[str
             otherwise = f"named container ports: {', '.join(sorted(known))}" if known else "use the port number"
             target_field = spec.child("ports").child(index).child("targetPort")
             target_field.error(f'no container has a port named "{target}"', did_you_mean(target, known, otherwise))
-
-
-def _port(at: Field) -> ServicePort | None:
-    values = fields(at, _PORT)
-    if "port" not in values:
-        at.child("port").error("missing: a port is required")
-        return None
-    target = values.get("targetPort", values["port"])
-    name = values.get("name", "")
-    app_protocol = str(at.child("appProtocol").value or "")
-    return ServicePort(values["port"], target, name, values.get("protocol", "TCP"), app_protocol)
-
-
-def _protocol(at: Field) -> str:
-    if at.value not in _PROTOCOLS:
-        upper = str(at.value).upper()
-        at.type_error(" or ".join(_PROTOCOLS), f"write {upper}" if upper in _PROTOCOLS else "")
-    return text(at)
-
-
-_PROTOCOLS = ("TCP", "UDP", "SCTP")
-_PORT: Mapping[str, Reader] = {
-    "port": port_number,
-    "targetPort": port_or_name,
-    "name": text,
-    "protocol": _protocol,
-    "appProtocol": anything,
-    "nodePort": anything,
-}
-_SPEC: Mapping[str, Reader] = {
-    **unchecked("allocateLoadBalancerNodePorts clusterIP clusterIPs externalIPs externalName externalTrafficPolicy"),
-    **unchecked("healthCheckNodePort internalTrafficPolicy ipFamilies ipFamilyPolicy loadBalancerClass"),
-    **unchecked("loadBalancerIP loadBalancerSourceRanges publishNotReadyAddresses sessionAffinity"),
-    **unchecked("sessionAffinityConfig trafficDistribution type"),
-    "selector": string_map,
-    "ports": lambda at: items(at, _port),
-}

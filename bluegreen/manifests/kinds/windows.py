@@ -16,9 +16,10 @@ from bluegreen.core.spec import JSON, BlueGreen, Rollout, RolloutPolicy, Window,
 from bluegreen.core.spec.windows import Calendar
 from bluegreen.core.units import UnitError, duration_s
 from bluegreen.errors import SpecError, nearest
-from bluegreen.manifests.schema.fields import Field, Reader, Unreadable, fields, items
+from bluegreen.manifests.schema.fields import Field, Unreadable, items
 from bluegreen.manifests.schema.object_meta import name_and_namespace
 from bluegreen.manifests.schema.readers import any_text, anything, choice, string_map, text
+from bluegreen.manifests.schema.table import STRING, Row, Table, ValueType, list_of, reads, reads_table
 
 NAME_LABEL: Final = "kubernetes.io/metadata.name"
 """The label that Kubernetes gives every namespace. Its value is the namespace's name."""
@@ -26,6 +27,7 @@ TIME_PATTERN: Final = (
     "^[0-9]{4}-[0-9]{2}-[0-9]{2}([T ][0-9]{2}:[0-9]{2}(:[0-9]{2}([.][0-9]+)?)? ?(Z|[+-][0-9]{2}(:?[0-9]{2})?)?)?$"
 )
 TIME_EXAMPLES: Final = "use a value such as 2030-12-24, 2030-12-24T18:00 or 2030-12-24T18:00+01:00"
+WINDOWS_DESCRIPTION: Final = "Periods in which promotions are allowed or denied. Rollbacks are never held."
 _DATE_LENGTH: Final = len("2030-12-24")
 
 
@@ -87,51 +89,7 @@ def parse_time(value: str, zone: tzinfo, *, is_end: bool = False) -> datetime:
         return datetime.max.replace(tzinfo=UTC) if value.startswith("9") else datetime.min.replace(tzinfo=UTC)
 
 
-def windows(at: Field) -> tuple[Window, ...]:
-    """Read a list of windows. `Rollout` validates the values."""
-    read = items(at, _window)
-    if len(read) < len(at.value):
-        raise Unreadable  # later errors would have the wrong index
-    return read
-
-
-def policy_windows(at: Field) -> tuple[Window, ...]:
-    """Read a policy's windows, and warn about a `deny` without an end. In a calendar, that is an ordinary freeze."""
-    read = windows(at)
-    for index, window in enumerate(read):
-        if window.kind is WindowKind.DENY and not window.schedule and window.end is None:
-            message = "this deny window has no end, so once it is active, every promotion needs an override"
-            remedy = "add to, or a schedule and a duration; for a temporary hold, use bluegreen freeze"
-            at.descend((index,)).warn(message, remedy, rule="window-never-ends")
-    return read
-
-
-def _window(at: Field) -> Window:
-    readers: Mapping[str, Reader] = {
-        "kind": choice(WindowKind),
-        "schedule": text,
-        "duration": _duration,
-        "from": anything,
-        "to": anything,
-        "timeZone": _time_zone,
-        "description": any_text,
-    }
-    values = fields(at, readers, {"kind": ("a window needs a kind", "write kind: allow or kind: deny")})
-    zone = values.get("timeZone", "UTC")
-    start = _time(at.child("from"), zone, is_end=False)
-    end = _time(at.child("to"), zone, is_end=True)
-    if not at.valid:
-        raise Unreadable
-    kind = values["kind"]
-    if end is not None and end <= datetime.now(UTC):
-        effect = "has no effect" if kind is WindowKind.DENY else "allows no more promotions"
-        at.child("to").warn(
-            f"this window is over, so it {effect}", "remove it, or change its dates", rule="window-over"
-        )
-    schedule = values.get("schedule", "")
-    return Window(kind, schedule, values.get("duration", 0), start, end, zone, values.get("description", ""))
-
-
+@reads(STRING)
 def _duration(at: Field) -> int:
     if not isinstance(at.value, str):
         at.type_error("a duration", "use a value such as 30m or 8h")
@@ -149,6 +107,7 @@ def _duration(at: Field) -> int:
     return round(seconds)
 
 
+@reads(STRING)
 def _time_zone(at: Field) -> str:
     name = text(at)
     try:
@@ -180,13 +139,110 @@ def _time(at: Field, zone: str, *, is_end: bool) -> datetime | None:
     return None
 
 
+_local_time = ValueType(anything, STRING)
+"""A time that `_window` parses, once it knows the time zone."""
+
+
+@reads_table(
+    Row(
+        "kind",
+        choice(WindowKind),
+        "Whether promotions are allowed only in this period, or denied in it. deny wins.",
+        required=("a window needs a kind", "write kind: allow or kind: deny"),
+    ),
+    Row("schedule", text, "A cron expression with five fields, for the starts of a recurring window."),
+    Row(
+        "duration",
+        _duration,
+        "How long a recurring window lasts, such as 30m or 8h.",
+        attribute="duration_seconds",
+        default="",
+    ),
+    Row("from", _local_time, "The first date or time, such as 2030-12-24 or 2030-12-24T18:00.", attribute="start"),
+    Row("to", _local_time, "The end. A date without a time includes that day.", attribute="end", default="no end"),
+    Row("timeZone", _time_zone, "The IANA time zone of schedule, and of from and to without an offset."),
+    Row("description", any_text, "The reason for the window, which a waiting rollout shows."),
+    model=Window,
+    description="A period. Set either schedule and duration, or from and to.",
+)
+def _window(at: Field, table: Table) -> Window:
+    values = table(at)
+    zone = values.get("timeZone", Window(values["kind"]).time_zone)
+    values["from"] = _time(at.child("from"), zone, is_end=False)
+    values["to"] = _time(at.child("to"), zone, is_end=True)
+    if not at.valid:
+        raise Unreadable
+    window = Window(**table.attributes(values))
+    if window.end is not None and window.end <= datetime.now(UTC):
+        effect = "has no effect" if window.kind is WindowKind.DENY else "allows no more promotions"
+        at.child("to").warn(
+            f"this window is over, so it {effect}", "remove it, or change its dates", rule="window-over"
+        )
+    return window
+
+
+@reads(list_of(_window).schema)
+def windows(at: Field) -> tuple[Window, ...]:
+    """Read a list of windows. `Rollout` validates the values."""
+    read = items(at, _window)
+    if len(read) < len(at.value):
+        raise Unreadable  # later errors would have the wrong index
+    return read
+
+
+@reads(windows.schema)
+def policy_windows(at: Field) -> tuple[Window, ...]:
+    """Read a policy's windows, and warn about a `deny` without an end. In a calendar, that is an ordinary freeze."""
+    read = windows(at)
+    for index, window in enumerate(read):
+        if window.kind is WindowKind.DENY and not window.schedule and window.end is None:
+            message = "this deny window has no end, so once it is active, every promotion needs an override"
+            remedy = "add to, or a schedule and a duration; for a temporary hold, use bluegreen freeze"
+            at.descend((index,)).warn(message, remedy, rule="window-never-ends")
+    return read
+
+
+@reads_table(
+    Row("key", text, "The key of a label.", required=("the key of a label is required", "")),
+    Row("operator", choice(LabelOperator), "How the label is compared.", required=("an operator is required", "")),
+    Row("values", list_of(any_text), "The values for In and NotIn."),
+)
+def _requirement(at: Field, table: Table) -> LabelRequirement:
+    term = LabelRequirement(**table(at))
+    needs_values = term.operator in (LabelOperator.IN, LabelOperator.NOT_IN)
+    if needs_values != bool(term.values):
+        at.child("values").fail(f"the operator {term.operator} {'needs' if needs_values else 'takes no'} values")
+    return term
+
+
+@reads_table(
+    Row("matchLabels", string_map, "Labels that the namespace must have."),
+    Row("matchExpressions", list_of(_requirement), "Conditions that the namespace's labels must meet."),
+)
+def _selector(at: Field, table: Table) -> tuple[LabelRequirement, ...]:
+    values = table(at)
+    labels = (LabelRequirement(key, LabelOperator.IN, (value,)) for key, value in values.get("matchLabels", {}).items())
+    return (*labels, *values.get("matchExpressions", ()))
+
+
+CALENDAR = Table(
+    Row(
+        "windows",
+        windows,
+        WINDOWS_DESCRIPTION,
+        required=("a calendar needs windows", "write windows: [{kind: deny, from: DATE, to: DATE}]"),
+    ),
+    Row("namespaceSelector", _selector, "The namespaces that the calendar applies to.", default="all"),
+    description="Release windows for all rollouts of a cluster or a machine.",
+)
+
+
 def calendar(at: Field) -> DeclaredCalendar:
     """Read a ReleaseCalendar document, and report its errors. The result is incomplete if there are any."""
     name, _ = name_and_namespace(at)
     spec = at.child("spec")
-    required = {"windows": ("a calendar needs windows", "write windows: [{kind: deny, from: DATE, to: DATE}]")}
     try:
-        values = fields(spec, {"windows": windows, "namespaceSelector": _selector}, required)
+        values = CALENDAR(spec)
     except Unreadable:
         return DeclaredCalendar(Calendar(name, ()), (), at.value)
     try:
@@ -195,24 +251,3 @@ def calendar(at: Field) -> DeclaredCalendar:
         for problem in error.problems:
             spec.descend(problem.path[2:]).error(problem.message, problem.remedy)
     return DeclaredCalendar(Calendar(name, values["windows"]), values.get("namespaceSelector", ()), at.value)
-
-
-def _selector(at: Field) -> tuple[LabelRequirement, ...]:
-    values = fields(at, {"matchLabels": string_map, "matchExpressions": lambda terms: items(terms, _requirement)})
-    labels = (LabelRequirement(key, LabelOperator.IN, (value,)) for key, value in values.get("matchLabels", {}).items())
-    return (*labels, *values.get("matchExpressions", ()))
-
-
-def _requirement(at: Field) -> LabelRequirement:
-    required = {"key": ("the key of a label is required", ""), "operator": ("an operator is required", "")}
-    readers: Mapping[str, Reader] = {
-        "key": text,
-        "operator": choice(LabelOperator),
-        "values": lambda listed: items(listed, any_text),
-    }
-    values = fields(at, readers, required)
-    operator = values["operator"]
-    needs_values = operator in (LabelOperator.IN, LabelOperator.NOT_IN)
-    if needs_values != bool(values.get("values")):
-        at.child("values").fail(f"the operator {operator} {'needs' if needs_values else 'takes no'} values")
-    return LabelRequirement(values["key"], operator, values.get("values", ()))

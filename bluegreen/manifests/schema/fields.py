@@ -1,7 +1,7 @@
 """Manifest fields that know their location. An error in one field is reported, and reading continues with the others.
 
-A reader is a function that takes a `Field` and returns its validated value. The `readers` module has the readers for
-single values. Each module in `kinds` has a table that maps field names to readers.
+A reader is a function that takes a `Field` and returns its validated value. The `table` module declares which reader
+each field has.
 """
 
 from __future__ import annotations
@@ -103,20 +103,32 @@ class Field:
         self.error(message, remedy, key=key)
         raise Unreadable
 
+    def missing(self, message: str, remedy: str = "", *, key: bool = False) -> None:
+        """Report that this field is absent, or lacks a part."""
+        if self.problems.from_python:
+            self.document.reported.add(self.path)
+        else:
+            self.error(f"missing: {message}", remedy, key=key)
+
+    def reject(self, message: str, found: str, remedy: str = "") -> NoReturn:
+        """Report an error that also says what was `found` in this field, and raise `Unreadable`."""
+        self.fail(message if self.problems.from_python else f"{message}, found {found}", remedy)
+
     def type_error(self, expected: str, remedy: str = "") -> NoReturn:
         """Report that the value is missing or is not what `expected` describes, and raise `Unreadable`."""
         if self.value is None:
-            self.fail(f"missing: {expected} is required", remedy, key=True)
+            self.missing(f"{expected} is required", remedy, key=True)
+            raise Unreadable
         if isinstance(self.value, str) and (artifact := copied(self.value)):
             message, remedy, index = artifact
             self.error(message, remedy, index=index)
             raise Unreadable
-        self.fail(f"expected {expected}, found {_type_of(self.value)}", remedy)
+        self.reject(f"expected {expected}", _type_of(self.value), remedy)
 
     def require(self, key: str, message: str, remedy: str = "") -> None:
         """Report an error if the child field `key` is missing."""
         if (child := self.child(key)).value is None:
-            child.error(f"missing: {message}", remedy)
+            child.missing(message, remedy)
 
     def limit(self, maximum: int, noun: str, remedy: str) -> None:
         """Report an error and raise `Unreadable` if this field is a list of more than `maximum` items."""

@@ -5,8 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 from contextlib import suppress
 
+from bluegreen.core.spec import PodMetadata
 from bluegreen.manifests.schema.fields import Field, Reader, Unreadable, fields
 from bluegreen.manifests.schema.readers import anything, host_name, name, string_map, text, texts, unchecked
+from bluegreen.manifests.schema.table import Row, instance_of
 
 HASH_LABEL = "rollouts-pod-template-hash"
 """The label that the controller adds to distinguish revisions. Manifests do not declare it."""
@@ -18,6 +20,11 @@ METADATA: Mapping[str, Reader] = {
     "namespace": host_name,
 }
 _TOP = unchecked("apiVersion kind metadata spec status")
+added_metadata = instance_of(
+    PodMetadata,
+    Row("labels", string_map, "The labels to add."),
+    Row("annotations", string_map, "The annotations to add."),
+)
 
 
 def name_and_namespace(at: Field, name_reader: Reader = name) -> tuple[str, str]:

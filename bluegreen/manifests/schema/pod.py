@@ -10,9 +10,10 @@ from attrs import field, frozen
 
 from bluegreen.core.spec import JSON
 from bluegreen.errors import Problem
-from bluegreen.manifests.schema.fields import Field, Unreadable, fields
+from bluegreen.manifests.schema.fields import Field, Unreadable
 from bluegreen.manifests.schema.pod_rules import rows
 from bluegreen.manifests.schema.pod_types import check_type
+from bluegreen.manifests.schema.table import Row, Table, reads, reads_table, reference
 from bluegreen.manifests.syntax.nodes import MapNode
 from bluegreen.manifests.syntax.problems import Path, ProblemList
 from bluegreen.manifests.syntax.source import Mark, Source
@@ -29,6 +30,7 @@ class PodTemplate:
     """The names of the containers' ports."""
 
 
+@reads(reference("PodTemplateSpec"))
 def pod(at: Field) -> PodTemplate:
     """Read and validate a rollout's pod template. Raises `Unreadable` if it is missing or malformed."""
     if at.value is None:
@@ -56,30 +58,14 @@ def template_problems(template: Mapping[str, JSON], path: Path) -> list[Problem]
     Missing fields are not errors here, because only some backends need them.
     """
     problems = ProblemList()
+    problems.from_python = True
     document = Document(Source("", ""), MapNode(Mark(0, 0), None, []), {}, set())
     with suppress(Unreadable):
         pod(Field(document, path, json.loads(json.dumps(template, default=dict)), problems))
-    return [
-        Problem(problem.path, problem.message.partition(", found ")[0], problem.remedy)  # the value may be a secret
-        for problem in problems.errors()
-        if not problem.message.startswith("missing: ")
-    ]
+    return [Problem(problem.path, problem.message, problem.remedy) for problem in problems.errors()]
 
 
-def job(at: Field) -> dict[str, JSON]:
-    """Validate a Job in the format of Argo's `job` provider and return it. Raises `Unreadable` if it is malformed."""
-    values = fields(at, {"metadata": _job_metadata, "spec": lambda child: check_type(child, "JobSpec")})
-    spec = at.child("spec").child("template").child("spec")
-    if spec.value is None:
-        at.error("missing: a Job needs a pod template", "write spec: {template: {spec: {containers: [...]}}}", key=True)
-    if "spec" not in values or not spec.is_mapping:
-        raise Unreadable
-    if spec.child("restartPolicy").value == "Always":
-        spec.child("restartPolicy").error("a Job does not support restartPolicy Always", "use Never")
-    value: dict[str, JSON] = at.value
-    return value
-
-
+@reads(reference("ObjectMeta"))
 def _job_metadata(at: Field) -> None:
     check_type(at, "ObjectMeta")
     for child in at.children():
@@ -89,3 +75,26 @@ def _job_metadata(at: Field) -> None:
                 "remove this field",
                 key=True,
             )
+
+
+@reads(reference("JobSpec"))
+def _job_spec(at: Field) -> None:
+    check_type(at, "JobSpec")
+
+
+@reads_table(
+    Row("metadata", _job_metadata, "Labels and annotations for the Job. Its name is generated."),
+    Row("spec", _job_spec, "The spec of the Kubernetes Job.", required=True),
+)
+def job(at: Field, table: Table) -> dict[str, JSON]:
+    """Validate a Job in the format of Argo's `job` provider and return it. Raises `Unreadable` if it is malformed."""
+    values = table(at)
+    spec = at.child("spec").child("template").child("spec")
+    if spec.value is None:
+        at.error("missing: a Job needs a pod template", "write spec: {template: {spec: {containers: [...]}}}", key=True)
+    if "spec" not in values or not spec.is_mapping:
+        raise Unreadable
+    if spec.child("restartPolicy").value == "Always":
+        spec.child("restartPolicy").error("a Job does not support restartPolicy Always", "use Never")
+    value: dict[str, JSON] = at.value
+    return value

@@ -113,7 +113,7 @@ def _check_enum(at: Field, allowed: list[str]) -> None:
 def _check_object(at: Field, kind: str, ancestors: tuple[_Object, ...]) -> None:
     known = pod_types().fields[kind]
     if isinstance(at.value, str) and "name" in known:
-        at.fail("expected a mapping, found a string", "write the value as {name: ...}")
+        at.reject("expected a mapping", "a string", "write the value as {name: ...}")
     ancestors = (_Object(at, known), *ancestors)
     for key in mapping(at):
         if key in known:
@@ -124,7 +124,7 @@ def _check_object(at: Field, kind: str, ancestors: tuple[_Object, ...]) -> None:
     for key in (*pod_types().required.get(kind, ()), *filter(None, [REQUIRED.get(kind)])):
         if at.value.get(key) in (None, "", []):
             reason = "at least one item is required" if known[key].startswith("[]") else "this field is required"
-            at.child(key).error(f"missing: {reason}")
+            at.child(key).missing(reason)
     _check_one_of(at, kind, known)
     if kind in RULES:
         RULES[kind](at)

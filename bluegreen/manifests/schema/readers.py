@@ -1,4 +1,4 @@
-"""Functions that validate one manifest field each, such as a name, a port or a number of seconds.
+"""The types of single values in a manifest, such as a name, a port or a number of seconds.
 
 Each takes a `Field` and returns its value. If the value is invalid, it reports an error and raises `Unreadable`.
 """
@@ -6,18 +6,30 @@ Each takes a `Field` and returns its value. If the value is invalid, it reports 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable
+from collections.abc import Iterable
 from contextlib import suppress
 from datetime import datetime
 from decimal import Decimal
-from enum import StrEnum
 from typing import TypeVar
 from urllib.parse import urlsplit
 
 from bluegreen.core.spec import JSON
+from bluegreen.core.spec.notify import HEADER_NAME
 from bluegreen.core.units import UnitError, duration_s, quantity
 from bluegreen.errors import did_you_mean
-from bluegreen.manifests.schema.fields import Field, Reader, Unreadable, items, mapping
+from bluegreen.manifests.schema.fields import Field, Reader, Unreadable, mapping
+from bluegreen.manifests.schema.table import (
+    BOOLEAN,
+    INTEGER,
+    INTEGER_OR_STRING,
+    NUMBER,
+    OBJECT,
+    STRING,
+    ValueType,
+    enum_schema,
+    list_of,
+    reads,
+)
 from bluegreen.manifests.syntax.scalars import repr_json
 
 _INT32_MAX = 2**31 - 1
@@ -26,8 +38,7 @@ _NAME = re.compile(rf"{_PART}(\.{_PART})*")
 _NAME_MAX = 253
 _HOST_PART_MAX = 63
 _PORT_NAME = re.compile("(?=.{0,14}[a-z])[a-z0-9]([a-z0-9-]{0,13}[a-z0-9])?")
-_HEADER = re.compile(r"[A-Za-z0-9!#$%&'*+.^_`|~-]+")
-E = TypeVar("E", bound=StrEnum)
+S = TypeVar("S", bound=str)
 N = TypeVar("N", int, float)
 
 
@@ -36,11 +47,13 @@ def unchecked(names: str) -> dict[str, Reader]:
     return dict.fromkeys(names.split(), anything)
 
 
+@reads({})
 def anything(at: Field) -> JSON:
     """Return the field's value without validating it."""
     return at.value
 
 
+@reads(STRING)
 def text(at: Field) -> str:
     """Read a non-empty string."""
     if isinstance(at.value, str) and at.value:
@@ -52,21 +65,27 @@ def text(at: Field) -> str:
     at.type_error("a string")
 
 
+@reads(STRING)
 def any_text(at: Field) -> str:
     """Read a string that may be empty. If the value is a number, the error omits it, because it may be a secret."""
     if isinstance(at.value, str):
         return at.value
     if isinstance(at.value, bool | int | float):
         actual = repr_json(at.value) if isinstance(at.value, bool) else "a number"
-        at.fail(f"expected a string, found {actual}", "quote the value")
+        at.reject("expected a string", actual, "quote the value")
     at.type_error("a string")
 
 
-def texts(at: Field) -> tuple[str, ...]:
-    """Read a list of non-empty strings."""
-    return items(at, text)
+def or_empty(string: ValueType[str]) -> ValueType[str]:
+    """Return the type of a string that is either empty or of the type `string`."""
+    return ValueType(lambda at: "" if at.value == "" else string(at), STRING)
 
 
+texts = list_of(text)
+any_mapping = ValueType(mapping, OBJECT)
+
+
+@reads({**OBJECT, "additionalProperties": STRING})
 def string_map(at: Field) -> dict[str, str]:
     """Read a mapping with string values, such as labels."""
     values: dict[str, str] = {}
@@ -77,6 +96,7 @@ def string_map(at: Field) -> dict[str, str]:
     return values
 
 
+@reads(STRING)
 def name(at: Field) -> str:
     """Read a Kubernetes object name (a DNS subdomain). Such a name is also safe as a file name."""
     value = text(at)
@@ -87,6 +107,7 @@ def name(at: Field) -> str:
     return _check_length(at, value, _NAME_MAX)
 
 
+@reads(STRING)
 def host_name(at: Field) -> str:
     """Read a Service or namespace name. As in a host name, each dot-separated part is limited to 63 characters."""
     value = name(at)
@@ -104,10 +125,11 @@ def dns_label(at: Field) -> str:
 
 def _check_length(at: Field, value: str, maximum: int) -> str:
     if len(value) > maximum:
-        at.fail(f"must be no more than {maximum} characters, found {len(value)}", "use a shorter name")
+        at.reject(f"must be no more than {maximum} characters", str(len(value)), "use a shorter name")
     return value
 
 
+@reads(BOOLEAN)
 def boolean(at: Field) -> bool:
     """Read a boolean."""
     if isinstance(at.value, bool):
@@ -116,18 +138,19 @@ def boolean(at: Field) -> bool:
     at.type_error("true or false", f"write {lowered}, without quotes" if lowered in ("true", "false") else "")
 
 
-def choice(enum: type[E]) -> Callable[[Field], E]:
-    """Return a reader that accepts the values of a string enum."""
+def choice(values: Iterable[S]) -> ValueType[S]:
+    """Return the type of a string that is one of `values`, such as the members of a string enum."""
+    known = {str(value): value for value in values}
 
-    def read(at: Field) -> E:
-        known = {str(member): member for member in enum}
+    def read(at: Field) -> S:
         if not isinstance(at.value, str) or at.value not in known:
             at.type_error(" or ".join(known), did_you_mean(str(at.value), known))
         return known[at.value]
 
-    return read
+    return ValueType(read, enum_schema(known))
 
 
+@reads(INTEGER)
 def integer(at: Field) -> int:
     """Read a 32-bit integer."""
     if isinstance(at.value, bool) or not isinstance(at.value, int):
@@ -136,11 +159,13 @@ def integer(at: Field) -> int:
     return _within_int32(at, at.value)
 
 
+@reads(INTEGER)
 def seconds(at: Field) -> int:
     """Read an integer number of seconds, without a unit."""
     return integer(_reject_duration(at))
 
 
+@reads(NUMBER)
 def fractional_seconds(at: Field) -> float:
     """Read a number of seconds, which may have a fraction."""
     at = _reject_duration(at)
@@ -171,6 +196,7 @@ def _unquote_remedy(value: JSON) -> str:
     return f"write {value}, without quotes" if plain else ""
 
 
+@reads(INTEGER)
 def port_number(at: Field) -> int:
     """Read a port number between 1 and 65535."""
     number = integer(at)
@@ -179,6 +205,7 @@ def port_number(at: Field) -> int:
     return number
 
 
+@reads(INTEGER_OR_STRING)
 def port_or_name(at: Field) -> int | str:
     """Read a port number or a port name."""
     if type(at.value) is int:
@@ -206,6 +233,7 @@ def amount(at: Field) -> Decimal:
         at.fail(str(error), error.remedy)
 
 
+@reads(STRING)
 def timestamp(at: Field) -> datetime:
     """Read a timestamp with a time zone. It is truncated to seconds, as in Kubernetes."""
     with suppress(ValueError):
@@ -215,33 +243,39 @@ def timestamp(at: Field) -> datetime:
     at.type_error("a timestamp with a time zone", "use a value such as 2030-01-31T09:30:00Z")
 
 
-def http_url(at: Field, example: str = "http://127.0.0.1:8080/healthz") -> str:
-    """Read an HTTP or HTTPS URL. The remedy for an invalid one shows `example`."""
-    value = text(at)
-    try:
-        parts = urlsplit(value)
-        good = parts.scheme in ("http", "https") and bool(parts.hostname) and parts.port != 0
-    except ValueError:
-        good = False
-    if not good or re.search(r"\s", value):
-        # The URL may contain a password, so the message does not show it.
-        at.fail("not a valid HTTP or HTTPS URL", f"use a URL such as {example}")
-    return value
+def http_url(example: str) -> ValueType[str]:
+    """Return the type of an HTTP or HTTPS URL. The remedy for an invalid one shows `example`."""
+
+    def read(at: Field) -> str:
+        value = text(at)
+        try:
+            parts = urlsplit(value)
+            good = parts.scheme in ("http", "https") and bool(parts.hostname) and parts.port != 0
+        except ValueError:
+            good = False
+        if not good or re.search(r"\s", value):
+            # The URL may contain a password, so the message does not show it.
+            at.fail("not a valid HTTP or HTTPS URL", f"use a URL such as {example}")
+        return value
+
+    return ValueType(read, STRING)
 
 
+@reads(STRING)
 def header_name(at: Field) -> str:
     """Read an HTTP header name."""
     value = text(at)
-    if not _HEADER.fullmatch(value):
+    if not HEADER_NAME.fullmatch(value):
         at.type_error("a valid header name", "use a name such as X-Revision")
     return value
 
 
+@reads(string_map.schema)
 def headers(at: Field) -> dict[str, str]:
     """Read a mapping of HTTP header names to values."""
     values = string_map(at)
     for key, value in values.items():
-        if not _HEADER.fullmatch(key):
+        if not HEADER_NAME.fullmatch(key):
             at.child(key).error("invalid header name", "use a name such as X-Preview", key=True)
         elif not value.isprintable():
             at.child(key).error(

@@ -171,7 +171,8 @@ def _report_too_large(name: str, problems: ProblemList) -> None:
 
 def _explain_read_error(path: Path, error: Exception) -> tuple[str, str]:
     if not isinstance(error, FileNotFoundError):
-        return f"cannot be read: {getattr(error, 'strerror', None) or error}", ""
+        reason = error.strerror if isinstance(error, OSError) else None
+        return f"cannot be read: {reason or error}", ""
     try:
         names = {entry.stem: entry.name for entry in path.parent.iterdir() if entry.suffix.lower() in SUFFIXES}
     except OSError:

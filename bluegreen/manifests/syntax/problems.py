@@ -105,6 +105,9 @@ class ProblemList:
         self.from_cluster = False
         """Whether the input is objects from an API server. The user has never seen their JSON text, so problems have
         no position and no source line, and a remedy must not refer to files."""
+        self.from_python = False
+        """Whether the input is a value that a program built. It has no source line in which secrets could be masked,
+        so errors do not show the value that was found. Missing fields are not errors."""
 
     @property
     def full(self) -> bool:
@@ -167,7 +170,8 @@ class ProblemList:
         remedy: str,
         rule: str = "",
     ) -> None:
-        seen = (id(target), source.name, mark.line, mark.column, message)
+        place = path if self.from_python else (mark.line, mark.column)
+        seen = (id(target), source.name, place, message)
         if seen in self._seen:
             return
         if len(target) >= (KEPT_MAX if target is self._problems else WARNINGS_MAX):

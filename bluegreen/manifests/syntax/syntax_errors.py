@@ -55,10 +55,11 @@ def explain_error(error: yaml.YAMLError, source: Source) -> tuple[Mark, str, str
 
 def _explain_yaml(error: yaml.YAMLError, source: Source) -> tuple[Mark, str, str]:
     """Translate a YAML parser error into a position, a readable message and a remedy."""
-    problem = str(getattr(error, "problem", None) or error)
-    at = getattr(error, "problem_mark", None)
+    marked = error if isinstance(error, yaml.MarkedYAMLError) else yaml.MarkedYAMLError()
+    problem = marked.problem or str(error)
+    at = marked.problem_mark
     if any(part in problem for part in _UNCLOSED_ERRORS):
-        at = getattr(error, "context_mark", None) or at
+        at = marked.context_mark or at
     mark = _clamp(Mark(at.line, at.column) if at else Mark(0, 0), source)
     line = source.lines[mark.line] if mark.line < len(source.lines) else ""
     if braces := explain_braces(line):

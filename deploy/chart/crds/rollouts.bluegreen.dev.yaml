@@ -145,18 +145,12 @@ spec:
                               properties:
                                 name: {description: The name of the metric. Must be unique in the analysis., x-kubernetes-preserve-unknown-fields: true,
                                   nullable: true}
-                                provider: {description: 'The system to query, and the query. Set exactly one provider.', x-kubernetes-preserve-unknown-fields: true,
-                                  nullable: true}
-                                successCondition: {description: 'An expression that is true for a good measurement, such as
-                                    result[0] >= 0.99.', x-kubernetes-preserve-unknown-fields: true, nullable: true}
-                                failureCondition: {description: 'An expression that is true for a bad measurement, such as
-                                    result[0] > 500.', x-kubernetes-preserve-unknown-fields: true, nullable: true}
-                                count: {description: 'The number of measurements. Default: 1.', x-kubernetes-preserve-unknown-fields: true,
-                                  nullable: true}
                                 interval: {description: 'The time between measurements, such as 30s. Required if count is
                                     2 or more.', x-kubernetes-preserve-unknown-fields: true, nullable: true}
                                 initialDelay: {description: 'The delay before the first measurement, such as 1m. Default:
                                     0s.', x-kubernetes-preserve-unknown-fields: true, nullable: true}
+                                count: {description: 'The number of measurements. Default: 1.', x-kubernetes-preserve-unknown-fields: true,
+                                  nullable: true}
                                 failureLimit: {description: 'The number of failed measurements to tolerate, or -1 for any
                                     number. Default: 0.', x-kubernetes-preserve-unknown-fields: true, nullable: true}
                                 inconclusiveLimit: {description: 'The number of inconclusive measurements to tolerate. Default:
@@ -165,6 +159,12 @@ spec:
                                     Default: 4.', x-kubernetes-preserve-unknown-fields: true, nullable: true}
                                 consecutiveSuccessLimit: {description: The metric passes as soon as this many measurements
                                     in a row succeed., x-kubernetes-preserve-unknown-fields: true, nullable: true}
+                                successCondition: {description: 'An expression that is true for a good measurement, such as
+                                    result[0] >= 0.99.', x-kubernetes-preserve-unknown-fields: true, nullable: true}
+                                failureCondition: {description: 'An expression that is true for a bad measurement, such as
+                                    result[0] > 500.', x-kubernetes-preserve-unknown-fields: true, nullable: true}
+                                provider: {description: 'The system to query, and the query. Set exactly one provider.', x-kubernetes-preserve-unknown-fields: true,
+                                  nullable: true}
                           dryRun:
                             description: Metrics that are measured but do not affect the verdict.
                             x-kubernetes-preserve-unknown-fields: true
@@ -256,18 +256,12 @@ spec:
                               properties:
                                 name: {description: The name of the metric. Must be unique in the analysis., x-kubernetes-preserve-unknown-fields: true,
                                   nullable: true}
-                                provider: {description: 'The system to query, and the query. Set exactly one provider.', x-kubernetes-preserve-unknown-fields: true,
-                                  nullable: true}
-                                successCondition: {description: 'An expression that is true for a good measurement, such as
-                                    result[0] >= 0.99.', x-kubernetes-preserve-unknown-fields: true, nullable: true}
-                                failureCondition: {description: 'An expression that is true for a bad measurement, such as
-                                    result[0] > 500.', x-kubernetes-preserve-unknown-fields: true, nullable: true}
-                                count: {description: 'The number of measurements. Default: 1.', x-kubernetes-preserve-unknown-fields: true,
-                                  nullable: true}
                                 interval: {description: 'The time between measurements, such as 30s. Required if count is
                                     2 or more.', x-kubernetes-preserve-unknown-fields: true, nullable: true}
                                 initialDelay: {description: 'The delay before the first measurement, such as 1m. Default:
                                     0s.', x-kubernetes-preserve-unknown-fields: true, nullable: true}
+                                count: {description: 'The number of measurements. Default: 1.', x-kubernetes-preserve-unknown-fields: true,
+                                  nullable: true}
                                 failureLimit: {description: 'The number of failed measurements to tolerate, or -1 for any
                                     number. Default: 0.', x-kubernetes-preserve-unknown-fields: true, nullable: true}
                                 inconclusiveLimit: {description: 'The number of inconclusive measurements to tolerate. Default:
@@ -276,6 +270,12 @@ spec:
                                     Default: 4.', x-kubernetes-preserve-unknown-fields: true, nullable: true}
                                 consecutiveSuccessLimit: {description: The metric passes as soon as this many measurements
                                     in a row succeed., x-kubernetes-preserve-unknown-fields: true, nullable: true}
+                                successCondition: {description: 'An expression that is true for a good measurement, such as
+                                    result[0] >= 0.99.', x-kubernetes-preserve-unknown-fields: true, nullable: true}
+                                failureCondition: {description: 'An expression that is true for a bad measurement, such as
+                                    result[0] > 500.', x-kubernetes-preserve-unknown-fields: true, nullable: true}
+                                provider: {description: 'The system to query, and the query. Set exactly one provider.', x-kubernetes-preserve-unknown-fields: true,
+                                  nullable: true}
                           dryRun:
                             description: Metrics that are measured but do not affect the verdict.
                             x-kubernetes-preserve-unknown-fields: true

@@ -26,6 +26,7 @@ spec:
     - {name: Age, type: date, jsonPath: .metadata.creationTimestamp}
     schema:
       openAPIV3Schema:
+        description: One user's approval or rejection of a release.
         type: object
         required: [spec]
         properties:

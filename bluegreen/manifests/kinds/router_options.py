@@ -1,24 +1,24 @@
-"""The options of the built-in routers."""
+"""The descriptions of the built-in routers' options. Each router reads and validates its own."""
 
 from __future__ import annotations
 
 from typing import Final
 
-from bluegreen.manifests.json_schema.shapes import options_of
+from bluegreen.manifests.schema.table import options_schema
 
 _SETTLE: Final = {"settleSeconds": "Seconds that the gateway needs to apply a change after it has accepted it."}
 _ROOT: Final = {"rootService": "A Service that selects all revisions. Each revision gets a copy of it."}
 _MIRROR: Final = {"mirror": "Copies live requests to the new revision, as {percentage: 10}."}
 
 ROUTER_TYPES: Final = {
-    "service": options_of(
+    "service": options_schema(
         "Switches a Kubernetes Service, or the proxy of the local backend.",
         {
             "active": "The Service for live traffic. Default: the Rollout's activeService.",
             "preview": "The Service for the preview. Default: the Rollout's previewService, unless active is set.",
         },
     ),
-    "istio": options_of(
+    "istio": options_schema(
         "Switches the routes of an Istio VirtualService.",
         {
             "virtualService": "The VirtualService, as {name, routes, tlsRoutes, tcpRoutes, previewRoutes}.",
@@ -27,7 +27,7 @@ ROUTER_TYPES: Final = {
             **_MIRROR,
         },
     ),
-    "gatewayApi": options_of(
+    "gatewayApi": options_schema(
         "Switches a route of the Gateway API.",
         {
             "httpRoute": "The HTTPRoute, as {name, rules, previewRules}.",
@@ -38,7 +38,7 @@ ROUTER_TYPES: Final = {
             **_SETTLE,
         },
     ),
-    "ingressWeights": options_of(
+    "ingressWeights": options_schema(
         "Switches the Service name in an Ingress or in a gateway's own object.",
         {
             "kind": "The kind of the object that routes live traffic, such as IngressRoute.",
@@ -49,7 +49,7 @@ ROUTER_TYPES: Final = {
             **_SETTLE,
         },
     ),
-    "alb": options_of(
+    "alb": options_schema(
         "Switches the listener rules of an AWS Application Load Balancer.",
         {
             "listener": "The ARN of the listener.",
@@ -65,11 +65,11 @@ ROUTER_TYPES: Final = {
             **_SETTLE,
         },
     ),
-    "envoy": options_of(
+    "envoy": options_schema(
         "Switches Envoy through a configuration file.",
         {"file": "The absolute path of the .json file to write.", "admin": "The URL of Envoy's admin API.", **_SETTLE},
     ),
-    "googleCloud": options_of(
+    "googleCloud": options_schema(
         "Switches the URL map of a Google Cloud load balancer.",
         {
             "urlMap": "The path of the URL map, such as projects/PROJECT/global/urlMaps/NAME.",
@@ -81,7 +81,7 @@ ROUTER_TYPES: Final = {
             **_SETTLE,
         },
     ),
-    "haproxy": options_of(
+    "haproxy": options_schema(
         "Switches HAProxy through its runtime API.",
         {
             "socket": "The absolute path or the host:port of the stats socket.",
@@ -89,7 +89,7 @@ ROUTER_TYPES: Final = {
             "backends": "The names of two or more HAProxy backends that only this rollout uses.",
         },
     ),
-    "kong": options_of(
+    "kong": options_schema(
         "Switches a Kong service through the Admin API.",
         {
             "admin": "The URL of Kong's Admin API.",
@@ -100,7 +100,7 @@ ROUTER_TYPES: Final = {
             **_SETTLE,
         },
     ),
-    "nginx": options_of(
+    "nginx": options_schema(
         "Switches nginx through a configuration file and a reload.",
         {
             "file": "The absolute path of the .conf file to write.",
@@ -109,11 +109,11 @@ ROUTER_TYPES: Final = {
             **_SETTLE,
         },
     ),
-    "traefik": options_of(
+    "traefik": options_schema(
         "Switches Traefik through its file provider.",
         {"file": "The absolute path of the .yaml file to write.", "api": "The URL of Traefik's API.", **_SETTLE},
     ),
-    "webhook": options_of(
+    "webhook": options_schema(
         "Switches any gateway through an HTTP server that you provide.",
         {"url": "The URL of your server.", "secret": "A Secret reference for the key that signs the requests."},
     ),

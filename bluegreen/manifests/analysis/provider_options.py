@@ -1,11 +1,13 @@
-"""The options of the built-in metric providers."""
+"""The descriptions of the built-in metric providers' options. Each provider reads and validates its own."""
 
 from __future__ import annotations
 
 from typing import Final
 
-from bluegreen.manifests.json_schema.kubernetes import job
-from bluegreen.manifests.json_schema.shapes import object_of, options_of, string, typed
+from bluegreen.manifests.analysis.provider import PLUGIN_PREFIX
+from bluegreen.manifests.schema.pod import job
+from bluegreen.manifests.schema.readers import text
+from bluegreen.manifests.schema.table import OBJECT, Row, Table, described, object_schema, options_schema
 
 _HTTP: Final = {
     "headers": "Request headers, as a list of {key, value}.",
@@ -18,7 +20,7 @@ _SERVER: Final = {"address": "The URL of the server.", "timeout": "The timeout o
 _LOOK_BACK: Final = {"interval": "How far back to read. Default: 5m."}
 
 PROVIDER_TYPES: Final = {
-    "prometheus": options_of(
+    "prometheus": options_schema(
         "Runs a PromQL query.",
         {
             "query": "The PromQL expression.",
@@ -27,7 +29,7 @@ PROVIDER_TYPES: Final = {
             **_SERVER,
         },
     ),
-    "web": options_of(
+    "web": options_schema(
         "Calls an HTTP endpoint.",
         {
             "url": "The URL to request.",
@@ -39,7 +41,7 @@ PROVIDER_TYPES: Final = {
             **_HTTP,
         },
     ),
-    "scrape": options_of(
+    "scrape": options_schema(
         "Reads the metrics pages of a revision's replicas twice, and computes values from them.",
         {
             "revision": "The ID of the revision to scrape.",
@@ -50,7 +52,7 @@ PROVIDER_TYPES: Final = {
             "timeout": "The timeout for one reading. Default: 5s.",
         },
     ),
-    "load": options_of(
+    "load": options_schema(
         "Sends requests, and measures their success rate and latency.",
         {
             "service": "The Service to call. Default: the preview Service.",
@@ -68,10 +70,10 @@ PROVIDER_TYPES: Final = {
             "seed": "An integer that makes the order of the requests repeatable.",
         },
     ),
-    "graphite": options_of(
+    "graphite": options_schema(
         "Calls Graphite's render API.", {"query": "The parameters of the render API, or a target.", **_SERVER}
     ),
-    "influxdb": options_of(
+    "influxdb": options_schema(
         "Runs an InfluxQL query.",
         {
             "database": "The name of the database.",
@@ -82,7 +84,7 @@ PROVIDER_TYPES: Final = {
             **_SERVER,
         },
     ),
-    "cloudWatch": options_of(
+    "cloudWatch": options_schema(
         "Queries Amazon CloudWatch.",
         {
             "metricDataQueries": "The queries. Each has an id, and an expression or a metricStat.",
@@ -90,7 +92,7 @@ PROVIDER_TYPES: Final = {
             **_LOOK_BACK,
         },
     ),
-    "datadog": options_of(
+    "datadog": options_schema(
         "Queries Datadog.",
         {
             "apiVersion": "v1 or v2. Default: v1.",
@@ -103,11 +105,12 @@ PROVIDER_TYPES: Final = {
             **_LOOK_BACK,
         },
     ),
-    "job": job(
+    "job": described(
+        job.schema,
         "Runs a Kubernetes Job. The measurement succeeds if the Job completes. "
-        "A container without an image runs the new revision's."
+        "A container without an image runs the new revision's.",
     ),
-    "command": options_of(
+    "command": options_schema(
         "Runs a local program.",
         {
             "argv": "The program and its arguments. $(BLUEGREEN_IMAGE) is the new revision's image.",
@@ -116,18 +119,18 @@ PROVIDER_TYPES: Final = {
             "timeout": "The time limit for the program. Default: 30s.",
         },
     ),
-    "function": object_of(
-        "Calls a Python function of the program that imports bluegreen. The function receives all other fields.",
-        {"name": string("The name under which the program registered the function.")},
+    "function": Table(
+        Row("name", text, "The name under which the program registered the function."),
+        description="Calls a Python function of the program that imports bluegreen. "
+        "The function receives all other fields.",
         others=True,
-    ),
+    ).schema,
 }
 """The schema of each built-in provider's query, by the provider's key in a manifest."""
-_OTHER: Final = typed("The query of a provider from a plugin.", "object")
-_PLUGIN: Final = object_of(
+_OTHER: Final = described(OBJECT, "The query of a provider from a plugin.")
+_PLUGIN: Final = described(
+    object_schema({f"{PLUGIN_PREFIX}{name}": schema for name, schema in PROVIDER_TYPES.items()}, others=_OTHER),
     "A provider in the form that Argo's CRDs accept, as bluegreen/NAME.",
-    {f"bluegreen/{name}": schema for name, schema in PROVIDER_TYPES.items()},
-    others=_OTHER,
 )
-PROVIDER: Final = object_of("", {**PROVIDER_TYPES, "plugin": _PLUGIN}, others=_OTHER)
+PROVIDER: Final = object_schema({**PROVIDER_TYPES, "plugin": _PLUGIN}, others=_OTHER)
 """The schema of a metric's `provider`. It has no `maxProperties`, which would turn off completion in editors."""
