@@ -10,7 +10,7 @@ from bluegreen.controller.install.crds import _spec
 from bluegreen.manifests.schema.fields import Field, Unreadable
 from bluegreen.manifests.schema.pod import template_problems
 from bluegreen.manifests.schema.readers import boolean, fractional_seconds, integer, text
-from bluegreen.manifests.schema.table import Row, Table, instance_of, list_of
+from bluegreen.manifests.schema.table import FieldRow, Table, instance_of, list_of
 from bluegreen.manifests.syntax.nodes import MapNode
 from bluegreen.manifests.syntax.problems import ProblemList
 from bluegreen.manifests.syntax.source import Mark, Source
@@ -27,11 +27,11 @@ class Step:
 
 
 ROWS = (
-    Row("name", text, "The name.", required=("a step needs a name", "")),
-    Row("runAlways", boolean, "Always."),
-    Row("wait", fractional_seconds, "The wait.", attribute="wait_seconds", default="{} or more"),
-    Row("tries", integer, "The tries."),
-    Row("weight", integer, "The weight.", default=""),
+    FieldRow("name", text, "The name.", required=("a step needs a name", "")),
+    FieldRow("runAlways", boolean, "Always."),
+    FieldRow("wait", fractional_seconds, "The wait.", attribute="wait_seconds", default="{} or more"),
+    FieldRow("tries", integer, "The tries."),
+    FieldRow("weight", integer, "The weight.", default=""),
 )
 STEP = instance_of(Step, *ROWS)
 
@@ -73,7 +73,7 @@ def test_a_description_has_the_default_of_the_attribute() -> None:
 
 
 def test_a_crd_checks_the_type_of_a_main_field_and_keeps_any_value_of_a_nested_field() -> None:
-    spec = _spec(Table(*ROWS, Row("steps", list_of(STEP), "The steps."), model=Step))["properties"]
+    spec = _spec(Table(*ROWS, FieldRow("steps", list_of(STEP), "The steps."), model=Step))["properties"]
     assert spec["runAlways"] == {"description": "Always. Default: false.", "type": "boolean"}
     assert spec["steps"]["items"]["properties"]["runAlways"] == {
         "description": "Always. Default: false.",

@@ -33,14 +33,14 @@ from bluegreen.manifests.kinds.policy import POLICY, POLICY_SPEC, DefaultFor
 from bluegreen.manifests.kinds.rollout import ARGO_SPEC, BLUE_GREEN, OWN_SPEC
 from bluegreen.manifests.kinds.windows import CALENDAR, TIME_PATTERN
 from bluegreen.manifests.schema.readers import boolean, fractional_seconds, integer, seconds, timestamp
-from bluegreen.manifests.schema.table import Schema, Table, ValueType
+from bluegreen.manifests.schema.table import FieldType, Schema, Table
 
 _ANY: Final[Schema] = {"x-kubernetes-preserve-unknown-fields": True}
 _UNCHECKED: Final[Schema] = {**_ANY, "nullable": True}
 _OBJECT: Final[Schema] = {"type": "object", **_ANY}
 """The schema of an object with arbitrary fields."""
 _INTEGER: Final[Schema] = {"type": "integer", "format": "int32"}
-_TYPES: Final[Mapping[ValueType[Any], Schema]] = {
+_TYPES: Final[Mapping[FieldType[Any], Schema]] = {
     boolean: {"type": "boolean"},
     fractional_seconds: {"type": "number"},
     integer: _INTEGER,

@@ -11,7 +11,7 @@ from bluegreen.core.spec import JSON, Arg, PodTemplateHash, SecretKeyRef
 from bluegreen.errors import did_you_mean
 from bluegreen.manifests.schema.fields import Field, Unreadable
 from bluegreen.manifests.schema.readers import choice, name, or_empty, text
-from bluegreen.manifests.schema.table import STRING, Row, Table, instance_of, list_of, reads, reads_table
+from bluegreen.manifests.schema.table import STRING, FieldRow, Table, instance_of, list_of, reads, reads_table
 from bluegreen.manifests.syntax.scalars import repr_json
 
 NAME_MAX = 128
@@ -69,13 +69,13 @@ class Arguments:
 
 secret_key_ref = instance_of(
     SecretKeyRef,
-    Row("name", name, "The name of the Secret.", required=("the name of the Secret is required", "")),
-    Row("key", text, "The key in the Secret.", required=("the key in the Secret is required", "")),
+    FieldRow("name", name, "The name of the Secret.", required=("the name of the Secret is required", "")),
+    FieldRow("key", text, "The key in the Secret.", required=("the key in the Secret is required", "")),
     description="One key of a Secret.",
 )
 
 
-@reads_table(Row("fieldPath", text, "The path of the field, such as metadata.labels['team'].", required=True))
+@reads_table(FieldRow("fieldPath", text, "The path of the field, such as metadata.labels['team'].", required=True))
 def _field_ref(at: Field, table: Table) -> str:
     path = table(at).get("fieldPath")
     path_field = at.child("fieldPath")
@@ -91,9 +91,9 @@ def _field_ref(at: Field, table: Table) -> str:
 
 
 @reads_table(
-    Row("secretKeyRef", secret_key_ref),
-    Row("fieldRef", _field_ref, "A string or number from the Rollout."),
-    Row(
+    FieldRow("secretKeyRef", secret_key_ref),
+    FieldRow("fieldRef", _field_ref, "A string or number from the Rollout."),
+    FieldRow(
         "podTemplateHashValue",
         choice(PodTemplateHash),
         "The ID of the new revision (Latest) or of the stable revision.",
@@ -121,9 +121,9 @@ def _arg_name(at: Field) -> str:
 
 
 @reads_table(
-    Row("name", _arg_name, "The name of the argument.", required=True),
-    Row("value", or_empty(text), "The value. A template can omit it, so that each Rollout must supply it."),
-    Row("valueFrom", _value_from, "The source of the value. Set exactly one field."),
+    FieldRow("name", _arg_name, "The name of the argument.", required=True),
+    FieldRow("value", or_empty(text), "The value. A template can omit it, so that each Rollout must supply it."),
+    FieldRow("valueFrom", _value_from, "The source of the value. Set exactly one field."),
 )
 def _arg(at: Field, table: Table) -> DeclaredArg:
     values = table(at)

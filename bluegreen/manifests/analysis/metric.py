@@ -18,7 +18,7 @@ from bluegreen.manifests.analysis.provider import ProviderQuery, provider
 from bluegreen.manifests.analysis.substitution import CONDITIONS, SubstitutedText, Substitution
 from bluegreen.manifests.schema.fields import Field, fields, mapping, report_unknown
 from bluegreen.manifests.schema.readers import integer, text
-from bluegreen.manifests.schema.table import INTEGER_OR_STRING, STRING, Row, Table, reads
+from bluegreen.manifests.schema.table import INTEGER_OR_STRING, STRING, FieldRow, Table, reads
 from bluegreen.manifests.syntax.problems import Path
 from bluegreen.plugins import METRICS, installed
 
@@ -109,37 +109,37 @@ def _duration_s(at: Field) -> float:
 
 
 METRIC = Table(
-    Row(
+    FieldRow(
         "name", _name, "The name of the metric. Must be unique in the analysis.", required=("a metric needs a name", "")
     ),
-    Row(
+    FieldRow(
         "interval",
         _duration_s,
         "The time between measurements, such as 30s. Required if count is 2 or more.",
         attribute="interval_seconds",
         default="",
     ),
-    Row(
+    FieldRow(
         "initialDelay",
         _duration_s,
         "The delay before the first measurement, such as 1m.",
         attribute="initial_delay_seconds",
         default="{}s",
     ),
-    Row("count", _count, "The number of measurements.", default="1"),
-    Row("failureLimit", _integer, "The number of failed measurements to tolerate, or -1 for any number."),
-    Row("inconclusiveLimit", _integer, "The number of inconclusive measurements to tolerate."),
-    Row("consecutiveErrorLimit", _integer, "The number of provider errors in a row to tolerate."),
-    Row(
+    FieldRow("count", _count, "The number of measurements.", default="1"),
+    FieldRow("failureLimit", _integer, "The number of failed measurements to tolerate, or -1 for any number."),
+    FieldRow("inconclusiveLimit", _integer, "The number of inconclusive measurements to tolerate."),
+    FieldRow("consecutiveErrorLimit", _integer, "The number of provider errors in a row to tolerate."),
+    FieldRow(
         "consecutiveSuccessLimit",
         _integer,
         "The metric passes as soon as this many measurements in a row succeed.",
         default="",
     ),
     # `metric` also compiles the conditions.
-    Row("successCondition", text, "An expression that is true for a good measurement, such as result[0] >= 0.99."),
-    Row("failureCondition", text, "An expression that is true for a bad measurement, such as result[0] > 500."),
-    Row(
+    FieldRow("successCondition", text, "An expression that is true for a good measurement, such as result[0] >= 0.99."),
+    FieldRow("failureCondition", text, "An expression that is true for a bad measurement, such as result[0] > 500."),
+    FieldRow(
         "provider",
         provider,
         "The system to query, and the query. Set exactly one provider.",

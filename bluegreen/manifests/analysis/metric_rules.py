@@ -19,9 +19,9 @@ from bluegreen.manifests.schema.table import (
     INTEGER,
     NUMBER,
     STRING,
-    Row,
+    FieldRow,
+    FieldType,
     Table,
-    ValueType,
     instance_of,
     list_of,
     map_of,
@@ -74,7 +74,7 @@ def _pattern(at: Field) -> str:
     return value
 
 
-_METRIC_NAME = Row(
+_METRIC_NAME = FieldRow(
     "metricName",
     _pattern,
     "A metric name, or a regular expression that matches metric names.",
@@ -88,7 +88,7 @@ def _dry_run(at: Field, table: Table) -> MetricRule:
 
 
 @reads_table(
-    _METRIC_NAME, Row("limit", _limit, f"The number of measurements to keep. 0 means {RETENTION}.", required=True)
+    _METRIC_NAME, FieldRow("limit", _limit, f"The number of measurements to keep. 0 means {RETENTION}.", required=True)
 )
 def _retention(at: Field, table: Table) -> MetricRule:
     at.require("limit", "the number of measurements to keep is required")
@@ -96,7 +96,7 @@ def _retention(at: Field, table: Table) -> MetricRule:
     return MetricRule(at, values["metricName"], values.get("limit"))
 
 
-def _rules(rule: ValueType[MetricRule]) -> ValueType[tuple[MetricRule, ...]]:
+def _rules(rule: FieldType[MetricRule]) -> FieldType[tuple[MetricRule, ...]]:
     """Return the type of a list of rules with different patterns."""
     listed = list_of(rule, limit=(RULES_MAX, "rules", "use one pattern to match several metrics"))
 
@@ -105,7 +105,7 @@ def _rules(rule: ValueType[MetricRule]) -> ValueType[tuple[MetricRule, ...]]:
         report_repeated_rules(rules)
         return rules
 
-    return ValueType(read, listed.schema)
+    return FieldType(read, listed.schema)
 
 
 dry_runs = _rules(_dry_run)
@@ -163,44 +163,46 @@ def _fraction(at: Field) -> float:
 
 _comparison = instance_of(
     Comparison,
-    Row("direction", choice(Direction), "Which values are worse."),
-    Row("tolerance", _fraction, "How much worse the new revision may be, as a fraction of the median."),
-    Row("confidence", _fraction, "The statistical confidence that is required to fail the metric."),
+    FieldRow("direction", choice(Direction), "Which values are worse."),
+    FieldRow("tolerance", _fraction, "How much worse the new revision may be, as a fraction of the median."),
+    FieldRow("confidence", _fraction, "The statistical confidence that is required to fail the metric."),
 )
 _sequential_test = instance_of(
     SequentialTest,
-    Row(
+    FieldRow(
         "acceptableRate",
         _fraction,
         "The error rate of a good build, as a fraction: 0.01 means 1%.",
         required=("a sequential test needs the error rate of a good build", "for example, 0.01 for 1%"),
     ),
-    Row(
+    FieldRow(
         "unacceptableRate",
         _fraction,
         "The error rate that must fail the metric, as a fraction.",
         required=("a sequential test needs the error rate to detect", "for example, 0.05 for 5%"),
     ),
-    Row("falseAlarmRate", _fraction, "The share of good builds that may fail, if errors are independent."),
+    FieldRow("falseAlarmRate", _fraction, "The share of good builds that may fail, if errors are independent."),
 )
 SETTINGS = Table(
-    Row("onNoData", choice(OnNoData), "How to count a measurement without data."),
-    Row(
+    FieldRow("onNoData", choice(OnNoData), "How to count a measurement without data."),
+    FieldRow(
         "minSamples",
         integer,
         "The number of measurements that must return data.",
         default="1, or 0 with onNoData: pass",
     ),
-    Row(
+    FieldRow(
         "timeoutSeconds",
         fractional_seconds,
         "The timeout for one measurement.",
         default="{}, or longer if the provider needs it",
     ),
-    Row("errorBackoffSeconds", fractional_seconds, "The delay after a provider error, which doubles with each error."),
-    Row("errorTotalSeconds", fractional_seconds, "Retries stop after this many seconds of provider errors."),
-    Row("comparison", _comparison, "Measures the new and the active revision, and compares the results."),
-    Row("sequentialTest", _sequential_test, "Judges the numbers of errors and requests, instead of a threshold."),
+    FieldRow(
+        "errorBackoffSeconds", fractional_seconds, "The delay after a provider error, which doubles with each error."
+    ),
+    FieldRow("errorTotalSeconds", fractional_seconds, "Retries stop after this many seconds of provider errors."),
+    FieldRow("comparison", _comparison, "Measures the new and the active revision, and compares the results."),
+    FieldRow("sequentialTest", _sequential_test, "Judges the numbers of errors and requests, instead of a threshold."),
     model=Metric,
 )
 NO_DATA_RULES = Table(*(row for row in SETTINGS.rows if row.name in METRIC_DEFAULTS), model=Metric)
@@ -215,7 +217,7 @@ def _default_settings(at: Field) -> MetricSettings:
     return MetricSettings(at, values)
 
 
-metric_settings = map_of(ValueType(lambda at: MetricSettings(at, SETTINGS(at)), SETTINGS.schema))
+metric_settings = map_of(FieldType(lambda at: MetricSettings(at, SETTINGS(at)), SETTINGS.schema))
 default_metric_settings = map_of(_default_settings)
 
 

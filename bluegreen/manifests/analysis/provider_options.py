@@ -7,7 +7,7 @@ from typing import Final
 from bluegreen.manifests.analysis.provider import PLUGIN_PREFIX
 from bluegreen.manifests.schema.pod import job
 from bluegreen.manifests.schema.readers import text
-from bluegreen.manifests.schema.table import OBJECT, Row, Table, described, object_schema, options_schema
+from bluegreen.manifests.schema.table import OBJECT, FieldRow, Table, described, object_schema, options_schema
 
 _HTTP: Final = {
     "headers": "Request headers, as a list of {key, value}.",
@@ -120,7 +120,7 @@ PROVIDER_TYPES: Final = {
         },
     ),
     "function": Table(
-        Row("name", text, "The name under which the program registered the function."),
+        FieldRow("name", text, "The name under which the program registered the function."),
         description="Calls a Python function of the program that imports bluegreen. "
         "The function receives all other fields.",
         others=True,

@@ -13,7 +13,7 @@ from bluegreen.manifests.analysis.metric_rules import RETENTION, MetricRule, dry
 from bluegreen.manifests.schema.fields import TOGETHER, Field, Unreadable, meant_object
 from bluegreen.manifests.schema.object_meta import added_metadata, name_and_namespace
 from bluegreen.manifests.schema.readers import boolean, name, seconds
-from bluegreen.manifests.schema.table import BOOLEAN, Row, Table, list_of, reads
+from bluegreen.manifests.schema.table import BOOLEAN, FieldRow, Table, list_of, reads
 from bluegreen.manifests.syntax.problems import dotted, shortened
 
 TEMPLATES_MAX = 100
@@ -63,14 +63,14 @@ class DeclaredTemplate:
 
 
 _REFERENCE = Table(
-    Row(
+    FieldRow(
         "templateName",
         name,
         "The name of the template.",
         required=("a template name is required", "write templateName: NAME"),
         attribute="name",
     ),
-    Row("clusterScope", boolean, "If true, the template is a ClusterAnalysisTemplate.", attribute="cluster"),
+    FieldRow("clusterScope", boolean, "If true, the template is a ClusterAnalysisTemplate.", attribute="cluster"),
     model=TemplateRef,
 )
 
@@ -94,10 +94,10 @@ def _reject_terminate(at: Field) -> None:
 
 
 _MEASUREMENTS = (
-    Row("args", args, "Arguments, which metrics use as {{args.NAME}}."),
-    Row("metrics", list_of(known_fields), "The metrics to measure."),
-    Row("dryRun", dry_runs, "Metrics that are measured but do not affect the verdict."),
-    Row(
+    FieldRow("args", args, "Arguments, which metrics use as {{args.NAME}}."),
+    FieldRow("metrics", list_of(known_fields), "The metrics to measure."),
+    FieldRow("dryRun", dry_runs, "Metrics that are measured but do not affect the verdict."),
+    FieldRow(
         "measurementRetention",
         retentions,
         "How many measurements to keep for each metric.",
@@ -107,23 +107,25 @@ _MEASUREMENTS = (
 )
 TEMPLATE = Table(
     *_MEASUREMENTS,
-    Row("templates", list_of(_reference), "The templates whose metrics are included."),
+    FieldRow("templates", list_of(_reference), "The templates whose metrics are included."),
     description="Metrics that decide whether a revision is good.",
 )
 _TTL = Table(
-    Row("secondsAfterCompletion", seconds, "Seconds to keep a finished run, unless one of the other fields applies."),
-    Row("secondsAfterSuccess", seconds, "Seconds to keep a successful run."),
-    Row("secondsAfterFailure", seconds, "Seconds to keep a failed run."),
+    FieldRow(
+        "secondsAfterCompletion", seconds, "Seconds to keep a finished run, unless one of the other fields applies."
+    ),
+    FieldRow("secondsAfterSuccess", seconds, "Seconds to keep a successful run."),
+    FieldRow("secondsAfterFailure", seconds, "Seconds to keep a failed run."),
 )
 RUN = Table(
     *_MEASUREMENTS,
-    Row("terminate", _reject_terminate, "If true, the controller stops the run."),
-    Row("ttlStrategy", _TTL, "When the controller deletes the finished run."),
+    FieldRow("terminate", _reject_terminate, "If true, the controller stops the run."),
+    FieldRow("ttlStrategy", _TTL, "When the controller deletes the finished run."),
     description="One run of an analysis.",
 )
 _IN_ROLLOUT = Table(
     *TEMPLATE.rows,
-    Row("analysisRunMetadata", added_metadata, "Metadata for the AnalysisRuns that the controller creates."),
+    FieldRow("analysisRunMetadata", added_metadata, "Metadata for the AnalysisRuns that the controller creates."),
 )
 _MISPLACED_FIELDS: Mapping[str, str] = {
     **dict.fromkeys(METRIC.readers, "an item of metrics"),

@@ -8,7 +8,7 @@ from bluegreen.core.spec import ApprovalRule, OnDeadline
 from bluegreen.core.spec.restriction_check import APPROVAL_DEADLINE_ACTIONS, approval_problems
 from bluegreen.manifests.schema.fields import Field
 from bluegreen.manifests.schema.readers import integer, seconds, text
-from bluegreen.manifests.schema.table import Row, enum_schema, instance_of, list_of, reads
+from bluegreen.manifests.schema.table import FieldRow, enum_schema, instance_of, list_of, reads
 
 
 @reads(enum_schema(APPROVAL_DEADLINE_ACTIONS))
@@ -20,15 +20,15 @@ def _on_deadline(at: Field) -> OnDeadline:
 
 _rule = instance_of(
     ApprovalRule,
-    Row(
+    FieldRow(
         "gate",
         text,
         "The name for bluegreen approve and for RBAC. window sets who may override a closed window.",
         required=("an approval needs the name of its gate", "for example, write gate: business"),
     ),
-    Row("minApprovals", integer, "The number of different users who must approve."),
-    Row("deadlineSeconds", seconds, "The time limit for the approvals.", default="no limit"),
-    Row("onDeadline", _on_deadline, "The action when the time limit expires."),
+    FieldRow("minApprovals", integer, "The number of different users who must approve."),
+    FieldRow("deadlineSeconds", seconds, "The time limit for the approvals.", default="no limit"),
+    FieldRow("onDeadline", _on_deadline, "The action when the time limit expires."),
     description="A gate that waits for RolloutApproval objects.",
 )
 approvals = list_of(_rule, indexed=True)

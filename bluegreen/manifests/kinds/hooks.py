@@ -16,7 +16,7 @@ from bluegreen.manifests.analysis.args import secret_key_ref
 from bluegreen.manifests.schema.fields import Field, Unreadable, items
 from bluegreen.manifests.schema.pod import job
 from bluegreen.manifests.schema.readers import anything, boolean, choice, header_name, http_url, seconds, text, texts
-from bluegreen.manifests.schema.table import STRING, Row, Table, ValueType, list_of, reads, reads_table
+from bluegreen.manifests.schema.table import STRING, FieldRow, FieldType, Table, list_of, reads, reads_table
 from bluegreen.manifests.syntax.problems import shortened
 
 HOOKS_MAX = 100
@@ -43,7 +43,7 @@ def _value(at: Field) -> str:
 
 
 @reads_table(
-    Row(
+    FieldRow(
         "secretKeyRef",
         secret_key_ref,
         required=("a reference to a Secret is required", "write secretKeyRef: {name: NAME, key: KEY}"),
@@ -55,15 +55,15 @@ def secret_source(at: Field, table: Table) -> SecretKeyRef:
     return ref
 
 
-def _named_values(name: ValueType[str], noun: str) -> ValueType[dict[str, str | SecretKeyRef]]:
+def _named_values(name: FieldType[str], noun: str) -> FieldType[dict[str, str | SecretKeyRef]]:
     """Return the type of a list of variables or HTTP headers. Each has a literal value or a Secret reference.
 
     Header names are case-insensitive.
     """
     table = Table(
-        Row("name", name, f"The name of the {noun}.", required=True),
-        Row("value", _value, "A literal value. Set either value or valueFrom."),
-        Row("valueFrom", secret_source, "A value from a Secret."),
+        FieldRow("name", name, f"The name of the {noun}.", required=True),
+        FieldRow("value", _value, "A literal value. Set either value or valueFrom."),
+        FieldRow("valueFrom", secret_source, "A value from a Secret."),
     )
 
     @reads(list_of(table).schema)
@@ -90,7 +90,7 @@ def _named_values(name: ValueType[str], noun: str) -> ValueType[dict[str, str | 
 
 web_url = http_url("https://HOST/PATH")
 variables = _named_values(_variable_name, "variable")
-HEADERS = Row("headers", _named_values(header_name, "header"), "Extra request headers.")
+HEADERS = FieldRow("headers", _named_values(header_name, "header"), "Extra request headers.")
 
 
 @reads(STRING)
@@ -105,31 +105,33 @@ def _url(at: Field) -> str:
 
 
 _WEBHOOK = Table(
-    Row(
+    FieldRow(
         "url",
         _url,
         "The HTTP or HTTPS URL to call. Must not contain credentials.",
         required=("a webhook needs a URL", "write url: https://HOST/PATH"),
     ),
     HEADERS,
-    Row("body", anything, "Extra fields for the JSON body of the request. A string can contain $(BLUEGREEN_IMAGE)."),
+    FieldRow(
+        "body", anything, "Extra fields for the JSON body of the request. A string can contain $(BLUEGREEN_IMAGE)."
+    ),
 )
 
 
 @reads_table(
-    Row("name", text, "The name of the hook. Must be unique in this list.", required=True),
-    Row(
+    FieldRow("name", text, "The name of the hook. Must be unique in this list.", required=True),
+    FieldRow(
         "command",
         texts,
         "A program and its arguments. $(BLUEGREEN_IMAGE) is the new revision's image. Local backend only.",
     ),
-    Row("webhook", _WEBHOOK, "An HTTP request."),
-    Row("job", job, "A Kubernetes Job. A container without an image runs the new revision's. Kubernetes only."),
-    Row("env", variables, "Environment variables for the command. A value can contain $(BLUEGREEN_IMAGE)."),
-    Row("inheritEnv", boolean, "Whether the command also gets the variables of the revision's container."),
-    Row("deadlineSeconds", seconds, "The time limit for the hook, including retries."),
-    Row("onDeadline", choice(OnDeadline), "The action when the time limit expires."),
-    Row(
+    FieldRow("webhook", _WEBHOOK, "An HTTP request."),
+    FieldRow("job", job, "A Kubernetes Job. A container without an image runs the new revision's. Kubernetes only."),
+    FieldRow("env", variables, "Environment variables for the command. A value can contain $(BLUEGREEN_IMAGE)."),
+    FieldRow("inheritEnv", boolean, "Whether the command also gets the variables of the revision's container."),
+    FieldRow("deadlineSeconds", seconds, "The time limit for the hook, including retries."),
+    FieldRow("onDeadline", choice(OnDeadline), "The action when the time limit expires."),
+    FieldRow(
         "onFailure",
         choice(OnHookFailure),
         "The action when the hook fails.",
@@ -168,11 +170,13 @@ _hook_list = list_of(
 
 
 @reads_table(
-    Row("beforePreview", _hook_list, "Hooks that run before the new revision is scaled up, such as a migration."),
-    Row("beforePromotion", _hook_list, "Hooks that run after all other gates have passed, before traffic moves."),
-    Row("afterPromotion", _hook_list, "Hooks that run after live traffic has moved."),
-    Row("onAbort", _hook_list, "Hooks that run after an attempt has failed. The rollback does not wait for them."),
-    Row("afterRetirement", _hook_list, "Hooks that run once no older revision is left, such as dropping a column."),
+    FieldRow("beforePreview", _hook_list, "Hooks that run before the new revision is scaled up, such as a migration."),
+    FieldRow("beforePromotion", _hook_list, "Hooks that run after all other gates have passed, before traffic moves."),
+    FieldRow("afterPromotion", _hook_list, "Hooks that run after live traffic has moved."),
+    FieldRow("onAbort", _hook_list, "Hooks that run after an attempt has failed. The rollback does not wait for them."),
+    FieldRow(
+        "afterRetirement", _hook_list, "Hooks that run once no older revision is left, such as dropping a column."
+    ),
 )
 def hooks(at: Field, table: Table) -> tuple[Hook, ...]:
     """Read the `hooks` field of a RolloutPolicy, and return the hooks in the order in which a release runs them."""

@@ -10,7 +10,7 @@ from bluegreen.core.spec.notify import EVENTS, FORMATS
 from bluegreen.manifests.kinds.hooks import HEADERS, secret_source, variables, web_url
 from bluegreen.manifests.schema.fields import Field, Unreadable
 from bluegreen.manifests.schema.readers import choice, texts
-from bluegreen.manifests.schema.table import Row, Table, list_of, reads_table
+from bluegreen.manifests.schema.table import FieldRow, Table, list_of, reads_table
 from bluegreen.manifests.syntax.masking import CHAT_WEBHOOK
 
 _SECRET_HEADER: Final = re.compile(r"(?i).*(authorization|cookie|token|secret|password|api-?key)")
@@ -20,19 +20,21 @@ _USE_SECRET: Final = "put it in a Secret, and write {field}: {{secretKeyRef: {{n
 
 
 _WEBHOOK = Table(
-    Row("url", web_url, "The HTTP or HTTPS URL to post to. Must not contain credentials. Set either url or urlFrom."),
-    Row("urlFrom", secret_source, "The URL from a Secret."),
+    FieldRow(
+        "url", web_url, "The HTTP or HTTPS URL to post to. Must not contain credentials. Set either url or urlFrom."
+    ),
+    FieldRow("urlFrom", secret_source, "The URL from a Secret."),
     HEADERS,
-    Row("format", choice(FORMATS), "The body: text for a chat service, or event for the event's fields."),
+    FieldRow("format", choice(FORMATS), "The body: text for a chat service, or event for the event's fields."),
     model=NotifyRule,
 )
 
 
 @reads_table(
-    Row("webhook", _WEBHOOK, "An HTTP POST request."),
-    Row("command", texts, "A program that gets the text on its standard input. Not in the controller."),
-    Row("env", variables, "Environment variables for the command."),
-    Row("events", list_of(choice(EVENTS)), "The events to send.", default="all"),
+    FieldRow("webhook", _WEBHOOK, "An HTTP POST request."),
+    FieldRow("command", texts, "A program that gets the text on its standard input. Not in the controller."),
+    FieldRow("env", variables, "Environment variables for the command."),
+    FieldRow("events", list_of(choice(EVENTS)), "The events to send.", default="all"),
     model=NotifyRule,
     description="A receiver of notifications. Set exactly one of webhook and command.",
 )

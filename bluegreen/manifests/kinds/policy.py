@@ -37,9 +37,9 @@ from bluegreen.manifests.schema.readers import (
 from bluegreen.manifests.schema.table import (
     OBJECT,
     STRING,
-    Row,
+    FieldRow,
+    FieldType,
     Table,
-    ValueType,
     described,
     instance_of,
     list_of,
@@ -87,22 +87,22 @@ class DeclaredPolicy:
 _probe_url = http_url("http://127.0.0.1:8080/healthz")
 _probe = instance_of(
     ProbeSpec,
-    Row(
+    FieldRow(
         "url",
         _probe_url,
         "A URL that reaches the active revision through this router.",
         required=("a probe needs a URL", "write url: http://HOST:PORT/PATH"),
     ),
-    Row("header", header_name, "The response header that holds the ID of the revision."),
-    Row("previewUrl", _probe_url, "A URL that reaches the preview.", default="the same as url"),
-    Row("previewHeaders", headers, "Request headers that select the preview."),
+    FieldRow("header", header_name, "The response header that holds the ID of the revision."),
+    FieldRow("previewUrl", _probe_url, "A URL that reaches the preview.", default="the same as url"),
+    FieldRow("previewHeaders", headers, "Request headers that select the preview."),
 )
 
 
 @reads_table(
-    Row("name", text, "The name that messages use for the router.", default="the router type"),
-    Row("probe", _probe, "An HTTP check that confirms each traffic switch."),
-    *(Row(kind, ValueType(mapping, options)) for kind, options in ROUTER_TYPES.items()),
+    FieldRow("name", text, "The name that messages use for the router.", default="the router type"),
+    FieldRow("probe", _probe, "An HTTP check that confirms each traffic switch."),
+    *(FieldRow(kind, FieldType(mapping, options)) for kind, options in ROUTER_TYPES.items()),
     description="A router. Set exactly one router type, which may come from a plugin.",
     others=described(nullable(OBJECT), "The options of a router from a plugin."),
 )
@@ -128,7 +128,7 @@ _routers = list_of(_router, indexed=True, limit=(ROUTERS_MAX, "routers", _FEWER_
 
 
 @reads_table(
-    Row("name", text, "The name for messages and for bluegreen approve.", default="the name of the plugin"),
+    FieldRow("name", text, "The name for messages and for bluegreen approve.", default="the name of the plugin"),
     description="A gate. Set exactly one key that names a plugin.",
     others=described(nullable(OBJECT), "The options of the gate plugin."),
 )
@@ -191,19 +191,21 @@ def _hosts(at: Field) -> dict[str, str]:
 
 _local = instance_of(
     LocalSpec,
-    Row("command", texts, "The command that starts a replica, if the container has no command."),
-    Row("listen", _addresses, "The host:port on which each Service listens, by Service name."),
-    Row("hosts", _hosts, "A replacement host:port for the host:port of a metric provider."),
-    Row("trustedProxies", list_of(_network), "Addresses or CIDR ranges of proxies whose X-Forwarded headers are kept."),
+    FieldRow("command", texts, "The command that starts a replica, if the container has no command."),
+    FieldRow("listen", _addresses, "The host:port on which each Service listens, by Service name."),
+    FieldRow("hosts", _hosts, "A replacement host:port for the host:port of a metric provider."),
+    FieldRow(
+        "trustedProxies", list_of(_network), "Addresses or CIDR ranges of proxies whose X-Forwarded headers are kept."
+    ),
 )
 _DRAIN = Table(
-    Row(
+    FieldRow(
         "minSeconds",
         fractional_seconds,
         "The minimum time for which a revision keeps running after it loses traffic.",
         attribute="drain_min_seconds",
     ),
-    Row(
+    FieldRow(
         "maxSeconds",
         fractional_seconds,
         "The maximum time to wait for open connections to close.",
@@ -213,25 +215,25 @@ _DRAIN = Table(
     model=RolloutPolicy,
 )
 POLICY = Table(
-    Row("routers", _routers, "The routers that a promotion switches, in order.", default="one service router"),
-    Row("layerDeadlineSeconds", seconds, "Seconds that each router may take to switch before an abort."),
-    Row("settleSeconds", fractional_seconds, "Seconds for a switch to reach clients."),
-    Row("drain", _DRAIN, "How long a revision keeps running after it loses live traffic."),
-    Row(
+    FieldRow("routers", _routers, "The routers that a promotion switches, in order.", default="one service router"),
+    FieldRow("layerDeadlineSeconds", seconds, "Seconds that each router may take to switch before an abort."),
+    FieldRow("settleSeconds", fractional_seconds, "Seconds for a switch to reach clients."),
+    FieldRow("drain", _DRAIN, "How long a revision keeps running after it loses live traffic."),
+    FieldRow(
         "onFailure",
         choice(OnFailure),
         "The action if a release fails after traffic has moved. rollback returns traffic to the previous revision. "
         "freeze leaves traffic where it is.",
     ),
-    Row("local", _local, "Settings for the local backend, which runs replicas as processes."),
-    Row("gates", _gates, "Gates from plugins."),
-    Row("approvals", approvals, "Approvals that a promotion needs, added to those of defaults. Controller only."),
-    Row("after", dependencies, "Rollouts that must be released before this one."),
-    Row("closePreview", boolean, "Whether the preview route reaches no revision between releases."),
-    Row("notify", notify, "Webhooks or commands that are notified of events. A release never waits for them."),
-    Row("windows", policy_windows, WINDOWS_DESCRIPTION),
-    Row("hooks", hooks, "Commands, webhooks or Jobs that run during a release."),
-    Row(
+    FieldRow("local", _local, "Settings for the local backend, which runs replicas as processes."),
+    FieldRow("gates", _gates, "Gates from plugins."),
+    FieldRow("approvals", approvals, "Approvals that a promotion needs, added to those of defaults. Controller only."),
+    FieldRow("after", dependencies, "Rollouts that must be released before this one."),
+    FieldRow("closePreview", boolean, "Whether the preview route reaches no revision between releases."),
+    FieldRow("notify", notify, "Webhooks or commands that are notified of events. A release never waits for them."),
+    FieldRow("windows", policy_windows, WINDOWS_DESCRIPTION),
+    FieldRow("hooks", hooks, "Commands, webhooks or Jobs that run during a release."),
+    FieldRow(
         "metrics",
         metric_settings,
         'Extra settings for metrics. Each key is TEMPLATE/METRIC, METRIC, or "*" for all metrics.',
@@ -249,7 +251,7 @@ _NOT_IN_DEFAULT: Mapping[str, str] = {
     "windows": "a ReleaseCalendar, which applies to many rollouts, not in a default policy",
 }
 _ROLLOUT_REF = Table(
-    Row(
+    FieldRow(
         "name",
         name,
         "The name of a Rollout in the policy's namespace.",
@@ -257,8 +259,8 @@ _ROLLOUT_REF = Table(
     )
 )
 _FOR = Table(
-    Row("rolloutRef", _ROLLOUT_REF, "The Rollout that the policy applies to."),
-    Row(
+    FieldRow("rolloutRef", _ROLLOUT_REF, "The Rollout that the policy applies to."),
+    FieldRow(
         "defaultFor",
         choice(DefaultFor),
         "Makes the policy a default for all rollouts in this scope. A default policy can set only settleSeconds, "

@@ -30,9 +30,9 @@ from bluegreen.manifests.schema.readers import (
 )
 from bluegreen.manifests.schema.table import (
     INTEGER_OR_STRING,
-    Row,
+    FieldRow,
+    FieldType,
     Table,
-    ValueType,
     enum_schema,
     reads,
     reads_table,
@@ -85,10 +85,12 @@ _INCOMPLETE_REF = "workloadRef needs a kind and a name"
 
 
 @reads_table(
-    Row("apiVersion", text, "The API version of the workload, such as apps/v1."),
-    Row("kind", _workload_kind, "The kind of the workload.", required=(_INCOMPLETE_REF, "write kind: Deployment")),
-    Row("name", name, "The name of the workload.", required=(_INCOMPLETE_REF, "set `name` to the Deployment's name")),
-    Row("scaleDown", choice(ScaleDown), "When to scale down the Deployment's own pods."),
+    FieldRow("apiVersion", text, "The API version of the workload, such as apps/v1."),
+    FieldRow("kind", _workload_kind, "The kind of the workload.", required=(_INCOMPLETE_REF, "write kind: Deployment")),
+    FieldRow(
+        "name", name, "The name of the workload.", required=(_INCOMPLETE_REF, "set `name` to the Deployment's name")
+    ),
+    FieldRow("scaleDown", choice(ScaleDown), "When to scale down the Deployment's own pods."),
     model=WorkloadRef,
 )
 def _workload_ref(at: Field, table: Table) -> WorkloadRef:
@@ -97,7 +99,7 @@ def _workload_ref(at: Field, table: Table) -> WorkloadRef:
     return WorkloadRef(**table.attributes(values))
 
 
-@reads_table(Row("weight", integer, "The weight of the preference, from 1 to 100.", required=True))
+@reads_table(FieldRow("weight", integer, "The weight of the preference, from 1 to 100.", required=True))
 def _weighted(at: Field, table: Table) -> dict[str, JSON]:
     if not 1 <= table(at).get("weight", 0) <= 100:
         at.child("weight").error("a weight between 1 and 100 is required")
@@ -109,8 +111,8 @@ _PREFERRED = "preferredDuringSchedulingIgnoredDuringExecution"
 
 
 @reads_table(
-    Row(_REQUIRED, any_mapping, "New pods must not share a node with the stable revision. Write {}."),
-    Row(_PREFERRED, _weighted, "The scheduler prefers nodes without pods of the stable revision."),
+    FieldRow(_REQUIRED, any_mapping, "New pods must not share a node with the stable revision. Write {}."),
+    FieldRow(_PREFERRED, _weighted, "The scheduler prefers nodes without pods of the stable revision."),
 )
 def _anti_affinity(at: Field, table: Table) -> dict[str, JSON]:
     values = table(at)
@@ -121,37 +123,41 @@ def _anti_affinity(at: Field, table: Table) -> dict[str, JSON]:
 
 
 BLUE_GREEN = Table(
-    Row("activeService", host_name, "The name of the Service that carries live traffic.", required=True),
-    Row(
+    FieldRow("activeService", host_name, "The name of the Service that carries live traffic.", required=True),
+    FieldRow(
         "previewService",
         or_empty(host_name),
         "The name of a Service that routes to the new revision before its promotion.",
     ),
-    Row("previewReplicaCount", integer, "The replicas of the new revision until its gates pass.", default="replicas"),
-    Row("autoPromotionEnabled", boolean, "If false, each release waits until an operator promotes it."),
-    Row("autoPromotionSeconds", seconds, "Seconds between passing the checks and the automatic promotion."),
-    Row("scaleDownDelaySeconds", seconds, "Seconds to keep the previous revision running for a fast rollback."),
-    Row(
+    FieldRow(
+        "previewReplicaCount", integer, "The replicas of the new revision until its gates pass.", default="replicas"
+    ),
+    FieldRow("autoPromotionEnabled", boolean, "If false, each release waits until an operator promotes it."),
+    FieldRow("autoPromotionSeconds", seconds, "Seconds between passing the checks and the automatic promotion."),
+    FieldRow("scaleDownDelaySeconds", seconds, "Seconds to keep the previous revision running for a fast rollback."),
+    FieldRow(
         "scaleDownDelayRevisionLimit",
         integer,
         "The maximum number of old revisions that keep running.",
         default="no limit",
     ),
-    Row("abortScaleDownDelaySeconds", seconds, "Seconds to keep an aborted revision running; 0 is for ever."),
-    Row("antiAffinity", _anti_affinity, "Keeps revisions on different nodes. Set exactly one field."),
-    Row(
+    FieldRow("abortScaleDownDelaySeconds", seconds, "Seconds to keep an aborted revision running; 0 is for ever."),
+    FieldRow("antiAffinity", _anti_affinity, "Keeps revisions on different nodes. Set exactly one field."),
+    FieldRow(
         "activeMetadata",
         added_metadata,
         "Metadata that pods have only while their revision is active. Kubernetes only.",
     ),
-    Row("previewMetadata", added_metadata, "Metadata that pods have only while they are the preview. Kubernetes only."),
-    Row(
+    FieldRow(
+        "previewMetadata", added_metadata, "Metadata that pods have only while they are the preview. Kubernetes only."
+    ),
+    FieldRow(
         "maxUnavailable",
-        ValueType(anything, INTEGER_OR_STRING),
+        FieldType(anything, INTEGER_OR_STRING),
         "The number or percentage of pods that may be unavailable during a restart.",
     ),
-    Row(PRE_ANALYSIS, rollout_analysis, "An analysis that must pass before live traffic moves."),
-    Row(POST_ANALYSIS, rollout_analysis, "An analysis that runs after live traffic has moved."),
+    FieldRow(PRE_ANALYSIS, rollout_analysis, "An analysis that must pass before live traffic moves."),
+    FieldRow(POST_ANALYSIS, rollout_analysis, "An analysis that runs after live traffic has moved."),
     model=BlueGreen,
 )
 
@@ -173,13 +179,13 @@ def _canary(at: Field) -> None:
 
 
 @reads_table(
-    Row(
+    FieldRow(
         "blueGreen",
         _blue_green,
         "Starts the new revision beside the old one, then moves all traffic at once.",
         required=True,
     ),
-    Row("canary", _canary, "Not supported by bluegreen. Use blueGreen."),
+    FieldRow("canary", _canary, "Not supported by bluegreen. Use blueGreen."),
 )
 def _strategy(at: Field, table: Table) -> dict[str, Any]:
     if at.value is None:
@@ -191,7 +197,7 @@ def _strategy(at: Field, table: Table) -> dict[str, Any]:
 
 
 _ROLLBACK_WINDOW = Table(
-    Row(
+    FieldRow(
         "revisions",
         integer,
         "The maximum age of the rollback's target, in revisions.",
@@ -200,42 +206,42 @@ _ROLLBACK_WINDOW = Table(
     model=Rollout,
 )
 _HISTORY_LIMITS = Table(
-    Row("successfulRunHistoryLimit", integer, "The number of successful analysis runs to keep."),
-    Row("unsuccessfulRunHistoryLimit", integer, "The number of unsuccessful analysis runs to keep."),
+    FieldRow("successfulRunHistoryLimit", integer, "The number of successful analysis runs to keep."),
+    FieldRow("unsuccessfulRunHistoryLimit", integer, "The number of unsuccessful analysis runs to keep."),
     model=Rollout,
 )
 ARGO_SPEC = Table(
-    Row("replicas", integer, "The desired number of replicas."),
-    Row(
+    FieldRow("replicas", integer, "The desired number of replicas."),
+    FieldRow(
         "selector",
-        ValueType(anything, reference("LabelSelector")),
+        FieldType(anything, reference("LabelSelector")),
         "Must match the labels of the pod template. Optional with workloadRef.",
     ),
-    Row("template", pod, "The pod template. Changing it starts a release."),
-    Row(
+    FieldRow("template", pod, "The pod template. Changing it starts a release."),
+    FieldRow(
         "workloadRef",
         _workload_ref,
         "An existing workload that provides the pod template, instead of template. Also set replicas.",
     ),
-    Row("minReadySeconds", seconds, "Seconds for which a replica must be ready to count as available."),
-    Row("strategy", _strategy, "How a new revision replaces the old one.", required=True),
-    Row("revisionHistoryLimit", integer, "The number of scaled-down revisions to keep for undo."),
-    Row("paused", boolean, "If true, no promotion starts. Scaling and aborts still work."),
-    Row(
+    FieldRow("minReadySeconds", seconds, "Seconds for which a replica must be ready to count as available."),
+    FieldRow("strategy", _strategy, "How a new revision replaces the old one.", required=True),
+    FieldRow("revisionHistoryLimit", integer, "The number of scaled-down revisions to keep for undo."),
+    FieldRow("paused", boolean, "If true, no promotion starts. Scaling and aborts still work."),
+    FieldRow(
         "restartAt",
         timestamp,
         "The controller replaces pods that are older than this time, such as 2030-01-31T09:30:00Z.",
     ),
-    Row("progressDeadlineSeconds", seconds, "Seconds without progress after which the rollout is Degraded."),
-    Row("progressDeadlineAbort", boolean, "If true, an expired progress deadline aborts the release."),
-    Row("rollbackWindow", _ROLLBACK_WINDOW, "Lets a rollback to a recent stable revision skip the gates."),
-    Row("analysis", _HISTORY_LIMITS, "How many analysis runs of earlier attempts are kept."),
+    FieldRow("progressDeadlineSeconds", seconds, "Seconds without progress after which the rollout is Degraded."),
+    FieldRow("progressDeadlineAbort", boolean, "If true, an expired progress deadline aborts the release."),
+    FieldRow("rollbackWindow", _ROLLBACK_WINDOW, "Lets a rollback to a recent stable revision skip the gates."),
+    FieldRow("analysis", _HISTORY_LIMITS, "How many analysis runs of earlier attempts are kept."),
     model=Rollout,
     description="An application and its blue-green strategy.",
 )
 OWN_SPEC = Table(
     *ARGO_SPEC.rows,
-    Row("policy", inline_policy, "The fields of a RolloutPolicy, without rolloutRef and defaultFor."),
+    FieldRow("policy", inline_policy, "The fields of a RolloutPolicy, without rolloutRef and defaultFor."),
     model=Rollout,
     description=ARGO_SPEC.schema["description"],
 )

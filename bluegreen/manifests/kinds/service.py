@@ -15,7 +15,7 @@ from bluegreen.manifests.schema.fields import Field, Unreadable
 from bluegreen.manifests.schema.object_meta import HASH_LABEL, name_and_namespace
 from bluegreen.manifests.schema.pod import PodTemplate
 from bluegreen.manifests.schema.readers import anything, host_name, port_number, port_or_name, string_map, text
-from bluegreen.manifests.schema.table import Row, Table, ValueType, enum_schema, list_of, reads, reads_table
+from bluegreen.manifests.schema.table import FieldRow, FieldType, Table, enum_schema, list_of, reads, reads_table
 
 _PROTOCOLS = ("TCP", "UDP", "SCTP")
 _PASSED_ON = (
@@ -43,12 +43,12 @@ def _protocol(at: Field) -> str:
 
 
 @reads_table(
-    Row("port", port_number, "The port on which the Service listens.", required=True),
-    Row("targetPort", port_or_name, "The number or name of the container port.", default="the same as port"),
-    Row("name", text, "The name of this port."),
-    Row("protocol", _protocol, "The IP protocol."),
-    Row("appProtocol", ValueType(lambda at: str(at.value or ""), {}), "The application protocol, such as http."),
-    Row("nodePort", anything, "The port on each node, for the types NodePort and LoadBalancer."),
+    FieldRow("port", port_number, "The port on which the Service listens.", required=True),
+    FieldRow("targetPort", port_or_name, "The number or name of the container port.", default="the same as port"),
+    FieldRow("name", text, "The name of this port."),
+    FieldRow("protocol", _protocol, "The IP protocol."),
+    FieldRow("appProtocol", FieldType(lambda at: str(at.value or ""), {}), "The application protocol, such as http."),
+    FieldRow("nodePort", anything, "The port on each node, for the types NodePort and LoadBalancer."),
     model=ServicePort,
 )
 def _port(at: Field, table: Table) -> ServicePort:
@@ -61,9 +61,9 @@ def _port(at: Field, table: Table) -> ServicePort:
 
 
 SERVICE = Table(
-    Row("selector", string_map, "Labels that must match the rollout's pod template."),
-    Row("ports", list_of(_port), "The ports of the Service."),
-    *(Row(key, anything, "See the Kubernetes reference for ServiceSpec.") for key in _PASSED_ON.split()),
+    FieldRow("selector", string_map, "Labels that must match the rollout's pod template."),
+    FieldRow("ports", list_of(_port), "The ports of the Service."),
+    *(FieldRow(key, anything, "See the Kubernetes reference for ServiceSpec.") for key in _PASSED_ON.split()),
     description="The address for a rollout's live traffic or for its preview.",
 )
 

@@ -19,7 +19,7 @@ from bluegreen.errors import SpecError, nearest
 from bluegreen.manifests.schema.fields import Field, Unreadable, items
 from bluegreen.manifests.schema.object_meta import name_and_namespace
 from bluegreen.manifests.schema.readers import any_text, anything, choice, string_map, text
-from bluegreen.manifests.schema.table import STRING, Row, Table, ValueType, list_of, reads, reads_table
+from bluegreen.manifests.schema.table import STRING, FieldRow, FieldType, Table, list_of, reads, reads_table
 
 NAME_LABEL: Final = "kubernetes.io/metadata.name"
 """The label that Kubernetes gives every namespace. Its value is the namespace's name."""
@@ -139,29 +139,29 @@ def _time(at: Field, zone: str, *, is_end: bool) -> datetime | None:
     return None
 
 
-_local_time = ValueType(anything, STRING)
+_local_time = FieldType(anything, STRING)
 """A time that `_window` parses, once it knows the time zone."""
 
 
 @reads_table(
-    Row(
+    FieldRow(
         "kind",
         choice(WindowKind),
         "Whether promotions are allowed only in this period, or denied in it. deny wins.",
         required=("a window needs a kind", "write kind: allow or kind: deny"),
     ),
-    Row("schedule", text, "A cron expression with five fields, for the starts of a recurring window."),
-    Row(
+    FieldRow("schedule", text, "A cron expression with five fields, for the starts of a recurring window."),
+    FieldRow(
         "duration",
         _duration,
         "How long a recurring window lasts, such as 30m or 8h.",
         attribute="duration_seconds",
         default="",
     ),
-    Row("from", _local_time, "The first date or time, such as 2030-12-24 or 2030-12-24T18:00.", attribute="start"),
-    Row("to", _local_time, "The end. A date without a time includes that day.", attribute="end", default="no end"),
-    Row("timeZone", _time_zone, "The IANA time zone of schedule, and of from and to without an offset."),
-    Row("description", any_text, "The reason for the window, which a waiting rollout shows."),
+    FieldRow("from", _local_time, "The first date or time, such as 2030-12-24 or 2030-12-24T18:00.", attribute="start"),
+    FieldRow("to", _local_time, "The end. A date without a time includes that day.", attribute="end", default="no end"),
+    FieldRow("timeZone", _time_zone, "The IANA time zone of schedule, and of from and to without an offset."),
+    FieldRow("description", any_text, "The reason for the window, which a waiting rollout shows."),
     model=Window,
     description="A period. Set either schedule and duration, or from and to.",
 )
@@ -203,9 +203,9 @@ def policy_windows(at: Field) -> tuple[Window, ...]:
 
 
 @reads_table(
-    Row("key", text, "The key of a label.", required=("the key of a label is required", "")),
-    Row("operator", choice(LabelOperator), "How the label is compared.", required=("an operator is required", "")),
-    Row("values", list_of(any_text), "The values for In and NotIn."),
+    FieldRow("key", text, "The key of a label.", required=("the key of a label is required", "")),
+    FieldRow("operator", choice(LabelOperator), "How the label is compared.", required=("an operator is required", "")),
+    FieldRow("values", list_of(any_text), "The values for In and NotIn."),
 )
 def _requirement(at: Field, table: Table) -> LabelRequirement:
     term = LabelRequirement(**table(at))
@@ -216,8 +216,8 @@ def _requirement(at: Field, table: Table) -> LabelRequirement:
 
 
 @reads_table(
-    Row("matchLabels", string_map, "Labels that the namespace must have."),
-    Row("matchExpressions", list_of(_requirement), "Conditions that the namespace's labels must meet."),
+    FieldRow("matchLabels", string_map, "Labels that the namespace must have."),
+    FieldRow("matchExpressions", list_of(_requirement), "Conditions that the namespace's labels must meet."),
 )
 def _selector(at: Field, table: Table) -> tuple[LabelRequirement, ...]:
     values = table(at)
@@ -226,13 +226,13 @@ def _selector(at: Field, table: Table) -> tuple[LabelRequirement, ...]:
 
 
 CALENDAR = Table(
-    Row(
+    FieldRow(
         "windows",
         windows,
         WINDOWS_DESCRIPTION,
         required=("a calendar needs windows", "write windows: [{kind: deny, from: DATE, to: DATE}]"),
     ),
-    Row("namespaceSelector", _selector, "The namespaces that the calendar applies to.", default="all"),
+    FieldRow("namespaceSelector", _selector, "The namespaces that the calendar applies to.", default="all"),
     description="Release windows for all rollouts of a cluster or a machine.",
 )
 

@@ -8,7 +8,7 @@ from contextlib import suppress
 from bluegreen.core.spec import PodMetadata
 from bluegreen.manifests.schema.fields import Field, Reader, Unreadable, fields
 from bluegreen.manifests.schema.readers import anything, host_name, name, string_map, text, texts, unchecked
-from bluegreen.manifests.schema.table import Row, instance_of
+from bluegreen.manifests.schema.table import FieldRow, instance_of
 
 HASH_LABEL = "rollouts-pod-template-hash"
 """The label that the controller adds to distinguish revisions. Manifests do not declare it."""
@@ -22,8 +22,8 @@ METADATA: Mapping[str, Reader] = {
 _TOP = unchecked("apiVersion kind metadata spec status")
 added_metadata = instance_of(
     PodMetadata,
-    Row("labels", string_map, "The labels to add."),
-    Row("annotations", string_map, "The annotations to add."),
+    FieldRow("labels", string_map, "The labels to add."),
+    FieldRow("annotations", string_map, "The annotations to add."),
 )
 
 

@@ -13,7 +13,7 @@ from bluegreen.errors import Problem
 from bluegreen.manifests.schema.fields import Field, Unreadable
 from bluegreen.manifests.schema.pod_rules import rows
 from bluegreen.manifests.schema.pod_types import check_type
-from bluegreen.manifests.schema.table import Row, Table, reads, reads_table, reference
+from bluegreen.manifests.schema.table import FieldRow, Table, reads, reads_table, reference
 from bluegreen.manifests.syntax.nodes import MapNode
 from bluegreen.manifests.syntax.problems import Path, ProblemList
 from bluegreen.manifests.syntax.source import Mark, Source
@@ -83,8 +83,8 @@ def _job_spec(at: Field) -> None:
 
 
 @reads_table(
-    Row("metadata", _job_metadata, "Labels and annotations for the Job. Its name is generated."),
-    Row("spec", _job_spec, "The spec of the Kubernetes Job.", required=True),
+    FieldRow("metadata", _job_metadata, "Labels and annotations for the Job. Its name is generated."),
+    FieldRow("spec", _job_spec, "The spec of the Kubernetes Job.", required=True),
 )
 def job(at: Field, table: Table) -> dict[str, JSON]:
     """Validate a Job in the format of Argo's `job` provider and return it. Raises `Unreadable` if it is malformed."""

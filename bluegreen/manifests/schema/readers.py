@@ -25,7 +25,7 @@ from bluegreen.manifests.schema.table import (
     NUMBER,
     OBJECT,
     STRING,
-    ValueType,
+    FieldType,
     enum_schema,
     list_of,
     reads,
@@ -76,13 +76,13 @@ def any_text(at: Field) -> str:
     at.type_error("a string")
 
 
-def or_empty(string: ValueType[str]) -> ValueType[str]:
+def or_empty(string: FieldType[str]) -> FieldType[str]:
     """Return the type of a string that is either empty or of the type `string`."""
-    return ValueType(lambda at: "" if at.value == "" else string(at), STRING)
+    return FieldType(lambda at: "" if at.value == "" else string(at), STRING)
 
 
 texts = list_of(text)
-any_mapping = ValueType(mapping, OBJECT)
+any_mapping = FieldType(mapping, OBJECT)
 
 
 @reads({**OBJECT, "additionalProperties": STRING})
@@ -138,7 +138,7 @@ def boolean(at: Field) -> bool:
     at.type_error("true or false", f"write {lowered}, without quotes" if lowered in ("true", "false") else "")
 
 
-def choice(values: Iterable[S]) -> ValueType[S]:
+def choice(values: Iterable[S]) -> FieldType[S]:
     """Return the type of a string that is one of `values`, such as the members of a string enum."""
     known = {str(value): value for value in values}
 
@@ -147,7 +147,7 @@ def choice(values: Iterable[S]) -> ValueType[S]:
             at.type_error(" or ".join(known), did_you_mean(str(at.value), known))
         return known[at.value]
 
-    return ValueType(read, enum_schema(known))
+    return FieldType(read, enum_schema(known))
 
 
 @reads(INTEGER)
@@ -243,7 +243,7 @@ def timestamp(at: Field) -> datetime:
     at.type_error("a timestamp with a time zone", "use a value such as 2030-01-31T09:30:00Z")
 
 
-def http_url(example: str) -> ValueType[str]:
+def http_url(example: str) -> FieldType[str]:
     """Return the type of an HTTP or HTTPS URL. The remedy for an invalid one shows `example`."""
 
     def read(at: Field) -> str:
@@ -258,7 +258,7 @@ def http_url(example: str) -> ValueType[str]:
             at.fail("not a valid HTTP or HTTPS URL", f"use a URL such as {example}")
         return value
 
-    return ValueType(read, STRING)
+    return FieldType(read, STRING)
 
 
 @reads(STRING)

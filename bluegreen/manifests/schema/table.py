@@ -1,13 +1,13 @@
 """The tables that declare the fields of a manifest. The reader, the JSON Schema and the CRDs all follow them.
 
-A field is one `Row` of a `Table`, with its name, its type and its description:
+A field is one `FieldRow` of a `Table`, with its name, its type and its description:
 
-    Row("minApprovals", integer, "The number of different users who must approve.")
+    FieldRow("minApprovals", integer, "The number of different users who must approve.")
 
 Its default and its limits belong to its attribute in `core.spec`, because they also apply to a rollout that is built in
 Python. The table adds that default to the description.
 
-A `ValueType` is a reader together with the JSON Schema (draft-07) of the values that it accepts. `readers` has the
+A `FieldType` is a reader together with the JSON Schema (draft-07) of the values that it accepts. `readers` has the
 types of single values. The type of a mapping is made of rows, in one of three ways:
 
     Table(...)           its value is a dictionary
@@ -35,7 +35,7 @@ BOOLEAN: Final[Schema] = {"type": ["boolean"]}
 OBJECT: Final[Schema] = {"type": ["object"]}
 
 
-class ValueType(Generic[T]):
+class FieldType(Generic[T]):
     """The type of a field. Calling it reads a value, and `schema` describes the values that it accepts."""
 
     def __init__(self, read: Callable[[Field], T], schema: Schema) -> None:
@@ -47,13 +47,13 @@ class ValueType(Generic[T]):
         return self._read(at)
 
 
-def reads(schema: Schema) -> Callable[[Callable[[Field], T]], ValueType[T]]:
+def reads(schema: Schema) -> Callable[[Callable[[Field], T]], FieldType[T]]:
     """Return a decorator that makes a reader function the type of the values that `schema` describes."""
-    return lambda read: ValueType(read, schema)
+    return lambda read: FieldType(read, schema)
 
 
 @frozen
-class Row:
+class FieldRow:
     """The declaration of one field.
 
     - `description`: the text for editors and `kubectl explain`. If it is empty, the type's description is used.
@@ -65,21 +65,21 @@ class Row:
     """
 
     name: str
-    type: ValueType[Any]
+    type: FieldType[Any]
     description: str = ""
     required: tuple[str, str] | bool = field(default=False, kw_only=True)
     attribute: str = field(default="", kw_only=True)
     default: str = field(default="{}", kw_only=True)
 
 
-class Table(ValueType[dict[str, Any]]):
+class Table(FieldType[dict[str, Any]]):
     """The type of a mapping with known fields. Its value has the fields that could be read, by their manifest names.
 
     `model` is the attrs class whose attributes have the defaults. `others` is the schema of any other field.
     """
 
     def __init__(
-        self, *rows: Row, model: type | None = None, description: str = "", others: Schema | bool = False
+        self, *rows: FieldRow, model: type | None = None, description: str = "", others: Schema | bool = False
     ) -> None:
         self.rows = rows
         self.readers = {row.name: row.type for row in rows}
@@ -99,23 +99,23 @@ class Table(ValueType[dict[str, Any]]):
         return {self._attributes[name]: value for name, value in values.items()}
 
 
-def instance_of(model: type[T], *rows: Row, description: str = "") -> ValueType[T]:
+def instance_of(model: type[T], *rows: FieldRow, description: str = "") -> FieldType[T]:
     """Return the type of a mapping in which each field is an attribute of `model`. Its value is an instance."""
     table = Table(*rows, model=model, description=description)
-    return ValueType(lambda at: model(**table.attributes(table(at))), table.schema)
+    return FieldType(lambda at: model(**table.attributes(table(at))), table.schema)
 
 
 def reads_table(
-    *rows: Row, model: type | None = None, description: str = "", others: Schema | bool = False
-) -> Callable[[Callable[[Field, Table], T]], ValueType[T]]:
+    *rows: FieldRow, model: type | None = None, description: str = "", others: Schema | bool = False
+) -> Callable[[Callable[[Field, Table], T]], FieldType[T]]:
     """Return a decorator that makes a function the type of a mapping. The function also gets a `Table` of the rows."""
     table = Table(*rows, model=model, description=description, others=others)
-    return lambda read: ValueType(lambda at: read(at, table), table.schema)
+    return lambda read: FieldType(lambda at: read(at, table), table.schema)
 
 
 def list_of(
-    item: ValueType[T], *, indexed: bool = False, limit: tuple[int, str, str] | None = None
-) -> ValueType[tuple[T, ...]]:
+    item: FieldType[T], *, indexed: bool = False, limit: tuple[int, str, str] | None = None
+) -> FieldType[tuple[T, ...]]:
     """Return the type of a list. `indexed` reads it with `indexed_items`, and `limit` is passed to `Field.limit`."""
 
     def read(at: Field) -> tuple[T, ...]:
@@ -123,13 +123,13 @@ def list_of(
             at.limit(*limit)
         return indexed_items(at, item) if indexed else items(at, item)
 
-    return ValueType(read, {"type": ["array"], "items": item.schema})
+    return FieldType(read, {"type": ["array"], "items": item.schema})
 
 
-def map_of(value: ValueType[T]) -> ValueType[dict[str, T]]:
+def map_of(value: FieldType[T]) -> FieldType[dict[str, T]]:
     """Return the type of a mapping whose keys the user chooses. A null counts as absent."""
     schema = {**OBJECT, "additionalProperties": nullable(value.schema)}
-    return ValueType(lambda at: fields(at, dict.fromkeys(mapping(at), value)), schema)
+    return FieldType(lambda at: fields(at, dict.fromkeys(mapping(at), value)), schema)
 
 
 def options_schema(description: str, options: Mapping[str, str]) -> Schema:
@@ -170,7 +170,7 @@ def described(schema: Schema, description: str) -> Schema:
     return {"description": description} | {key: value for key, value in schema.items() if key != "description"}
 
 
-def _schema_of(row: Row, default: object) -> Schema:
+def _schema_of(row: FieldRow, default: object) -> Schema:
     """Return the schema of a field, given the default of its attribute."""
     words = "" if row.required else row.default.format(_as_written(default))
     return described(row.type.schema, f"{row.description} Default: {words}." if words else row.description)
