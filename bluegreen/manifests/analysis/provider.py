@@ -13,6 +13,7 @@ from bluegreen.core.spec import JSON, SecretKeyRef
 from bluegreen.errors import did_you_mean
 from bluegreen.manifests.schema.fields import Field, Unreadable, mapping
 from bluegreen.manifests.schema.pod import job
+from bluegreen.manifests.schema.table import reads, reference
 from bluegreen.manifests.syntax.problems import shortened
 from bluegreen.plugins import METRICS, NoSuchPlugin, find, installed
 from bluegreen.ports.abilities import (
@@ -63,6 +64,7 @@ class ProviderQuery:
         return query
 
 
+@reads(reference("MetricProvider"))
 def provider(at: Field) -> ProviderQuery:
     """Read a metric's `provider` field. Raises `Unreadable` if the provider is unknown or the field is malformed."""
     query = _single_field(at, "expected exactly one provider", "for example, write prometheus: {...}")
