@@ -27,6 +27,8 @@ CORES_TESTS = tuple(f"tests/{one}" for one in ("core/", "engine/", "manifests/",
 NOT_THE_CORES = "tests/test_tidy.py"
 IN_CI = os.environ.get("CI") == "true"
 NIGHTLY = bool(os.environ.get("BLUEGREEN_NIGHTLY"))
+NO_HISTORY = "the checkout lacks the Git history"
+"""The only reason for which a `real` test may be skipped in CI. No installation can bring back a released version."""
 
 settings.register_profile(
     "bluegreen",
@@ -132,8 +134,9 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestR
     skipped = report.skipped and not hasattr(report, "wasxfail")
     if skipped and item.get_closest_marker("real") and IN_CI:
         why = report.longrepr[2] if isinstance(report.longrepr, tuple) else str(report.longrepr)
-        report.outcome = "failed"
-        report.longrepr = f"under CI=true nothing real is skipped: {why}"
+        if NO_HISTORY not in why:
+            report.outcome = "failed"
+            report.longrepr = f"under CI=true nothing real is skipped: {why}"
     return report
 
 

@@ -17,6 +17,11 @@ pytestmark = pytest.mark.search
 
 SKIPPING = """
 import pytest
+from tests.conftest import NO_HISTORY
+
+@pytest.mark.real
+def test_a_released_version_in_a_shallow_clone():
+    pytest.skip(f"{NO_HISTORY}: this test needs an old commit")
 
 @pytest.mark.real
 def test_a_server_that_is_missing():
@@ -75,7 +80,7 @@ def test_only_continuous_integration_fails_for_a_server_that_is_missing(
     ran = run_pytest(tests.parent, CI=ci)
     told = re.findall(r"^under CI=true nothing real is skipped: .*install it with (\w+)", ran.stdout, re.MULTILINE)
     assert (sorted(told), ran.returncode) == (failed, int(bool(failed))), ran.stdout
-    assert f"{3 - len(failed)} skipped" in ran.stdout
+    assert f"{4 - len(failed)} skipped" in ran.stdout
 
 
 def test_a_property_tries_the_same_examples_whatever_was_imported_except_at_night(tests: Path) -> None:

@@ -37,6 +37,7 @@ jobs:
           apt-get install --yes --no-install-recommends bzip2 ca-certificates curl git make procps zstd
       - uses: actions/checkout@v4
         with:
+          fetch-depth: 0 # the upgrade tests run a released commit, and are skipped without it
           persist-credentials: false
       - uses: actions/setup-go@v5
         with:

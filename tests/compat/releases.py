@@ -3,16 +3,23 @@
 import gzip
 import json
 import subprocess
+import sys
 from pathlib import Path
 
 import pytest
 
 from tests.cluster.cache import kept, once
+from tests.conftest import NO_HISTORY
 
+ROOT = Path(__file__).parents[2]
 RELEASED = Path(__file__).parent / "released"
 RELEASES = sorted(path.parent.name for path in RELEASED.glob("*/names.json"))
 WITHOUT_ANALYSIS = {"e6d8419"}
 """Releases whose stored state is paused for manual promotion. All others were recorded during an analysis."""
+SCHEMA_1_RELEASE = "09603f7"
+"""The last release that reads only record schema 1."""
+REFUSAL = "the stored record has format version 2, but this version of bluegreen reads only up to 1"
+"""The error of that release for a record of schema 2, which the manual quotes."""
 
 
 def read_json(release, name):
@@ -22,16 +29,24 @@ def read_json(release, name):
 
 
 def source_of(release):
-    """Return a folder with the package and the chart of a release, from the Git history. Put it on `PYTHONPATH`.
+    """Return a folder with the package and the chart of a release, from the Git history.
 
-    The test is skipped in a checkout that lacks the commit, such as a shallow clone.
+    The test is skipped in a checkout that lacks the commit, such as a shallow clone or an export. Any other error of
+    Git fails the test.
     """
-    command = ["git", "archive", release, "bluegreen", "deploy", "pyproject.toml"]
-    archive = subprocess.run(command, cwd=RELEASED.parents[2], capture_output=True, check=False)
-    if archive.returncode:
-        pytest.skip(f"the checkout lacks commit {release}: fetch the whole history")
+    assert release in RELEASES
+    find = ["git", "rev-parse", "--quiet", "--verify", f"{release}^{{commit}}"]
+    if not (ROOT / ".git").exists() or subprocess.run(find, cwd=ROOT, capture_output=True, check=False).returncode == 1:
+        pytest.skip(f"{NO_HISTORY}: this test needs commit {release}")
+    archive = subprocess.check_output(["git", "archive", release, "bluegreen", "deploy", "pyproject.toml"], cwd=ROOT)
 
     def extract(folder):
-        subprocess.run(["tar", "--extract", "--directory", folder], input=archive.stdout, check=True)
+        subprocess.run(["tar", "--extract", "--directory", folder], input=archive, check=True)
 
     return once(kept("release", release), extract)
+
+
+def command_of(release):
+    """Return the words that run the `bluegreen` command of a release, with the checkout's dependencies."""
+    # Without -P, a command that runs in the checkout would import the checkout's package.
+    return ["env", f"PYTHONPATH={source_of(release)}", sys.executable, "-P", "-m", "bluegreen"]
