@@ -94,6 +94,7 @@ nav:
           - how-to/runbook.md
           - how-to/release-windows.md
           - how-to/backup-and-restore.md
+          - how-to/upgrade.md
           - how-to/troubleshooting.md
       - Program:
           - how-to/use-the-library.md

@@ -19,7 +19,7 @@ WITHOUT_ANALYSIS = {"e6d8419"}
 SCHEMA_1_RELEASE = "09603f7"
 """The last release that reads only record schema 1."""
 REFUSAL = "the stored record has format version 2, but this version of bluegreen reads only up to 1"
-"""The error of that release for a record of schema 2, which the manual quotes."""
+"""The error of that release for a record of schema 2."""
 
 
 def read_json(release, name):

@@ -12,7 +12,7 @@ import pytest
 from bluegreen.cli.exit_codes import Exit
 from tests.cli.conftest import manifest
 from tests.cli.state.conftest import shop
-from tests.cli.support import PATIENCE_S, environment
+from tests.cli.support import PATIENCE_S, ROOT, environment
 from tests.compat.releases import REFUSAL, SCHEMA_1_RELEASE, command_of
 from tests.compat.scenario import machine_record
 from tests.support.waiting import until_blocking
@@ -115,7 +115,8 @@ def test_the_new_version_finishes_a_release_and_the_old_one_then_changes_nothing
         assert shop.replicas() <= replicas
 
         untouched = everything(shop)
-        for words in (["abort"], ["undo"], ["run", "-f", shop.file("shop:v4")]):
+        assert old("abort", code=Exit.BACKEND) in (ROOT / "docs" / "how-to" / "upgrade.md").read_text()
+        for words in (["undo"], ["run", "-f", shop.file("shop:v4")]):
             assert REFUSAL in old(*words, code=Exit.BACKEND)
         _, output = old.start("serve")
         until_blocking(lambda: REFUSAL in output.read_text(), output.read_text)
