@@ -116,7 +116,7 @@ def test_the_new_version_finishes_a_release_and_the_old_one_then_changes_nothing
 
         untouched = everything(shop)
         assert old("abort", code=Exit.BACKEND) in (ROOT / "docs" / "how-to" / "upgrade.md").read_text()
-        for words in (["undo"], ["run", "-f", shop.file("shop:v4")]):
+        for words in (["undo"], ["run", "-f", shop.file("shop:next")]):
             assert REFUSAL in old(*words, code=Exit.BACKEND)
         _, output = old.start("serve")
         until_blocking(lambda: REFUSAL in output.read_text(), output.read_text)
@@ -137,7 +137,7 @@ def test_the_old_supervisor_carries_out_new_commands_until_it_is_restarted(shop,
             ("resume", Exit.PAUSED, "Paused", "shop:v1"),
             ("promote", Exit.OK, "Healthy", "shop:v2"),
             ("undo", Exit.OK, "Healthy", "shop:v1"),
-            ("set image shop:v4", Exit.PAUSED, "Paused", "shop:v1"),
+            ("set image shop:next", Exit.PAUSED, "Paused", "shop:v1"),
         ):
             shop.cli(*command.split(), code=code)
             assert standing(shop) == (1, phase, live), command
@@ -151,7 +151,7 @@ def test_the_old_supervisor_carries_out_new_commands_until_it_is_restarted(shop,
         until_blocking(lambda: "Paused" in output.read_text(), output.read_text)  # printed after a decision
         assert record(shop) == before
         shop.cli("promote")
-        assert standing(shop) == (2, "Healthy", "shop:v4")
+        assert standing(shop) == (2, "Healthy", "shop:next")
 
 
 @pytest.mark.sampled("restarted")

@@ -42,11 +42,14 @@ def controller(node: RealNode, request: pytest.FixtureRequest) -> Controller:
 
 
 @pytest.fixture
-def own_controller(node: RealNode) -> Iterator[Controller]:
-    """A controller for this scenario alone, which can be killed without disturbing the others."""
+def own_controller(node: RealNode, request: pytest.FixtureRequest) -> Iterator[Controller]:
+    """A controller for this scenario alone, which can be killed without disturbing the others.
+
+    An indirect parameter names the released commit that it runs, instead of the checkout.
+    """
     name = f"controller-{uuid4().hex[:8]}"
     controller = Controller(node, namespace=name, instance=name)
-    controller.install()
+    controller.install(getattr(request, "param", ""))
     yield controller
     controller.uninstall()
 

@@ -3,13 +3,17 @@
 from __future__ import annotations
 
 import sys
+from pathlib import Path
 from typing import Any, Final
 
 from attrs import frozen
 
 from tests.cluster import conda
-from tests.cluster.real_node.controller_image import CONTROLLER
+from tests.cluster.cache import once
+from tests.cluster.process import ROOT
+from tests.cluster.real_node.controller_image import CONTROLLER, write_controller_image
 from tests.cluster.real_node.node import RealNode
+from tests.compat.releases import source_of
 from tests.support.waiting import until_blocking
 
 START_S: Final = 300.0
@@ -23,6 +27,19 @@ def install_argo_crds(node: RealNode) -> None:
     node.kubectl("wait", "--for=condition=Established", "--timeout=100s", "-f", "-", stdin=crds)
 
 
+def released_image(node: RealNode, release: str) -> str:
+    """Give the node the controller image of a released commit, and return its name."""
+    tag = f"localhost/bluegreen:{release}"
+
+    def add(folder: Path) -> None:
+        write_controller_image(folder / "image.tar", tag, source_of(release))
+        node.ctr("images", "import", folder / "image.tar")
+        (folder / "image.tar").unlink()
+
+    once(node.folder / f"image-{release}", add)
+    return tag
+
+
 @frozen
 class Controller:
     """One Helm release. With an instance ID, it manages only the Rollouts that have this ID."""
@@ -31,11 +48,20 @@ class Controller:
     namespace: str
     instance: str = ""
 
-    def install(self) -> None:
-        """Install the chart, without waiting for the pods."""
-        # The roles for users are cluster-scoped, so only one release can own them.
-        values = f"image={CONTROLLER},instanceId={self.instance},roles={'false' if self.instance else 'true'}"
-        self._helm("install", "bluegreen", "deploy/chart", "--create-namespace", "--set", values)
+    def install(self, release: str = "") -> None:
+        """Install the chart and image of a released commit, or else the checkout's, without waiting for the pods."""
+        self._helm("install", "--create-namespace", *self._chart(release))
+
+    def change_version(self, release: str = "") -> None:
+        """Run `helm upgrade` to a released commit, or else to the checkout. Wait until all earlier pods are gone."""
+        earlier = {pod["metadata"]["uid"] for pod in self._pods()}
+        self._helm("upgrade", *self._chart(release))
+
+        def replaced() -> bool:
+            return earlier.isdisjoint(pod["metadata"]["uid"] for pod in self._pods())
+
+        until_blocking(replaced, lambda: f"the controller's pods to be replaced\n{self.describe()}", START_S)
+        self.wait_until_ready()
 
     def uninstall(self) -> None:
         """Remove the release."""
@@ -78,6 +104,14 @@ class Controller:
 
     def _pods(self) -> list[Any]:
         return self.node.ask("GET", f"/api/v1/namespaces/{self.namespace}/pods")["items"]
+
+    def _chart(self, release: str) -> list[str]:
+        """Return Helm's arguments for the chart and its values."""
+        chart = f"{source_of(release) if release else ROOT}/deploy/chart"
+        image = released_image(self.node, release) if release else CONTROLLER
+        # The roles for users are cluster-scoped, so only one release can own them.
+        values = f"image={image},instanceId={self.instance},roles={'false' if self.instance else 'true'}"
+        return ["bluegreen", chart, "--set", values]
 
     def _helm(self, *arguments: str) -> None:
         self.node.run(conda.find("helm"), "--namespace", self.namespace, *arguments)

@@ -11,6 +11,7 @@ from http.client import HTTPConnection
 from typing import Any, Final
 
 from tests.cluster.real_node.node import RealNode
+from tests.compat.scenario import cluster_record
 from tests.pods.controller import Controller
 from tests.pods.load import KINDS, Load, request
 from tests.pods.manifests import JOB_PORT, Manifest, manifest, service, strategy, workload
@@ -26,7 +27,7 @@ class Shop:
 
     def __init__(self, node: RealNode, namespace: str, controller: Controller, load: Load) -> None:
         self._node = node
-        self._namespace = namespace
+        self.namespace = namespace
         self._controller = controller
         self._load = load
         self.group = ARGO
@@ -35,11 +36,11 @@ class Shop:
 
     def kubectl(self, *arguments: str, stdin: str = "") -> str:
         """Run kubectl in the namespace, and return its output."""
-        return self._node.kubectl("--namespace", self._namespace, *arguments, stdin=stdin)
+        return self._node.kubectl("--namespace", self.namespace, *arguments, stdin=stdin)
 
     def bluegreen(self, verb: str) -> str:
         """Run a command of the CLI on the Rollout, and return its output. It must exit with code 0."""
-        options = ["--backend", "kubernetes", "--namespace", self._namespace, "--timeout", "100"]
+        options = ["--backend", "kubernetes", "--namespace", self.namespace, "--timeout", "100"]
         return self._node.run(sys.executable, "-m", "bluegreen", verb, "shop", *options)
 
     def apply(self, *objects: Manifest) -> None:
@@ -80,6 +81,10 @@ class Shop:
     def address(self, name: str) -> str:
         """Return a Service's cluster IP."""
         return self._get("api/v1", f"services/{name}")["spec"]["clusterIP"]
+
+    def record(self) -> Manifest:
+        """Return the record in the Rollout's status, as JSON data."""
+        return cluster_record(self._get(f"apis/{self.group}/v1alpha1", "rollouts/shop"))
 
     def pods(self, selector: str) -> list[Manifest]:
         """Return the pods that match a label selector, including those that are terminating."""
@@ -129,7 +134,7 @@ class Shop:
         return until_blocking(condition, lambda: f"{what}\n{self._describe()}")
 
     def _get(self, api: str, path: str) -> Any:
-        return self._node.ask("GET", f"/{api}/namespaces/{self._namespace}/{path}")
+        return self._node.ask("GET", f"/{api}/namespaces/{self.namespace}/{path}")
 
     def _describe(self) -> str:
         columns = "custom-columns=PHASE:.status.phase,MESSAGE:.status.message"

@@ -34,8 +34,12 @@ UNUSED: Final = ("test", "idlelib", "*.a", "libicu*", "tcl8*", "tk8*")
 """Large parts of conda-forge's Python that would only slow down each start of the node."""
 
 
-def write_controller_image(archive: Path) -> None:
-    """Write the image. Raises `RuntimeError` if an instruction fails or is not implemented."""
+def write_controller_image(archive: Path, tag: str = CONTROLLER, source: Path = ROOT) -> None:
+    """Write the image. Raises `RuntimeError` if an instruction fails or is not implemented.
+
+    `source` is a folder whose files replace the checkout's, such as those of a released version. The image always has
+    the checkout's Containerfile and dependencies.
+    """
     text = re.sub(r"\\\n\s*", "", (ROOT / "deploy" / "Containerfile").read_text())
     steps = [line for line in text.splitlines() if line and not line.startswith("#")]
     if steps[0] != BUILD_STAGE or COPY_SOURCE not in steps or FINAL_STAGE not in steps:
@@ -50,7 +54,7 @@ def write_controller_image(archive: Path) -> None:
     def install_dependencies(root: Path) -> None:
         print("== installing the dependencies of the controller's image", flush=True)  # noqa: T201
         run("tar", "--extract", "--file", base, "--directory", root, "./srv")
-        _build(root, dependency_steps)
+        _build(root, dependency_steps, ROOT)
 
     inputs = (base.parent.name, *dependency_steps, ROOT / "requirements.lock", ROOT / "pyproject.toml")
     dependencies = once(kept("controller-dependencies", *inputs), install_dependencies)
@@ -58,12 +62,12 @@ def write_controller_image(archive: Path) -> None:
         root = Path(name)
         run("cp", "--archive", dependencies / "srv", root)
         # Files are copied again, because some of them, such as the README, are not part of the cache key.
-        _build(root, [step for step in dependency_steps if not step.startswith("RUN ")] + source_steps)
+        _build(root, [step for step in dependency_steps if not step.startswith("RUN ")] + source_steps, source)
         write_layer(root / "layer.tar", root, *paths)
-        write_image(archive, CONTROLLER, config, [base, root / "layer.tar"])
+        write_image(archive, tag, config, [base, root / "layer.tar"])
 
 
-def _build(root: Path, steps: Sequence[str]) -> None:
+def _build(root: Path, steps: Sequence[str], source: Path) -> None:
     """Run instructions of the build stage. Commands see `root`/srv as /srv, in a mount namespace of their own."""
     env = {name: value for name, value in os.environ.items() if not name.startswith(("PYTHON", "VIRTUAL_ENV", "CONDA"))}
     env |= {"PATH": f"/srv/python/bin:{os.defpath}", "UV_PYTHON_PREFERENCE": "only-system", "UV_LINK_MODE": "copy"}
@@ -72,8 +76,9 @@ def _build(root: Path, steps: Sequence[str]) -> None:
         match step.split():
             case ["WORKDIR", workdir] if workdir.startswith("/srv/"):
                 Path(f"{root}{workdir}").mkdir(exist_ok=True)
-            case ["COPY", *sources, target] if not sources[0].startswith("--") and not target.startswith("/"):
-                run("cp", "--recursive", *(ROOT / source for source in sources), f"{root}{workdir}/{target}")
+            case ["COPY", *names, target] if not names[0].startswith("--") and not target.startswith("/"):
+                paths = (source / name if (source / name).exists() else ROOT / name for name in names)
+                run("cp", "--recursive", *paths, f"{root}{workdir}/{target}")
             case ["RUN", program, *_] if not program.startswith(("--", "[")):
                 script = 'mount --no-mtab --bind "$1/srv" /srv && cd "$2" && exec sh -c "$3"'
                 run("unshare", "--mount", "sh", "-c", script, "sh", root, workdir, step.removeprefix("RUN "), env=env)
