@@ -1,4 +1,4 @@
-"""A controller replica that reads only record schema 1 takes the Lease, as it can in the middle of an upgrade.
+"""Aborts while a controller replica that reads only record schema 1 has the Lease, as it can during an upgrade.
 
 `tests/pods/test_upgrade.py` has the whole upgrade, on real pods.
 """
@@ -106,3 +106,18 @@ async def test_an_abort_waits_while_an_old_replica_leads(cluster, api, namespace
     assert [entry["what"] for entry in scenario.cluster_record(aborted)["history"]].count("Aborted") == 1
     assert await shop.traffic() == ["v1", "v2", "v1"]
     assert traffic.failed == []
+
+
+@pytest.mark.nightly
+async def test_an_old_controller_carries_out_the_abort_of_the_new_command(cluster, api, namespace, replicas):
+    old, _ = replicas
+    world = World(api, namespace, namespace)
+    await world.make(LEASE, "bluegreen-controller", spec={})
+    old.start()
+    shop = await world.deploy(strategy={"scaleDownDelaySeconds": 600})
+    await shop.upgrade("v2")
+
+    await abort(shop, "command", cluster)
+    aborted = await shop.becomes("Degraded")
+    assert (scenario.cluster_record(aborted).get("schema", 1), request_types(aborted)) == (1, [])
+    assert await shop.traffic() == ["v1", "v2", "v1"]
