@@ -36,6 +36,7 @@ from bluegreen.core.record import (
     WaiverKind,
 )
 from bluegreen.core.runs import AnalysisRun, MetricResult
+from bluegreen.core.snapshot import Key, Outcome
 from tests.support.worlds import START, healthy
 
 SUSPENDED = "suspended because spec.replicas was set to 0"
@@ -155,6 +156,17 @@ def test_history(what, why, kind, facts):
 def test_gates(why, facts):
     memory = GateMemory("qa", "b", 1, START, why=why)
     assert old(gates=(memory,)).gates == (evolve(memory, **facts),)
+
+
+@pytest.mark.parametrize("error", ["", "exit code 1"])
+def test_the_result_of_a_hook_of_the_current_attempt_outweighs_its_words(error):
+    hook = "afterPromotion/purge"
+    record = old(
+        gates=(GateMemory(hook, "b", 1, START, "yes"),),
+        outcomes=(Outcome(Key("b", 1, hook), START, START, error=error),),
+        history=(Entry(START, f"Gate {hook} said yes", "b", why="purge: 204"),),
+    )
+    assert record.history[0].hook_succeeded == (not error)
 
 
 def test_a_suspended_run_and_its_unfinished_metric():

@@ -102,9 +102,10 @@ def _open_stages(plan: Plan) -> set[Stage]:
 
 
 def _is_waived(plan: Plan, stage: Stage) -> bool:
-    """Return True if the attempt skips the gates of `stage`. `restrictions` and `retirement_hooks` have other rules."""
-    if stage is Stage.ON_ABORT:  # they undo what the attempt has done
-        return False
+    """Return True if the attempt skips the gates of `stage`, which is one of the stages before the attempt ends.
+
+    The gates after an abort are never skipped. `restrictions` and `retirement_hooks` have rules of their own.
+    """
     if stage is Stage.PRE_PREVIEW and waiver_kind(plan.record) is WaiverKind.FIRST_DEPLOYMENT:
         return False  # a first revision needs its migrations too
     return plan.record.waived() is not None

@@ -8,6 +8,7 @@ from attrs import evolve
 from bluegreen import Degraded, Healthy, Paused, Promoting
 from bluegreen.core import commands
 from bluegreen.core.actions import Point
+from bluegreen.core.decide import closed_window
 from bluegreen.core.gates import No, Stage, Yes
 from bluegreen.core.record import Approval, PauseReason, Reason
 from bluegreen.core.snapshot import EVERYTHING, NOTHING, ApprovalDecision, Unobserved
@@ -387,3 +388,15 @@ def test_a_freeze_does_not_stop_the_repair_of_an_outside_edit_after_the_switch()
     play.world.point_elsewhere("edge", V1)
     play.go(10)
     assert play.live() == {"edge": V2}
+
+
+def test_a_closed_window_is_known_before_the_release_reaches_it():
+    def closed():
+        return closed_window(play.rollout, play.memory, play.look(), play.now)
+
+    play = Release(auto_promotion_enabled=False, approvals=BUSINESS).release("v2")
+    assert closed() == ""
+    play.restrict("window")
+    assert closed().startswith("promotion is ")
+    play.command(commands.approve, gate="window")
+    assert closed() == ""

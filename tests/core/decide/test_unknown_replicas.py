@@ -7,7 +7,7 @@ from attrs import evolve
 
 from bluegreen import Degraded, Progressing, Record, RouterState, Snapshot
 from bluegreen.core.decide import decide
-from bluegreen.core.outages import UNKNOWN_REPLICAS_NOTE
+from bluegreen.core.outages import UNKNOWN_REPLICAS_NOTE, with_unknown_replicas
 from bluegreen.core.record import Reason
 from bluegreen.core.snapshot import LayerSeen, Observed, RevisionState
 from bluegreen.core.spec import RevisionId
@@ -67,3 +67,8 @@ def test_a_release_beside_a_stable_revision_that_cannot_start_is_not_told_to_ski
 
 def test_a_known_revision_whose_replicas_are_unknown_is_not_down() -> None:
     assert outage(view(PAUSED, served(OLD, state(OLD, 1, 0)))) == ""
+
+
+def test_a_message_gets_a_note_only_while_unknown_replicas_serve() -> None:
+    assert with_unknown_replicas("aborted", served(UNKNOWN)) == f"aborted; {UNSUPERVISED}"
+    assert with_unknown_replicas("aborted", look(UNKNOWN)) == "aborted"
