@@ -5,9 +5,10 @@
 To add an event, define its class here, add it to `RecordEvent`, and yield it from a function that `events` calls. Then
 add a `case` to each consumer that should report it. A consumer only chooses words, and ignores other events:
 
-    notifications.policy.events                  the messages of `notify`
+    notifications.policy.events                  the messages of `notify`; their names are in `core.spec.notify`
     engine.release_log                           the logger `bluegreen.release`
-    controller.observability.rollout_events      Kubernetes Events
+    controller.observability.rollout_events      Kubernetes Events; `notifications.argo.names` lists their reasons
+    controller.observability.metrics             the controller's counters
     controller.observability.log                 the controller's log
     controller.observability.release_counter     releases by outcome
     controller.observability.release_durations   how long releases and pauses take
@@ -132,7 +133,7 @@ class AttemptStalled:
 
 @frozen
 class OutageBegan:
-    """Live traffic is routed to a revision that has no available replica."""
+    """A revision that has live traffic, or should get it back, has no available replica."""
 
 
 @frozen

@@ -11,7 +11,7 @@ from typing import Any, TypeAlias, TypeVar
 from attrs import evolve, frozen
 
 from bluegreen.core.python_gates import with_code_of
-from bluegreen.core.record import RECOVERING, Degraded, Healthy, Promoting, Record
+from bluegreen.core.record import Promoting, Record, has_ended
 from bluegreen.core.snapshot import (
     ActionFailure,
     LayerSeen,
@@ -55,10 +55,9 @@ def may_be_restricted(record: Record | None, template: RevisionId | None, layers
         return False
     if revision != record.current:
         return True
-    phase = record.phase
-    if isinstance(phase, Promoting) and record.stable:
+    if isinstance(record.phase, Promoting) and record.stable:
         return not any(isinstance(layer.seen, Observed) and layer.seen.value.active == revision for layer in layers)
-    return not (isinstance(phase, Healthy) or (isinstance(phase, Degraded) and phase.reason not in RECOVERING))
+    return not has_ended(record)
 
 
 def awaits_calendars(snapshot: Snapshot) -> bool:

@@ -195,8 +195,8 @@ def _gate_verdict(content: ReportContent, record: Record, view: GateView) -> tup
     if hook_name(view.name) and view.name.startswith((Stage.ON_ABORT, HookPoint.AFTER_RETIREMENT)):
         return Grade.PENDING, "the hook has not finished"
     waits_here = isinstance(record.phase, Paused | Promoting) and record.phase.gate == view.name
-    # A waiver does not end the wait for an approval.
-    if has_ended(record) or (record.waived() and not waits_here) or content.reason == "superseded":
+    is_skipped = record.waived() and not waits_here  # a waiver does not end the wait for an approval
+    if has_ended(record) or is_skipped or content.reason == "superseded":
         return Grade.STOPPED, "the release moved on or ended before this gate had a result"
     why = record.phase.message.removeprefix(f"{view.name}: ") if waits_here else "no result yet"
     return Grade.INCONCLUSIVE if view.run and view.run.phase is AnalysisPhase.INCONCLUSIVE else Grade.PENDING, why

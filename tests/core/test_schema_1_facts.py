@@ -69,6 +69,10 @@ def paused(message):
             aborted("; holding still", "all traffic is on b, which has nothing available"),
             {"rollback": Rollback.BLOCKED},
         ),
+        (
+            aborted("; neither revision a nor the revision that is active on router edge has available replicas"),
+            {"rollback": Rollback.BLOCKED, "outage": True},
+        ),
         (aborted("; the release is frozen", reason=Reason.FROZEN), {}),
         (aborted("", "cannot roll router edge back", Reason.PROGRESS_DEADLINE), {"needs_operator": True}),
         (aborted("", "revision b made no progress", Reason.PROGRESS_DEADLINE), {}),

@@ -174,7 +174,7 @@ def _catch_up(plan: Plan) -> None:
 
 
 def _advance_release(plan: Plan, *, keeps_time: bool) -> None:
-    """Start an attempt if one is due, and run its phase. Only this stage moves live traffic or changes the phase."""
+    """Start an attempt if one is due, and run its phase. Only this stage moves live traffic."""
     if plan.record.current is None and plan.workloads is None:
         plan.set_message("cannot observe the workloads yet")
     elif follow_template(plan):
@@ -185,7 +185,7 @@ def _advance_release(plan: Plan, *, keeps_time: bool) -> None:
 
 
 def _warn(plan: Plan) -> None:
-    """Add warnings to the message. This follows the phase, which sets the message anew in every decision."""
+    """Add warnings to the message. This follows the phase, which replaces the message in every decision."""
     report_outage(plan)
     report_fast_track(plan)
     report_dependencies(plan)

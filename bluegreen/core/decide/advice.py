@@ -1,6 +1,6 @@
 """Adds to the status message where the traffic is, what is wrong, and what an operator can do about it.
 
-Each fact that code needs is also set in `Plan.findings`, so that nobody has to read the message.
+Each fact that code needs is also set in `Plan.findings`, so that no code has to read the message.
 """
 
 from __future__ import annotations
@@ -80,8 +80,8 @@ def _whereabouts(plan: Plan, stable: RevisionId) -> tuple[Rollback, bool, str]:
         return Rollback.BLOCKED, True, text
     neither = f"neither revision {stable} nor the revision that is active on {routers} has available replicas"
     if plan.available(current):
-        return Rollback.BLOCKED, False, f"{neither}. {promote_full}"
-    return Rollback.BLOCKED, False, f"{neither}; holding still: traffic is not moved, and both revisions are kept"
+        return Rollback.BLOCKED, True, f"{neither}. {promote_full}"
+    return Rollback.BLOCKED, True, f"{neither}; holding still: traffic is not moved, and both revisions are kept"
 
 
 def report_stranded(plan: Plan, stable: RevisionId, advice: str = "") -> None:
@@ -131,8 +131,9 @@ def report_mistakes(plan: Plan) -> None:
         if isinstance(layer.seen, Unobserved) and layer.seen.unexpected:
             errors.append(f"unexpected error from router {layer.name}: {layer.seen.error}")
     for failure in plan.snapshot.troubles:
-        is_new = failure.error not in plan.record.phase.message
-        if failure.unexpected or (is_new and (failure.permanent or plan.passed(failure.since, FAILING_S))):
+        if not failure.unexpected and failure.error in plan.record.phase.message:
+            continue  # this only avoids saying it twice
+        if failure.unexpected or failure.permanent or plan.passed(failure.since, FAILING_S):
             errors.append(f"{reworded(failure.what)}: {failure.error}")
     for error in errors:
         plan.add_message(error)

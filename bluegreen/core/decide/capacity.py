@@ -54,7 +54,8 @@ def scale_down(plan: Plan, expired: Sequence[RevisionState]) -> None:
             plan.act(Retire(state.id, state.version, max(state.replicas - state.rejected - rejected(plan), 0)))
         elif plan.pending("revision", state.id):
             plan.act(Ensure(state.id, state.replicas))  # held after all: invalidate the pending scale-down
-    if (leaving or donor) and (stable := _stable(plan)) and stable.rejected:
+    frees_capacity = bool(leaving or donor)
+    if frees_capacity and (stable := _stable(plan)) and stable.rejected:
         plan.remember(freed=FreedCapacity(stable.id))
 
 

@@ -167,7 +167,9 @@ def _is_unresolved(plan: Plan, gate: MissingGate, stage: Stage) -> bool:
     if plan.record.approved(gate.name):
         return False
     memory = _find_memory(plan, gate)
-    return not (memory and memory.answer) or (stage is Stage.PRE_PROMOTION and memory.must_hold)
+    if memory is None or not memory.answer:
+        return True
+    return stage is Stage.PRE_PROMOTION and memory.must_hold  # it may have stopped passing since
 
 
 def _has_preview(plan: Plan) -> bool:

@@ -4,8 +4,8 @@ The engine saves the record with compare-and-swap before it runs any action that
 wall-clock times, because monotonic clock readings mean nothing to another process. A stored time in the future is
 treated as the current time.
 
-Every fact has a typed field. A `message` or a `why` is written for people, and no code reads it. The one exception is
-`schema_1`, which derives the typed fields of an older record from its sentences.
+Every fact has a typed field. A `message` or a `why` is written for people, and nothing depends on its wording. The
+one exception is `schema_1`, which derives the typed fields of an older record from its sentences.
 """
 
 from __future__ import annotations
@@ -72,19 +72,21 @@ class Record:
     """The persistent state of one rollout.
 
     - `adopted`: False until the workloads and all routers have been observed together once.
-    - `stable`: the revision that was last promoted.
+    - `stable`: the revision that was last promoted or adopted, or that an abort has returned to.
     - `current`: the revision of the latest attempt, whether running or finished.
     - `previous`: the revision that an abort after promotion rolls back to.
     - `asked`: the keys of the measurements and hooks that gates requested and that have not finished.
     - `runs`: the analysis runs of earlier attempts.
     - `may_show`: the revisions that any router may route to, now or once a requested switch takes effect.
-    - `proven`: the revisions that were stable and were never aborted or undone.
+    - `proven`: the revisions that were stable, were never aborted or undone, and still exist.
     - `layers`: what is known about each router's active and preview route.
     - `findings`: the facts behind the phase's message.
     - `interrupted`: the attempt was aborted only because the job that applied it was stopped.
     - `unserved`: the revisions that no router has routed to since they last had zero replicas.
+    - `freed`, `deadline_time`, `timer_starts`, `images`, `due_hooks`, `unfit`, `needs`: notes that parts of the state
+      machine keep for later decisions. Their classes describe them.
     - `schema`: the stored format. Only `decide` raises it, and only with a change that has to be saved anyway, because
-      older versions refuse a newer format. While it is 1, the fields that follow it are derived from the others.
+      older versions refuse a newer format. While it is 1, the constructor derives the newer fields from the older.
     """
 
     phase: Phase

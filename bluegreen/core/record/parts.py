@@ -1,7 +1,7 @@
 """The parts of a record: gate results, operators' commands, writes in flight, timers and history entries.
 
-A field that describes the words beside it, and never changes, is left out of comparisons. A value that a program
-builds without it then equals the stored one.
+The fields that schema 2 added to `Entry`, `Approval` and `Waiver` are left out of comparisons. An older program builds
+these values without them, and expects them to equal the stored ones.
 """
 
 from __future__ import annotations

@@ -88,7 +88,7 @@ class Promoting:
 
 @frozen
 class Healthy:
-    """The phase in which the current revision is the stable one, and every router routes to it."""
+    """The phase in which the current revision is the stable one, and every router is kept on it."""
 
     revision: RevisionId
     since: datetime
@@ -117,7 +117,7 @@ class Rollback(StrEnum):
     - `REQUESTED`: the attempt has failed, and no decision has acted on that yet.
     - `SWITCHING`: the stable revision has available replicas, and a router has yet to route to it.
     - `BLOCKED`: the stable revision has no available replica, or the state cannot be observed.
-    - `DONE`: every router routes to the stable revision.
+    - `DONE`: every router was observed on the stable revision. Clients may not have followed yet.
     """
 
     REQUESTED = "Requested"

@@ -1,4 +1,4 @@
-"""Record schema 1. This is the only module that looks inside a stored sentence.
+"""Record schema 1. This is the only module that takes a fact from a stored sentence.
 
 Schema 1 has no fields for many facts. It has them as words in a `message`, `why` or `what`, and as entries of
 `Record.layers` that are not routes. `derived_fields` turns those into the typed fields, and `layers_with_notes` writes
@@ -52,7 +52,7 @@ from bluegreen.core.record.phases import (
     UnmetNeed,
 )
 from bluegreen.core.runs import AnalysisRun
-from bluegreen.core.spec import RevisionId
+from bluegreen.core.spec import HookPoint, RevisionId
 
 if TYPE_CHECKING:
     from bluegreen.core.record import Record
@@ -109,7 +109,7 @@ def _findings(record: Record) -> Findings:
         for revision, missing, older, serves in _UNMET_NEED.findall(status)
     )
     return Findings(
-        outage="has nothing available" in status,
+        outage="has nothing available" in status or "nor the revision that is active on" in status,
         rollback=_rollback(record, status),
         suspended=isinstance(phase, Promoting) and _SUSPENDED in status,
         needs_operator=is_stalled and why.startswith(("cannot roll ", "cannot start revision ")),
@@ -170,7 +170,8 @@ def _entry(entry: Entry, record: Record) -> Entry:
     entry = with_facts(entry)
     results = [outcome for outcome in record.outcomes if outcome.key.run == entry.gate]
     is_current = any(memory.gate == entry.gate and memory.asked_at <= entry.at for memory in record.gates)
-    if entry.kind is EntryKind.GATE_PASSED and results and is_current and "/" in entry.gate:
+    is_passed_hook = entry.kind is EntryKind.GATE_PASSED and entry.gate.partition("/")[0] in tuple(HookPoint)
+    if is_passed_hook and is_current and results:
         return evolve(entry, hook_succeeded=not results[-1].error)
     return entry
 

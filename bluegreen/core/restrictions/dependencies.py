@@ -14,7 +14,7 @@ from attrs import frozen
 
 from bluegreen.core.gate_names import AFTER_GATE_PREFIX
 from bluegreen.core.gates import Answer, CannotSay, OnDeadline, Release, Stage, Yes
-from bluegreen.core.record import Degraded, Healthy, Paused, Promoting, Reason, Record, UnmetNeed
+from bluegreen.core.record import Degraded, Healthy, Paused, Promoting, Record, UnmetNeed, is_frozen
 from bluegreen.core.snapshot import DependencyState, RevisionState, Snapshot, Unobserved, WorkloadsState
 from bluegreen.core.spec import Dependency, RevisionId, Rollout
 from bluegreen.core.spec.dependencies import VERSION_LABEL, is_at_least
@@ -41,7 +41,7 @@ def dependency_state(name: str, namespace: str, record: Record | None, workloads
 def live_revisions(record: Record) -> list[RevisionId]:
     """Return the stable revision, and the current one if it may have live traffic too."""
     phase = record.phase
-    keeps_traffic = isinstance(phase, Degraded) and (phase.reason is Reason.FROZEN or record.stable is None)
+    keeps_traffic = is_frozen(record) or (isinstance(phase, Degraded) and record.stable is None)
     is_live = isinstance(phase, Promoting) or keeps_traffic
     return list(dict.fromkeys(filter(None, (record.stable, record.current if is_live else None))))
 

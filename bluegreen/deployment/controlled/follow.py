@@ -136,7 +136,8 @@ def ending_of(goal: Goal, current: RolloutObject) -> Ending:
     has_failed = standing_of(record) in FAILED
     if has_failed and runs_abort_hooks(record):
         return NOT_DONE
-    if not has_failed and status.phase != Healthy.__name__ and record.stable is not None and not _is_available(current):
+    is_down = record.stable is not None and status.phase != Healthy.__name__ and not _is_available(current)
+    if is_down and not has_failed:  # the command must not report success while the live revision lacks replicas
         return NOT_DONE
     code = exit_code_of(goal.until, record, _serving(current))
     if code is not None and goal.revision not in (None, record.current):

@@ -213,7 +213,9 @@ def _release_ending(until: Until, rollout: Rollout, decision: Decision, snapshot
     standing = standing_of(record, serving)
     if standing is Standing.STALLED:  # the engine never stops trying
         return Ending(Exit.DEGRADED)
-    if record.asked or _is_busy(until, decision) or (standing in FAILED and _abort_hook_pending(decision)):
+    if record.asked or _is_busy(until, decision):
+        return NOT_DONE
+    if standing in FAILED and _abort_hook_pending(decision):
         return NOT_DONE
     if isinstance(phase, Paused) and phase.gate == window_name(rollout) and awaits_calendars(snapshot):
         return NOT_DONE  # the window may turn out to be open

@@ -43,7 +43,8 @@ def outcome_of(revision: RevisionId, rollout: Rollout, record: Record, snapshot:
     # The job has succeeded even if its revision is short of some replicas, or if the next one is declared already.
     completed = record.stable == revision and (declared != revision or standing in COMPLETED)
     available = any(state.id == revision and state.available for state in snapshot.workloads.value.revisions)
-    if completed and serving.live == revision and (available or not rollout.replicas) and not is_switching(record):
+    has_traffic = serving.live == revision and not is_switching(record)
+    if completed and has_traffic and (available or not rollout.replicas):
         return outcome_for(Standing.RELEASED, record, why if declared == revision else "")
     if declared != revision:
         return _superseded(revision, declared, record, snapshot)

@@ -33,6 +33,8 @@ def test_a_rollback_to_a_dead_revision_is_blocked_until_that_recovers():
     play.world.fail(V1)
     play.command(commands.abort)
     assert play.go(60).record.findings == Findings(outage=True, rollback=Rollback.BLOCKED)
+    play.world.fail(V2)
+    assert play.go(60).record.findings == Findings(outage=True, rollback=Rollback.BLOCKED)
     play.world.recover(V1)
     assert play.go(60).record.findings == Findings(rollback=Rollback.DONE)
 
