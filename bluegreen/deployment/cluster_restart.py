@@ -11,7 +11,7 @@ from functools import partial
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import NotFound
 from bluegreen.backends.kubernetes.client.kinds import Kind, Object
-from bluegreen.backends.kubernetes.rollout_client import INVALID_SPEC, reason_in
+from bluegreen.backends.kubernetes.rollout_client import INVALID_SPEC, conditions_by_type, reason_in
 from bluegreen.deployment import hand_over
 from bluegreen.deployment.progress import ProgressOutput
 from bluegreen.engine.follow import Countdown, PolledSource, follow
@@ -69,8 +69,11 @@ def _ending(current: Object, requested: Object) -> Ending:
     desired = current["spec"].get("replicas", 1)
     if replaced and available >= desired:
         return Ending(Exit.OK)
-    message = str(status.get("message", ""))
     was_degraded = (requested.get("status") or {}).get("phase") == "Degraded"  # for example, by an aborted release
-    if status.get("phase") == "Degraded" and (not was_degraded or reason_in(current) == INVALID_SPEC):
-        return Ending(Exit.DEGRADED, f"the Rollout is Degraded: {message}")
+    if status.get("phase") == "Degraded" and reason_in(current) == INVALID_SPEC:
+        # Argo's own message may be about an earlier failure.
+        cause = conditions_by_type(current).get(INVALID_SPEC, status).get("message", "")
+        return Ending(Exit.DEGRADED, f"the Rollout's spec is invalid: {cause}")
+    if status.get("phase") == "Degraded" and not was_degraded:
+        return Ending(Exit.DEGRADED, f"the Rollout is Degraded: {status.get('message', '')}")
     return Ending(None, f"{available} of {desired} pods are available" + ("" if replaced else ", and old pods remain"))

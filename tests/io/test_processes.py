@@ -3,6 +3,7 @@
 import asyncio
 import errno
 import os
+import resource
 import signal
 import subprocess
 import sys
@@ -126,6 +127,17 @@ async def test_a_process_that_cleans_up_after_sigterm_is_waited_for_and_not_sign
     leader = await shell(f"trap '(sleep 0.3 && : > cleaned) & exit' TERM; : > up; {LOOP}")
     await UnixSession(leader).stop(60)
     assert (tmp_path / "cleaned").exists()
+
+
+async def test_a_process_that_cannot_be_read_does_not_count_as_stopped(shell):
+    leader = await shell(f": > up; {LOOP}")
+    limits = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (0, limits[1]))
+    try:
+        with pytest.raises(OSError, match=os.strerror(errno.EMFILE)):
+            still_running([leader])
+    finally:
+        resource.setrlimit(resource.RLIMIT_NOFILE, limits)
 
 
 async def test_a_set_kills_a_member_that_ignores_sigterm_and_spares_the_rest_of_its_session(shell, tmp_path):
