@@ -16,6 +16,7 @@ from bluegreen.core.spec import (
     OnFailure,
     RolloutPolicy,
     RouterSpec,
+    check,
     revision_name,
 )
 from bluegreen.errors import SpecError
@@ -208,3 +209,12 @@ def test_a_revision_is_named_by_what_its_template_says_and_not_by_how() -> None:
 def test_what_is_no_number_is_said_to_be_none(value: Any) -> None:
     with pytest.raises(SpecError, match="is not a number"):
         evolve(rollout(), replicas=value)
+
+
+def test_a_minimum_is_reported_at_its_place_in_the_manifest() -> None:
+    check._minimums.cache_clear()  # so that its coverage does not depend on the order of the tests
+    with pytest.raises(SpecError) as error:
+        rollout(scale_down_delay_seconds=-1)
+    assert [problem.path for problem in error.value.problems] == [
+        ("spec", "strategy", "blueGreen", "scaleDownDelaySeconds")
+    ]

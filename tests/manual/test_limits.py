@@ -134,6 +134,7 @@ CONSTANTS = {
     ),
     "Time for one request of a webhook router": "backends.gateways.webhook.REQUEST_S",
     "History entries of one rollout": "core.history.LIMIT",
+    "Newest history entries, among which gate results are kept": "core.record.HISTORY_LIMIT",
     "Lines of a hook's output in the record": "hooks.command.LINES",
     "Hook runs whose output file is kept on one machine": "hooks.command.OUTPUTS_KEPT",
     "Size at which a hook's output file is rotated": "hooks.command.runner.LIMIT_BYTES",
