@@ -123,7 +123,8 @@ def assert_release_completed(before, after):
     assert (after["phase"]["phase"], after["stable"]) == ("Healthy", before["current"])
     assert after["attempt"] == before["attempt"]
     count = len(before["history"])
-    assert after["history"][:count] == before["history"]
+    for old, new in zip(before["history"], after["history"][:count], strict=True):
+        assert old.items() <= new.items(), "an entry may only gain the fields of a later schema"
     events = [entry["what"] for entry in after["history"][count:]]
     assert "Completed" in events
     assert "Started" not in events

@@ -10,6 +10,7 @@ from unittest.mock import patch
 import pytest
 
 from bluegreen.core.decide.decision import Plan
+from bluegreen.core.record import Rollback
 from bluegreen.testing import invariants
 from bluegreen.testing.simulator import (
     Ask,
@@ -114,14 +115,19 @@ CLUSTER_BUGS: list[tuple[int, Scenario, Bug, str]] = [
     (10, scale_up_under_a_quota, returns("capacity._may_shrink", value=False), "holds capacity"),
     (10, small_scale_up_under_a_quota, returns("capacity.scale_down", value=None), "holds capacity"),
     (11, live_revision_deleted, replaced("bluegreen.core.outages.is_lost", lambda *_: False), "does not recreate"),
-    (11, abort_without_a_live_replica, returns("phases._whereabouts", value="all traffic is on v1"), "all traffic"),
+    (
+        11,
+        abort_without_a_live_replica,
+        returns("advice._whereabouts", value=(Rollback.DONE, False, "all traffic is on v1")),
+        "all traffic",
+    ),
     (
         11,
         route_emptied_for_good,
         replaced("bluegreen.views.rollout.unserved_routers", lambda *_: []),
         "reports Healthy",
     ),
-    (12, route_emptied_for_good, returns("phases.report_mistakes", value=None), "refused"),
+    (12, route_emptied_for_good, returns("advice.report_mistakes", value=None), "refused"),
     (
         12,
         scale_up_under_a_quota,
