@@ -268,6 +268,8 @@ def _observed_phase(rollout: Rollout, record: Record | None, snapshot: Snapshot)
     if not shortfall and isinstance(phase, Healthy) and (routers := unserved_routers(rollout, snapshot)):
         shortfall = f"live traffic on {router_names(routers)} reaches no replica of this rollout"
     is_known = record.findings.outage and not unknown_live_revision(snapshot)
+    if lost:  # it has a remedy of its own, which an earlier report of the outage lacks
+        is_known = lost in phase.message
     message = "; ".join(filter(None, (phase.message, "" if is_known else shortfall)))
     message = message and with_unready_reasons(message, record, snapshot)
     if lost:

@@ -169,3 +169,12 @@ def test_where_a_value_of_the_policy_comes_from_is_said_once_a_default_counts() 
     policy = json.loads(json.dumps(shown[1].data()))["policy"]
     assert policy["drain.minSeconds"] == {"value": 7.5, "source": "namespace"}
     assert policy["onFailure"] == {"value": "rollback", "source": "builtIn"}
+
+
+def test_a_live_revision_that_was_deleted_during_an_outage_gets_its_remedy() -> None:
+    down = evolve(PAUSED, phase=evolve(PAUSED.phase, message="revision aaa has nothing available"))
+    deleted = look(OLD, state(NEW, 2))
+    assert down.findings.outage
+    assert view(down, deleted).message.count("promote --full") == 1
+    reported = evolve(down, phase=evolve(down.phase, message=view(down, deleted).message))
+    assert view(reported, deleted).message == reported.phase.message

@@ -91,7 +91,9 @@ async def test_thousands_of_unchanged_rollouts_are_not_parsed_or_hashed_again(
 async def test_a_deleted_rollout_leaves_no_spec_tracker_or_counters(api: Api, namespace: str, access: Path) -> None:
     def kept() -> Counter[type]:
         gc.collect()
-        return Counter(type(obj) for obj in gc.get_objects() if type(obj) in (Rollout, RolloutTracker, ObjectCounters))
+        # `gc.get_objects` would also hold a tuple that the controller's thread is building, which makes that fail.
+        kinds = (Rollout, RolloutTracker, ObjectCounters)
+        return Counter(type(obj) for obj in gc.get_referrers(*kinds) if type(obj) in kinds)
 
     async def freed() -> bool:
         await asyncio.sleep(0.5)
