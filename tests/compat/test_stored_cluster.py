@@ -85,6 +85,7 @@ async def test_a_controller_continues_a_release(world, release):
     if release not in WITHOUT_ANALYSIS:
         scenario.assert_analysis_continued(before, scenario.cluster_record(await shop.get()), server.requests)
         (name,) = runs_before
+        await shop.until(ANALYSIS_RUN, lambda runs: runs[name]["status"]["phase"] != "Running", "the run has ended")
         runs = await analysis_runs(world)
         assert {name: status["phase"] for name, status in runs.items()} == {name: "Successful"}
         recorded = runs_before[name]["metricResults"][0]["measurements"]
