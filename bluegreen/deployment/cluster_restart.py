@@ -72,7 +72,7 @@ def _ending(current: Object, requested: Object) -> Ending:
     was_degraded = (requested.get("status") or {}).get("phase") == "Degraded"  # for example, by an aborted release
     if status.get("phase") == "Degraded" and reason_in(current) == INVALID_SPEC:
         # Argo's own message may be about an earlier failure.
-        cause = conditions_by_type(current).get(INVALID_SPEC, status).get("message", "")
+        cause = (conditions_by_type(current).get(INVALID_SPEC) or status).get("message", "")
         return Ending(Exit.DEGRADED, f"the Rollout's spec is invalid: {cause}")
     if status.get("phase") == "Degraded" and not was_degraded:
         return Ending(Exit.DEGRADED, f"the Rollout is Degraded: {status.get('message', '')}")
