@@ -13,7 +13,7 @@ add a `case` to each consumer that should report it. A consumer only chooses wor
     controller.observability.release_counter     releases by outcome
     controller.observability.release_durations   how long releases and pauses take
 
-What an engine does, such as a traffic switch or a retry after an error, is not in the record. See `engine.events`.
+An engine's actions, such as a traffic switch or a retry after an error, are not in the record. See `engine.events`.
 """
 
 from __future__ import annotations

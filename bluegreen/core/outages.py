@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from typing import Final
 
 from bluegreen.core.record import Record
@@ -10,6 +11,13 @@ from bluegreen.core.spec import RevisionId, Rollout
 
 UNKNOWN_REPLICAS_NOTE: Final = "the live replicas are not in the stored state"
 """Part of a router's `note` while its active route reaches running replicas that the workloads do not report."""
+PROXY_STOPPED_ERROR: Final = "the proxy in {folder} is not running"
+"""The error of the local backend's router while its proxy is stopped."""
+
+
+def is_proxy_stopped(error: str) -> bool:
+    """Return True if a router's error shows that it serves nothing. Any other error leaves that unknown."""
+    return re.search(PROXY_STOPPED_ERROR.format(folder=".*"), error) is not None
 
 
 def _active_routes(snapshot: Snapshot) -> dict[str, Shown]:

@@ -64,7 +64,7 @@ FAILED: Final = GIVEN_UP | {Standing.STALLED, Standing.FROZEN}
 
 @frozen
 class Serving:
-    """What a caller knows about live traffic, from a snapshot or from the status of a Rollout object.
+    """The state of live traffic, from a snapshot or from the status of a Rollout object.
 
     `live` is the revision that every router is confirmed to route to. The defaults are for a caller that has only the
     record, which confirms neither a release nor a rollback.

@@ -55,7 +55,7 @@ class RolloutRow:
     is_foreign: bool = False
     """True for a Rollout object that the bluegreen controller does not manage. It accepts no command."""
     brief: str = ""
-    """What the overview shows in place of a `message` that ends with advice."""
+    """The text that the overview shows in place of a `message` that ends with advice."""
     window_opens: bool = False
     """True if the release waits for a window with a known opening."""
 

@@ -5,7 +5,6 @@ Only the images of a pod template are shown, because its environment variables a
 
 from __future__ import annotations
 
-import re
 from collections.abc import Mapping
 from datetime import datetime, timedelta
 
@@ -15,6 +14,7 @@ from attrs import field, frozen
 from bluegreen.core.actions import reworded, router_names
 from bluegreen.core.outages import (
     UNKNOWN_REPLICAS_NOTE,
+    is_proxy_stopped,
     lost_revision_text,
     reason_text,
     unknown_live_revision,
@@ -47,8 +47,6 @@ NO_TARGET = "nothing"
 # With `NO_TARGET`, the values of `LayerView.active` and `preview` that are not revision IDs. JSON output has them.
 _FOREIGN_PREFIX = "something foreign: "
 _ALL_REVISIONS = "every revision at once"
-_PROXY_STOPPED = re.compile(r"the proxy in .* is not running")
-"""Matches the error of the local backend's router. Any other error leaves it unknown whether the router serves."""
 
 
 @frozen
@@ -444,7 +442,7 @@ def outage(view: RolloutView) -> str:
     live = live_revision(view)
     if not view.wanted or (live is None and view.stable is None):
         return ""
-    causes = ["its proxy is not running" for layer in view.layers if _PROXY_STOPPED.search(layer.error)]
+    causes = ["its proxy is not running" for layer in view.layers if is_proxy_stopped(layer.error)]
     if view.stable is not None:
         causes += [f"router {layer.name} routes to no revision" for layer in view.layers if layer.active == NO_TARGET]
     if has_unknown_replicas(view):
@@ -452,7 +450,11 @@ def outage(view: RolloutView) -> str:
     if live is None:
         if not view.workloads_error and any(layer.active == view.stable for layer in view.layers):
             causes.append(f"live revision {view.stable} was deleted")
-    elif not (live.ready or live.available) and (live.live_on or causes or _nothing_runs(view)):
+        return "; ".join(causes)
+    has_replicas = live.ready or live.available
+    # If no router is seen to route to the revision, another one may serve, unless the outage is certain anyway.
+    is_certain = live.live_on or causes or _nothing_runs(view)
+    if is_certain and not has_replicas:
         replicas = plural(view.wanted, "replica")
         causes.append(f"live revision {live.ordinal} ({images_text(live)}) has 0 of {replicas} available")
     return "; ".join(causes)

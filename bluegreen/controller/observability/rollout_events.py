@@ -60,7 +60,7 @@ class RolloutTracker:
 
     def __init__(self) -> None:
         self.record_events: list[RecordEvent] = []
-        """What happened in the last save."""
+        """The events of the last save."""
         self.previous_phase: Phase | None = None
         """The phase before the last save."""
         self._reported: Record | None = None

@@ -131,9 +131,10 @@ def report_mistakes(plan: Plan) -> None:
         if isinstance(layer.seen, Unobserved) and layer.seen.unexpected:
             errors.append(f"unexpected error from router {layer.name}: {layer.seen.error}")
     for failure in plan.snapshot.troubles:
-        if not failure.unexpected and failure.error in plan.record.phase.message:
-            continue  # this only avoids saying it twice
-        if failure.unexpected or failure.permanent or plan.passed(failure.since, FAILING_S):
+        # `passed` schedules the next decision, so it is called whatever the message says.
+        is_due = failure.unexpected or failure.permanent or plan.passed(failure.since, FAILING_S)
+        is_repeated = not failure.unexpected and failure.error in plan.record.phase.message
+        if is_due and not is_repeated:
             errors.append(f"{reworded(failure.what)}: {failure.error}")
     for error in errors:
         plan.add_message(error)

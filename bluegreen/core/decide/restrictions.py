@@ -36,7 +36,8 @@ def restrictions(plan: Plan) -> tuple[Gate, ...]:
     has_window = policy.windows or plan.snapshot.calendars or any(memory.gate == name for memory in plan.record.gates)
     # The controller supplies such a gate while it cannot read the policy's `after`.
     stand_ins = [gate for gate in plan.rollout.gates if isinstance(gate, StandInGate) and gate.replaces_after]
-    if not (policy.approvals or policy.after or has_window or stand_ins):
+    has_dependencies = policy.after or stand_ins
+    if not (policy.approvals or has_dependencies or has_window):
         return ()
     if waiver_kind(plan.record) is WaiverKind.FAST_TRACK:
         return ()

@@ -1,4 +1,4 @@
-"""Notes: what one part of the state machine has to remember from one decision to the next."""
+"""Notes: the state that one part of the state machine keeps from one decision to the next."""
 
 from __future__ import annotations
 
@@ -94,7 +94,7 @@ class UnfitMark:
 
 @frozen
 class DependencyNeed:
-    """What a revision needs from the dependency of the gate `gate`.
+    """A revision's requirement on the dependency of the gate `gate`.
 
     `version` is the one that was declared when the revision was promoted, and `served` is the revision that the
     dependency had then. Either may be empty.

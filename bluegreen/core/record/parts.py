@@ -45,7 +45,7 @@ class GateMemory:
 
 
 class ApprovalKind(StrEnum):
-    """What an `Approval` stands for.
+    """The kind of an `Approval`.
 
     - `COMMAND`: an operator's `promote` or `approve`. It passes the gate. The user's name is only claimed.
     - `RERUN`: an operator's request to run the gate again.
@@ -155,7 +155,7 @@ class LayerMemory:
 
 
 class EntryKind(StrEnum):
-    """What a history entry is about. Where `Entry.what` is one word, it is the value of its kind."""
+    """The kind of a history entry. Where `Entry.what` is one word, it is the value of its kind."""
 
     DECLARED = "Declared"
     ADOPTED = "Adopted"

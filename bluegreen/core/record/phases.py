@@ -137,7 +137,7 @@ class UnmetNeed:
 
 @frozen
 class Findings:
-    """What the latest decision found. The phase's message says the same in words.
+    """The findings of the latest decision. The phase's message says the same in words.
 
     - `outage`: a revision that should have live traffic has no available replica.
     - `rollback`: the progress of the rollback, if the attempt has failed and there is a stable revision.

@@ -44,7 +44,8 @@ def outcome_of(revision: RevisionId, rollout: Rollout, record: Record, snapshot:
     completed = record.stable == revision and (declared != revision or standing in COMPLETED)
     available = any(state.id == revision and state.available for state in snapshot.workloads.value.revisions)
     has_traffic = serving.live == revision and not is_switching(record)
-    if completed and has_traffic and (available or not rollout.replicas):
+    serves_as_declared = available or not rollout.replicas
+    if completed and has_traffic and serves_as_declared:
         return outcome_for(Standing.RELEASED, record, why if declared == revision else "")
     if declared != revision:
         return _superseded(revision, declared, record, snapshot)

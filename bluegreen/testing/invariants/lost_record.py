@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from bluegreen.core.gate_order import gates_of
-from bluegreen.core.record import Promoting, WaiverKind
+from bluegreen.core.record import Promoting, WaiverKind, waiver_kind
 from bluegreen.core.spec import RevisionId
 from bluegreen.testing.invariants.promotion import BEFORE_STABLE
 from bluegreen.testing.invariants.trace_queries import Broken, Facts
@@ -47,8 +47,7 @@ def _skipped_gates(turn: Turn, lost: RevisionId, ever_stable: set[RevisionId]) -
         is_completed = before is not None and isinstance(before.phase, Promoting)
         if not is_completed and (state.marked_stable or not is_routed):
             return f"adopted {record.stable} as stable without its gates"
-    waiver = record.waived()
     starts = isinstance(record.phase, Promoting) and not (before and isinstance(before.phase, Promoting))
-    if starts and waiver and waiver.kind is WaiverKind.FIRST_DEPLOYMENT and waiver.revision not in ever_stable:
-        return f"promotes {waiver.revision} as a first deployment"
+    if starts and waiver_kind(record) is WaiverKind.FIRST_DEPLOYMENT and record.current not in ever_stable:
+        return f"promotes {record.current} as a first deployment"
     return ""

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from bluegreen.core.gate_names import WINDOW_GATE
 from bluegreen.core.gate_order import window_name
 from bluegreen.core.history import last_result
-from bluegreen.core.record import EntryKind, Record, WaiverKind
+from bluegreen.core.record import EntryKind, Record, WaiverKind, waiver_kind
 from bluegreen.core.restrictions.dependencies import dependency_gates
 from bluegreen.core.restrictions.windows import closure
 from bluegreen.core.snapshot import DependencyState, Observed, Unobserved
@@ -78,8 +78,8 @@ def _is_overridden(turn: Turn) -> bool:
 
 def _is_forced_in_outage(turn: Turn) -> bool:
     record = turn.decision.record
-    waiver = record.waived()
     workloads = turn.look.snapshot.workloads
-    if not (waiver and waiver.kind is WaiverKind.PROMOTE_FULL and record.stable and isinstance(workloads, Observed)):
+    is_forced = waiver_kind(record) is WaiverKind.PROMOTE_FULL
+    if not (is_forced and record.stable and isinstance(workloads, Observed)):
         return False
     return not any(state.id == record.stable and state.available for state in workloads.value.revisions)

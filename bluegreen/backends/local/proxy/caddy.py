@@ -18,6 +18,7 @@ from bluegreen.backends.local.proxy.sockets import listening_in_namespace, liste
 from bluegreen.backends.local.runtime import process
 from bluegreen.backends.local.runtime.process import Process, base_environment
 from bluegreen.backends.local.state import logs
+from bluegreen.core.outages import PROXY_STOPPED_ERROR
 from bluegreen.core.spec import JSON
 from bluegreen.errors import BackendError
 
@@ -94,7 +95,7 @@ class Caddy:
     def must_run(self) -> Process:
         """Return Caddy's process. Raises `BackendError` if Caddy is not running."""
         if (running := self.running()) is None:
-            raise BackendError(f"the proxy in {self.folder} is not running")
+            raise BackendError(PROXY_STOPPED_ERROR.format(folder=self.folder))
         return running
 
     async def listens_on(self) -> set[str]:

@@ -84,10 +84,11 @@ class ReplicaProcesses(ProcessSet):
         markers = {entry.pid: environment_of(entry.pid).get(MARKER) for entry in candidates}
         marked = {pid for pid, marker in markers.items() if marker and marker == self._marker}
         sessions = {pid for pid in marked if by_pid[pid].session == pid}
-        main = self._main
-        # The kernel reuses the main process's pid only after its whole session has exited.
-        if main and self._since is not None and (main.pid not in by_pid or by_pid[main.pid].process == main):
-            sessions.add(main.pid)
+        if (main := self._main) and self._since is not None:
+            # The kernel reuses the main process's pid only after its whole session has exited.
+            is_reused = main.pid in by_pid and by_pid[main.pid].process != main
+            if not is_reused:
+                sessions.add(main.pid)
         members: dict[int, ProcessStat] = {}
         for entry in sorted(candidates, key=lambda entry: entry.ticks):  # parents first
             if (
