@@ -13,7 +13,7 @@ from bluegreen.core.analysis import AnalysisGate
 from bluegreen.core.analysis.run import definition_of
 from bluegreen.core.check_gate import check_gate_named
 from bluegreen.core.gate_names import WINDOW_GATE
-from bluegreen.core.gate_order import gates_of
+from bluegreen.core.gate_order import declared_restrictions, gates_of
 from bluegreen.core.gates import Gate, Stage
 from bluegreen.core.record import (
     EntryKind,
@@ -25,8 +25,6 @@ from bluegreen.core.record import (
     elapsed,
     has_ended,
 )
-from bluegreen.core.restrictions.approvals import ApprovalGate
-from bluegreen.core.restrictions.windows import WindowGate
 from bluegreen.core.retirement import failed_hook, scheduled
 from bluegreen.core.runs import AnalysisPhase, AnalysisRun, Measurement, MetricResult
 from bluegreen.core.spec import HookPoint, Metric
@@ -107,6 +105,7 @@ def gate_sections(content: ReportContent, record: Record | None) -> tuple[GateSe
     """Return the gates in evaluation order. `record` is the record of the attempt, or None if it never started."""
     rollout = content.rollout
     declared = {gate.name: gate for stage in Stage for gate in gates_of(rollout, stage)} if rollout else {}
+    restrictions = {gate.name for gate in declared_restrictions(rollout)} if rollout else set[str]()
     evaluated = {gate.name: gate for gate in gates_in(record)}
     sections = list[GateSection]()
     for name in _ordered_names(declared, evaluated):
@@ -117,7 +116,7 @@ def gate_sections(content: ReportContent, record: Record | None) -> tuple[GateSe
         if record and name in evaluated:
             section = _evaluated(content, record, evaluated[name], gate)
         else:
-            section = _never_ran(name, gate, _why_skipped(record, gate))
+            section = _never_ran(name, gate, _why_skipped(record, gate, is_restriction=name in restrictions))
         # The check gate's own name differs in every release, and test viewers track a test case by its name.
         sections.append(evolve(section, name=name.partition("/")[0]) if check else section)
     return tuple(sections)
@@ -137,14 +136,13 @@ def _ordered_names(declared: Mapping[str, Gate], evaluated: Mapping[str, GateVie
     return names
 
 
-def _why_skipped(record: Record | None, gate: Gate | None) -> str:
+def _why_skipped(record: Record | None, gate: Gate | None, *, is_restriction: bool) -> str:
     if record is None:
         return "the release has not started"
     if gate and gate.stage == Stage.ON_ABORT:
         return "runs only after an abort"
     if gate and gate.stage == Stage.POST_RETIREMENT and isinstance(record.phase, Healthy):
         return _why_not_run_after_retirement(record, gate)
-    is_restriction = isinstance(gate, ApprovalGate | WindowGate)
     if (waiver := record.waived()) and (not is_restriction or waiver.kind is WaiverKind.FAST_TRACK):
         return f"waived{f' by {waiver.by}' if waiver.by else ''}: {waiver.why}"
     if isinstance(record.phase, Healthy):

@@ -11,7 +11,7 @@ from attrs import evolve
 from bluegreen import reports
 from bluegreen.core import commands
 from bluegreen.core.check_gate import CheckGate
-from bluegreen.core.spec import OnHookFailure
+from bluegreen.core.spec import Dependency, OnHookFailure
 from bluegreen.engine.job import check
 from bluegreen.views.report_content import ReportContent
 from tests.reports.releases import HOSTILE, MIGRATE, NOISE, content_of, hostile, measure, shop
@@ -145,6 +145,17 @@ def test_waived_gates_are_skipped_with_the_reason() -> None:
     content = content_of(healthy(pre_promotion_analysis=analysis()))
     assert (content.ok, content.reason) == (True, "gates_waived")
     assert cases(content)[RATE].result[0].message == "waived: first deployment"
+
+
+def test_a_full_promotion_does_not_report_a_dependency_as_waived() -> None:
+    play = healthy(pre_promotion_analysis=analysis())
+    play.apply("v2", after=(Dependency("api"),))
+    play.step()
+    play.command(commands.promote_full)
+    play.command(commands.abort)
+    reasons = {name: case.result[0].message for name, case in cases(content_of(play)).items() if case.result}
+    assert [name for name, reason in reasons.items() if reason.startswith("waived")] == [RATE]
+    assert any("api" in name for name in reasons)
 
 
 def test_a_failure_that_did_not_block_the_release_is_skipped_and_not_passed() -> None:
