@@ -6,7 +6,7 @@ closed, so nothing new is released until the spec is fixed. For a running analys
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from datetime import datetime
 from typing import Any, ClassVar, Final
 
@@ -16,12 +16,13 @@ from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.kinds import REPLICA_SET, ROLLOUT_LABEL, Object
 from bluegreen.backends.kubernetes.workloads.revisions import read_revisions
 from bluegreen.controller.declaration.spec_reader import SpecReader, policy_specs
-from bluegreen.core.gate_names import AFTER_GATE_PREFIX
+from bluegreen.core.gate_names import AFTER_GATE_PREFIX, WINDOW_GATE
 from bluegreen.core.gates import CannotSay, OnDeadline, Release, Stage
 from bluegreen.core.python_gates import StandInGate
 from bluegreen.core.record import Record
-from bluegreen.core.spec import JSON, Rollout
+from bluegreen.core.spec import JSON, Rollout, Window, WindowKind
 from bluegreen.errors import SpecError
+from bluegreen.manifests.calendars import calendar_of
 
 SPEC_FIELDS: Final = (
     "replicas",
@@ -40,6 +41,7 @@ STRATEGY_FIELDS: Final = (
     "scaleDownDelayRevisionLimit",
     "abortScaleDownDelaySeconds",
 )
+_UNKNOWN_WINDOWS: Final = (Window(WindowKind.DENY, description="the policy's windows cannot be read"),)
 
 
 @frozen
@@ -85,6 +87,31 @@ def has_had_dependencies(record: Record) -> bool:
     return is_asked or bool(record.needs)
 
 
+def with_windows(rollout: Rollout, record: Record, policies: Sequence[Object] = ()) -> Rollout:
+    """Return the rollout with the windows of the policy specs that were left out of it.
+
+    `promote --full` skips a `ClosedGate`, but must not pass a closed window. So windows that cannot be read are closed.
+    """
+    windows = rollout.policy.windows or _readable_windows(policies)
+    is_held = any(memory.gate == WINDOW_GATE and memory.answer != "yes" for memory in record.gates)
+    if is_held and not windows:  # the policy cannot be read, or the field's name is misspelled
+        windows = _UNKNOWN_WINDOWS
+    return evolve(rollout, policy=evolve(rollout.policy, windows=windows))
+
+
+def _readable_windows(policies: Sequence[Object]) -> tuple[Window, ...]:
+    match [policy["windows"] for policy in policies if policy.get("windows")]:
+        case []:
+            return ()
+        case [windows]:
+            try:
+                return calendar_of({"metadata": {"name": "policy"}, "spec": {"windows": windows}}).calendar.windows
+            except SpecError:
+                return _UNKNOWN_WINDOWS
+        case _:  # two policies claim the rollout
+            return _UNKNOWN_WINDOWS
+
+
 async def fallback_rollout(api: Api, specs: SpecReader, declared: Object, record: Record) -> Rollout:
     """Return a substitute for an invalid spec. It keeps the running revisions as they are, and releases nothing.
 
@@ -100,9 +127,10 @@ async def fallback_rollout(api: Api, specs: SpecReader, declared: Object, record
     rollout = await _read_valid_part(api, specs, declared, valid_fields)
     passed_stages = {Stage.PRE_PREVIEW} if template else set[Stage]()
     gates = [ClosedGate(stage) for stage in Stage if stage not in passed_stages]
-    if has_had_dependencies(record) or any(policy.get("after") for policy in await policy_specs(api, declared)):
+    policies = await policy_specs(api, declared)
+    if has_had_dependencies(record) or any(policy.get("after") for policy in policies):
         gates.append(ClosedAfterGate(Stage.PRE_PROMOTION))
-    return evolve(rollout, gates=tuple(gates))
+    return with_windows(evolve(rollout, gates=tuple(gates)), record, policies)
 
 
 async def current_template(api: Api, declared: Object, record: Record) -> Mapping[str, JSON] | None:

@@ -23,14 +23,19 @@ from bluegreen.backends.kubernetes.cache.informer import Informers
 from bluegreen.backends.kubernetes.client.errors import NotInstalled
 from bluegreen.backends.kubernetes.client.kinds import ROLLOUT_LABEL, ROLLOUT_POLICY, SERVICE, Object, annotations_of
 from bluegreen.backends.kubernetes.routers.service_selector import MANAGED_BY
-from bluegreen.controller.declaration.fallback_rollout import ClosedAfterGate, ClosedGate, has_had_dependencies
+from bluegreen.controller.declaration.fallback_rollout import (
+    ClosedAfterGate,
+    ClosedGate,
+    has_had_dependencies,
+    with_windows,
+)
 from bluegreen.controller.declaration.spec_reader import SpecReader
 from bluegreen.controller.runtime.cached_client import CachedClient
 from bluegreen.controller.status.conditions import Condition, merge_conditions
 from bluegreen.controller.status.parser import conditions_in
 from bluegreen.core.gates import Stage
 from bluegreen.core.record import NO_REVISION, Record
-from bluegreen.core.spec import RouterSpec
+from bluegreen.core.spec import Rollout, RouterSpec
 from bluegreen.errors import PermanentBackendError, RecordConflict
 from bluegreen.manifests import Loaded
 from bluegreen.manifests.kinds.policy import DefaultFor
@@ -105,7 +110,7 @@ class AttemptDefaults:
             if record is None or not await self._has_only_default_router(cache, declared, record):
                 raise
             loaded = await self._specs.read(cache, declared, self.current.policies, own_policy=False)
-            loaded = _keep_preview_closed(loaded, record)
+            loaded = evolve(loaded, rollouts=(with_windows(_keep_preview_closed(loaded.rollouts[0], record), record),))
             why = str(error)
             stages = set(Stage)
             lacks_after = has_had_dependencies(record)
@@ -185,12 +190,11 @@ class AttemptDefaults:
         return only_default and annotations_of(service).get(MANAGED_BY) == self._name
 
 
-def _keep_preview_closed(loaded: Loaded, record: Record) -> Loaded:
+def _keep_preview_closed(rollout: Rollout, record: Record) -> Rollout:
     """Set `closePreview` if the record shows a closed preview, for use while the rollout's policy cannot be read."""
     if record.layer(f"{RouterSpec().name}/preview").on != NO_REVISION:
-        return loaded
-    rollout = loaded.rollouts[0]
-    return evolve(loaded, rollouts=(evolve(rollout, policy=evolve(rollout.policy, close_preview=True)),))
+        return rollout
+    return evolve(rollout, policy=evolve(rollout.policy, close_preview=True))
 
 
 def remembered_defaults(declared: Object, record: Record) -> Defaults:
