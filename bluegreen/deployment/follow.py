@@ -18,7 +18,7 @@ from bluegreen.engine.clock import Clock
 from bluegreen.engine.engine import Engine, driver_of
 from bluegreen.engine.events import Decided, Event, Failed, Resting, Saved, SaveLost, SnapshotTaken
 from bluegreen.engine.follow import FOLLOW_S, PolledSource, follow
-from bluegreen.engine.job.end_condition import NOT_DONE, EndCondition, Ending, release_failed
+from bluegreen.engine.job.end_condition import NOT_DONE, EndCondition, Ending, Goal, release_failed
 from bluegreen.engine.job.exit_code import Exit
 from bluegreen.engine.job.job import ReleaseJob
 from bluegreen.engine.job.signals import StopSignal
@@ -26,6 +26,8 @@ from bluegreen.engine.job.state import RolloutState
 from bluegreen.errors import DriverBusy, RecordConflict, RecordError, driver_words
 from bluegreen.io.file_watch import FileWatch
 from bluegreen.notifications.policy.notifier import shared_notify_queue
+
+_UNFINISHED_ROLLBACK = "timed out before the rollback and any onAbort hooks had finished"
 
 SaveCommand: TypeAlias = Callable[[Engine], Awaitable[EndCondition]]
 """A function that saves a command and returns the goal to wait for."""
@@ -70,9 +72,12 @@ async def run_or_follow(
         unseen = seen is not None and (stored.record, rollout) != (seen.record, seen.rollout)
         if session.ending.code is not None and not unseen:
             return session.ending
+        if stop.received is Exit.TIMED_OUT and session.failed:
+            # Exit code 3 does not show the timeout, and the failed revision may still have the live traffic.
+            is_abort = isinstance(session.goal, Goal) and session.goal.rollback
+            return Ending(Exit.DEGRADED, session.ending.reason or (_UNFINISHED_ROLLBACK if is_abort else ""))
         if stop.received is not None:
-            timed_out = stop.received is Exit.TIMED_OUT
-            return Ending(Exit.DEGRADED if timed_out and session.failed else stop.received, session.ending.reason)
+            return Ending(stop.received, session.ending.reason)
     return Ending(Exit.DEGRADED, f"{handle.name} was deleted while this command was running")
 
 
