@@ -26,8 +26,16 @@ pytestmark = pytest.mark.property
 ROOT = Path(__file__).parents[2]
 CODES = {code.value for code in Exit} - {Exit.INTERNAL.value}
 EXAMPLE = str(ROOT / "examples" / "minimal.yaml")
-WAITS = ("get", "logs", "serve", "status")
-"""Verbs that may go on until they are stopped."""
+REFUSED = ["--no-such-option"]
+WAITS = {
+    "controller": REFUSED,
+    "dashboard": REFUSED,
+    "get": [],
+    "logs": [],
+    "serve": REFUSED,
+    "status": ["--timeout", "0"],
+}
+"""Verbs that may go on until they are stopped, with the words that prevent that."""
 
 
 def verbs(group: click.Group, before: tuple[str, ...] = ()) -> Iterator[tuple[str, ...]]:
@@ -122,7 +130,7 @@ def lines(draw: st.DrawFn) -> list[str]:
     typed = [*words, *(word for pair in pairs for word in pair)]
     if verb[0] in WAITS:
         typed = [one for one in typed if not one.startswith("-") or one in ("-o", "--state-dir", "--no-such-option")]
-        typed += {"status": ["--timeout", "0"], "serve": ["--no-such-option"]}.get(verb[0], [])
+        typed += WAITS[verb[0]]
     return [*verb, *typed]
 
 
