@@ -91,7 +91,7 @@ def test_a_release_pauses_beside_unknown_replicas_and_reports_an_outage_only_onc
         shop.cli("retry", "--timeout", "60", code=Exit.PAUSED)
         assert shop.manifest.live() == "shop:v1"
     os.kill(unknown, signal.SIGKILL)
-    until_blocking(lambda: "has nothing available" in shop.listed()["shop"]["message"])
+    until_blocking(lambda: "has 0 of 1 replica available" in shop.listed()["shop"]["message"])
     shop.cli("status", "--timeout", "0", code=Exit.TIMED_OUT)
     shop.cli("promote")
     assert shop.manifest.live() == "shop:v2"
