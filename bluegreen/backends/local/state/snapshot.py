@@ -22,6 +22,8 @@ from bluegreen.errors import BackendError, BluegreenError
 _ATTEMPTS: Final = 200
 _RETRY_S: Final = 0.005
 _SHARED_INDEX: Final = "mode=ro&readonly_shm=1"
+_LOG_HEADER_BYTES: Final = 32
+_LOG_MAGIC: Final = b"\x37\x7f\x06"  # the fourth byte gives the byte order
 
 
 class FileStamp(NamedTuple):
@@ -46,9 +48,12 @@ def stamp(path: Path | str) -> FileStamp | None:
 
 
 def stamps(path: Path) -> tuple[FileStamp | None, FileStamp | None]:
-    """Return the stamps of the database and of its write-ahead log. An empty log counts as none."""
+    """Return the stamps of the database and of its write-ahead log. A log without frames counts as none.
+
+    A writer that is killed just after the header leaves such a log, and SQLite cannot read it with a read-only index.
+    """
     log = stamp(f"{path}-wal")
-    return stamp(path), log if log and log.size else None
+    return stamp(path), log if log and log.size > _LOG_HEADER_BYTES else None
 
 
 def read(path: Path) -> sqlite3.Connection:
@@ -88,7 +93,7 @@ def _load(path: Path, database: FileStamp | None, log: FileStamp | None, copy: s
         if database.size % copy.execute("PRAGMA page_size").fetchall()[0][0]:
             raise damaged(path, "the file is truncated")
         return False
-    if os.path.exists(f"{path}-shm"):
+    if os.path.exists(f"{path}-shm") and not _is_log_invalid(path):
         with suppress(sqlite3.OperationalError):  # a writer is opening or closing the database, so try once more
             _copy(path, _SHARED_INDEX, copy)
             return True
@@ -99,6 +104,15 @@ def _load(path: Path, database: FileStamp | None, log: FileStamp | None, copy: s
         raise BackendError(f"{path} is being written by another process")
     _copy_with_unindexed_log(path, copy)
     return False
+
+
+def _is_log_invalid(path: Path) -> bool:
+    """Return True if the log has no header, as after a power failure. SQLite skips it only with a writable index."""
+    try:
+        with open(f"{path}-wal", "rb") as log:
+            return log.read(len(_LOG_MAGIC)) not in (b"", _LOG_MAGIC)  # a checkpoint may just have emptied it
+    except OSError:
+        return False  # SQLite reports the cause
 
 
 def _copy_with_unindexed_log(path: Path, copy: sqlite3.Connection) -> None:

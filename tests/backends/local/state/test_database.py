@@ -3,6 +3,8 @@
 import os
 import shutil
 import sqlite3
+import subprocess
+import sys
 from collections.abc import Callable
 from contextlib import closing, suppress
 from functools import partial
@@ -70,6 +72,42 @@ def test_the_file_is_complete_without_its_log_while_it_is_open(tmp_path: Path) -
         shutil.copyfile(where.database, copy.database)
     with closing(StateStore(copy)) as store:
         assert [row.id for row in store.revisions()] == ["v1"]
+
+
+KILLED_WRITER = """
+import os, sqlite3, sys
+connection = sqlite3.connect(sys.argv[1], isolation_level=None)
+connection.execute("DELETE FROM revisions")
+os._exit(0)
+"""
+UNFINISHED_LOGS: dict[str, Callable[[bytes], bytes]] = {
+    "empty": lambda _: b"",
+    "half a header": lambda log: log[:16],
+    "only the header": lambda log: log[:32],
+    "the header of a frame": lambda log: log[:56],
+    "all but the last byte": lambda log: log[:-1],
+    "zeros": lambda log: bytes(len(log)),
+    "another file's blocks": lambda log: b"x" * len(log),
+}
+
+
+@pytest.mark.parametrize("unfinished", UNFINISHED_LOGS.values(), ids=list(UNFINISHED_LOGS))
+def test_the_state_opens_at_the_last_commit_after_a_crash_during_a_write(
+    tmp_path: Path, unfinished: Callable[[bytes], bytes]
+) -> None:
+    where = place(tmp_path, "shop")
+    where.create()
+    with closing(StateStore(where)) as store:
+        add(store, "v1")
+    subprocess.run([sys.executable, "-c", KILLED_WRITER, where.database], check=True)
+    log = Path(f"{where.database}-wal")
+    log.write_bytes(unfinished(log.read_bytes()))
+    assert Path(f"{where.database}-shm").exists()
+    with closing(StateStore(where)) as store:
+        assert [row.id for row in store.revisions()] == ["v1"]
+        add(store, "v2")
+    with closing(StateStore(where)) as store:
+        assert [row.id for row in store.revisions()] == ["v1", "v2"]
 
 
 def test_a_rolled_back_write_does_not_make_the_database_look_older(tmp_path: Path) -> None:
