@@ -10,6 +10,7 @@ import os
 import shutil
 import sqlite3
 import stat
+import struct
 import time
 from contextlib import closing, suppress
 from pathlib import Path
@@ -23,7 +24,8 @@ _ATTEMPTS: Final = 200
 _RETRY_S: Final = 0.005
 _SHARED_INDEX: Final = "mode=ro&readonly_shm=1"
 _LOG_HEADER_BYTES: Final = 32
-_LOG_MAGIC: Final = b"\x37\x7f\x06"  # the fourth byte gives the byte order
+_LOG_MAGICS: Final = (0x377F0682, 0x377F0683)
+_PAGE_SIZES: Final = frozenset(2**power for power in range(9, 17))
 
 
 class FileStamp(NamedTuple):
@@ -88,12 +90,12 @@ def _load(path: Path, database: FileStamp | None, log: FileStamp | None, copy: s
         raise damaged(path, "it is not a file" if os.path.lexists(path) else "the file is missing")
     if not database.size:
         raise damaged(path, "the file is empty")
-    if log is None:
+    if log is None or _is_log_invalid(path):
         _copy(path, "immutable=1", copy)
         if database.size % copy.execute("PRAGMA page_size").fetchall()[0][0]:
             raise damaged(path, "the file is truncated")
         return False
-    if os.path.exists(f"{path}-shm") and not _is_log_invalid(path):
+    if os.path.exists(f"{path}-shm"):
         with suppress(sqlite3.OperationalError):  # a writer is opening or closing the database, so try once more
             _copy(path, _SHARED_INDEX, copy)
             return True
@@ -107,12 +109,13 @@ def _load(path: Path, database: FileStamp | None, log: FileStamp | None, copy: s
 
 
 def _is_log_invalid(path: Path) -> bool:
-    """Return True if the log has no header, as after a power failure. SQLite skips it only with a writable index."""
+    """Return True if the log's header is invalid. SQLite ignores such a log, but only if it can write the index."""
     try:
         with open(f"{path}-wal", "rb") as log:
-            return log.read(len(_LOG_MAGIC)) not in (b"", _LOG_MAGIC)  # a checkpoint may just have emptied it
-    except OSError:
-        return False  # SQLite reports the cause
+            magic, _version, page_size = struct.unpack(">III", log.read(12))
+    except (OSError, struct.error):  # SQLite reports the cause, or a checkpoint has just emptied the log
+        return False
+    return magic not in _LOG_MAGICS or page_size not in _PAGE_SIZES
 
 
 def _copy_with_unindexed_log(path: Path, copy: sqlite3.Connection) -> None:

@@ -88,13 +88,17 @@ UNFINISHED_LOGS: dict[str, Callable[[bytes], bytes]] = {
     "all but the last byte": lambda log: log[:-1],
     "zeros": lambda log: bytes(len(log)),
     "another file's blocks": lambda log: b"x" * len(log),
+    "a wrong magic number": lambda log: log[:3] + b"x" + log[4:],
+    "a wrong page size": lambda log: log[:11] + b"x" + log[12:],
 }
 
 
 @pytest.mark.parametrize("unfinished", UNFINISHED_LOGS.values(), ids=list(UNFINISHED_LOGS))
 def test_the_state_opens_at_the_last_commit_after_a_crash_during_a_write(
-    tmp_path: Path, unfinished: Callable[[bytes], bytes]
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, unfinished: Callable[[bytes], bytes]
 ) -> None:
+    # A temporary copy would close the file outside SQLite, which drops the locks of this process's other connections.
+    monkeypatch.setattr("tempfile.tempdir", str(tmp_path / "missing"))
     where = place(tmp_path, "shop")
     where.create()
     with closing(StateStore(where)) as store:
