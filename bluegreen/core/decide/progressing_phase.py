@@ -198,10 +198,24 @@ def _start_failure(plan: Plan, current: RevisionId) -> str:
         return ""
     if current in (record.previous, *record.may_show, *record.proven):
         return ""
-    if isinstance(record.phase, Progressing) and record.phase.progressed_at is None:
-        plan.act(Ensure(current, state.replicas))
+    start_again = Ensure(current, state.replicas)
+    if start_again in plan.actions:  # the phase has changed, so this runs a second time on the same snapshot
+        return ""
+    if _is_before_scale_up(plan):
+        plan.act(start_again)
         return ""
     return f"revision {current} cannot start: {state.cannot_start}"
+
+
+def _is_before_scale_up(plan: Plan) -> bool:
+    """Return True if the current attempt has not asked for the revision's replicas yet."""
+    match plan.record.phase:
+        case Progressing(progressed_at=None):
+            return True
+        case Paused(gate=gate) if gate:  # it has waited at a gate before the preview, such as a hook
+            return not gates_asked(plan)
+        case _:
+            return False
 
 
 def _preview_size(plan: Plan) -> int:

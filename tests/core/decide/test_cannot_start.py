@@ -7,6 +7,7 @@ from bluegreen.backends.memory import NEVER
 from bluegreen.core import commands
 from bluegreen.core.record import Reason
 from bluegreen.core.snapshot import EVERYTHING, NOTHING
+from tests.core.decide.test_hooks import BEFORE_PREVIEW, hook, key
 from tests.support.worlds import V1, V2, Play, healthy, released
 
 
@@ -54,6 +55,28 @@ def test_a_retry_tries_it_anew() -> None:
     play.world.recover(V2)
     play.go(5)
     play.phase(Healthy)
+
+
+@pytest.mark.parametrize("is_repaired", [True, False])
+def test_a_retry_tries_it_anew_after_its_hook(is_repaired: bool) -> None:
+    play = healthy()
+    cannot_start(play, "v2")
+    play.apply("v2", hooks=(hook(BEFORE_PREVIEW),))
+    play.go(1)
+    play.finish(key(BEFORE_PREVIEW))
+    play.go(5)
+    assert play.reason is Reason.NOT_AVAILABLE
+    play.command(commands.retry)
+    play.go(5)
+    play.finish(key(BEFORE_PREVIEW, attempt=3))
+    play.go(3)
+    play.phase(Progressing)
+    if is_repaired:
+        play.world.revisions[V2].ready_after_s = 0
+        play.world.recover(V2)
+    play.go(5)
+    play.phase(Healthy if is_repaired else Degraded)
+    assert play.live() == {"edge": V2 if is_repaired else V1}
 
 
 def test_what_has_live_traffic_is_started_for_ever() -> None:
