@@ -28,6 +28,7 @@ from bluegreen.io.file_watch import FileWatch
 from bluegreen.notifications.policy.notifier import shared_notify_queue
 
 _UNFINISHED_ROLLBACK = "timed out before the rollback and any onAbort hooks had finished"
+_UNCONFIRMED_ROLLBACK = "live traffic may still be on the aborted revision"
 
 SaveCommand: TypeAlias = Callable[[Engine], Awaitable[EndCondition]]
 """A function that saves a command and returns the goal to wait for."""
@@ -72,12 +73,12 @@ async def run_or_follow(
         unseen = seen is not None and (stored.record, rollout) != (seen.record, seen.rollout)
         if session.ending.code is not None and not unseen:
             return session.ending
+        is_abort = isinstance(session.goal, Goal) and session.goal.rollback
         if stop.received is Exit.TIMED_OUT and session.failed:
             # Exit code 3 does not show the timeout, and the failed revision may still have the live traffic.
-            is_abort = isinstance(session.goal, Goal) and session.goal.rollback
             return Ending(Exit.DEGRADED, session.ending.reason or (_UNFINISHED_ROLLBACK if is_abort else ""))
         if stop.received is not None:
-            return Ending(stop.received, session.ending.reason)
+            return Ending(stop.received, session.ending.reason or (_UNCONFIRMED_ROLLBACK if is_abort else ""))
     return Ending(Exit.DEGRADED, f"{handle.name} was deleted while this command was running")
 
 
