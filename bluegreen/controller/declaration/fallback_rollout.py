@@ -21,7 +21,7 @@ from bluegreen.core.gates import CannotSay, OnDeadline, Release, Stage
 from bluegreen.core.python_gates import StandInGate
 from bluegreen.core.record import Record
 from bluegreen.core.spec import JSON, Rollout, Window, WindowKind
-from bluegreen.errors import SpecError
+from bluegreen.errors import SpecError, nearest
 from bluegreen.manifests.calendars import calendar_of
 
 SPEC_FIELDS: Final = (
@@ -94,13 +94,14 @@ def with_windows(rollout: Rollout, record: Record, policies: Sequence[Object] = 
     """
     windows = rollout.policy.windows or _readable_windows(policies)
     is_held = any(memory.gate == WINDOW_GATE and memory.answer != "yes" for memory in record.gates)
-    if is_held and not windows:  # the policy cannot be read, or the field's name is misspelled
+    if is_held and not windows:  # the policy cannot be read
         windows = _UNKNOWN_WINDOWS
     return evolve(rollout, policy=evolve(rollout.policy, windows=windows))
 
 
 def _readable_windows(policies: Sequence[Object]) -> tuple[Window, ...]:
-    match [policy["windows"] for policy in policies if policy.get("windows")]:
+    """Return the policies' windows. A misspelled field name counts, because it may be why the spec is invalid."""
+    match [value for policy in policies for key, value in policy.items() if value and nearest(key, {"windows": None})]:
         case []:
             return ()
         case [windows]:

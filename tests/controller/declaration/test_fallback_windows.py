@@ -48,6 +48,7 @@ async def spoil(play, trouble):
     [
         (CLOSED, False, "missing template", True),
         (CLOSED, True, "missing template", True),
+        (CLOSED, False, "misspelled field", True),
         (CLOSED, True, "misspelled field", True),
         (CLOSED, True, "forbidden policy", True),
         (OPEN, False, "invalid window", True),
