@@ -24,7 +24,7 @@ FAST_PERIOD_S: Final = 0.2
 RETRY_S: Final = 5.0
 DEFAULT_PROBE: Final = Probe(TcpSocket(), period_s=10)
 """The probe for a replica that declares none. The replica is ready once its port accepts a connection."""
-_PORT_HINT: Final = "; the program must listen on the port in its PORT environment variable"
+_PORT_HINT: Final = "; the program is still starting, or does not listen on the port in its PORT environment variable"
 
 
 @frozen

@@ -143,9 +143,8 @@ async def test_a_server_gets_sigterm_before_its_workers(
 async def test_a_refused_readiness_probe_gives_the_hint_about_port(state_dir: Path, make_rollout: MakeRollout) -> None:
     async with supervising(make_rollout(container={"command": ["sleep", "300"]}), state_dir):
         await until(lambda: rows(state_dir)[0].reason.startswith("is not ready"))
-        assert rows(state_dir)[0].reason.endswith(
-            "/healthz: Connection refused; the program must listen on the port in its PORT environment variable"
-        )
+        assert "/healthz: Connection refused" in rows(state_dir)[0].reason
+        assert "PORT environment variable" in rows(state_dir)[0].reason
 
 
 async def test_a_replica_whose_probe_redirects_to_an_error_is_not_ready(

@@ -241,7 +241,7 @@ async def test_a_replica_that_never_gets_ready_says_what_its_probe_saw(
         await until(said)
         slow, quiet = (await backend.workloads.observe(rollout)).revisions
         assert slow.reasons[0].startswith("replica 1 is not ready: GET http://127.0.0.1:")
-        assert "must listen on the port in its PORT environment variable" in quiet.reasons[0]
+        assert "PORT environment variable" in quiet.reasons[0]
 
 
 async def test_versions_fence_retire_and_forget_and_ensure_never_lowers(
