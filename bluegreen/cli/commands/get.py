@@ -24,7 +24,7 @@ from bluegreen.core.spec import JSON
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.deployment.stores.observe import RolloutReader, read_state
 from bluegreen.engine.follow import Countdown, PolledSource, follow
-from bluegreen.engine.job.end_condition import status_ending
+from bluegreen.engine.job.end_condition import release_failed, status_ending
 from bluegreen.engine.job.signals import StopSignal
 from bluegreen.engine.job.state import RolloutState
 from bluegreen.errors import BluegreenError
@@ -247,7 +247,14 @@ async def _wait_for_result(handle: RolloutHandle, timeout_s: float | None) -> tu
 
             source = PolledSource(reader.read, first)
             code = await follow(source, judge, stop)
-    return source.last or first, code if code is not None else stop.received or Exit.TIMED_OUT
+    last = source.last or first
+    if code is not None:
+        return last, code
+    has_failed = last.decision is not None and release_failed(last.decision.record, last.observation.snapshot)
+    is_supervised = last.driver is not None  # otherwise the code says that the rollback cannot finish
+    if stop.received is Exit.TIMED_OUT and has_failed and is_supervised:
+        return last, Exit.DEGRADED
+    return last, stop.received or Exit.TIMED_OUT
 
 
 @click.command("history")

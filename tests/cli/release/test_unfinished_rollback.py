@@ -19,11 +19,12 @@ def test_abort_says_that_it_timed_out_and_does_not_suggest_a_retry(tmp_path):
         machine.drivers["shop"] = STALLED_PID
         abort = await machine("abort", "--timeout", "3")
         status = await machine("status", "--timeout", "3")
-        assert (abort.code, status.code, machine.live().id) == (Exit.DEGRADED, Exit.TIMED_OUT, bad)
+        assert (abort.code, status.code, machine.live().id) == (Exit.DEGRADED, Exit.DEGRADED, bad)
         assert "timed out" in abort.text
         assert "bluegreen retry" not in abort.text
 
         del machine.drivers["shop"]
+        assert (await machine("status", "--timeout", "0")).code is Exit.TIMED_OUT
         assert (await machine("abort")).code is Exit.OK
         assert machine.live().id != bad
 
