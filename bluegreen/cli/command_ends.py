@@ -52,7 +52,7 @@ COMMAND_ENDS: Final[Mapping[str, CommandEnd]] = {
         (Exit.DEGRADED, Exit.TIMED_OUT),
     ),
     "retry": _RELEASE,
-    "pause": CommandEnd("no new promotion can start"),
+    "pause": CommandEnd("no new promotion can start", (Exit.TIMED_OUT,)),
     "resume": _RELEASE,
     "freeze": CommandEnd("the freeze or the calendar is stored"),
     "unfreeze": CommandEnd("the freeze or the calendar is gone, even if other calendars still hold promotions"),

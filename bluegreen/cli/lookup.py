@@ -102,16 +102,6 @@ async def _uncontrolled(store: RolloutStore) -> tuple[list[RolloutHandle], Perma
         return [], error
 
 
-def _kubectl_advice(handle: RolloutHandle) -> str:
-    from bluegreen.deployment.stores.cluster import ControlledRollout  # The Kubernetes client is slow to import.
-
-    assert isinstance(handle, ControlledRollout)
-    advice = "use kubectl argo rollouts instead, or the kubectl commands in the runbook"
-    if not handle.has_plugin:
-        advice = "use kubectl on rollouts.bluegreen.dev instead; to undo, apply the manifest of the earlier revision"
-    return f"{advice}. Changing its spec needs a role such as rollout-editor"
-
-
 async def find_any(common: CommonOptions, name: str | None) -> RolloutHandle:
     """Like `find`, but `name` can also be a Rollout object that a controller manages."""
     store = store_of(common)
@@ -136,8 +126,8 @@ async def find(common: CommonOptions, name: str | None) -> RolloutHandle:
     store = store_of(common)
     known, refusal = await _uncontrolled(store)
     is_unknown = not any(name in _names_of(handle) for handle in known)
-    if name and is_unknown and (controlled := await store.controlled(name)):
-        raise NoSuchRollout(f"{name} is a Rollout object, which its controller manages: {_kubectl_advice(controlled)}")
+    if name and is_unknown and await store.controlled(name):
+        raise NoSuchRollout(f"{name} is a Rollout object, which its controller manages: use kubectl for this")
     if not known and (objects := await store.all_controlled()):
         problem = f"no Rollout object named {name}" if name else "a Rollout object must be specified by name"
         problem += f" in {store.where}; choose from: {', '.join(handle.name for handle in objects)}"

@@ -29,13 +29,13 @@ COMMANDS: Final = {
     "status": ("commands.get", "Wait for the result of a release and report it in the exit code."),
     "promote": ("commands.promote", "Promote a paused release to live traffic."),
     "approve": ("commands.promote", "Approve one gate for the current attempt."),
-    "abort": ("commands.promote", "Roll back: return live traffic to the stable revision immediately."),
+    "abort": ("commands.promote", "Stop a release, and return live traffic to the stable revision immediately."),
     "retry": ("commands.promote", "Retry an aborted release, or a failed afterRetirement hook."),
     "pause": ("commands.promote", "Block promotions until you resume them."),
     "resume": ("commands.promote", "Allow promotions again and follow the waiting release."),
     "freeze": ("commands.freeze", "Hold the promotions of all rollouts on a machine or in a cluster."),
     "unfreeze": ("commands.freeze", "End a freeze."),
-    "undo": ("commands.declare", "Release an earlier revision again."),
+    "undo": ("commands.declare", "Roll back to the last good revision."),
     "set": ("commands.declare", "Change one field of the declared rollout."),
     "restart": ("commands.restart", "Replace all replicas with new ones, without a release."),
     "logs": ("commands.logs", "Print the logs of a rollout's replicas or hooks."),
@@ -68,9 +68,7 @@ HELP_SECTIONS: Final = {
 """The commands under each heading of --help."""
 _BUILTINS: Final = ("list", "set")
 """Commands that are named like Python builtins. Their function names end with an underscore."""
-_ROLLBACK_HINT: Final = (
-    "Use 'abort' to return live traffic to the stable revision, or 'undo' to release an earlier revision again."
-)
+_ROLLBACK_HINT: Final = "Use 'undo' to roll back, or 'abort' if you may not edit the rollout's spec."
 
 
 class Commands(MutableMapping[str, click.Command]):

@@ -10,6 +10,7 @@ They keep running when the supervisor exits. The next supervisor adopts them.
 The modules that validate or run a pod are imported inside functions, because read-only commands do not need them.
 
     preflight                   checks whether a rollout can run on this machine
+    start_check                 checks whether an earlier revision can start again
     workloads, router, records  the adapters that the engine calls
     gateways                    routers for the user's own proxy, such as nginx, in place of Caddy or beside it
     supervision, replicas       keep the proxy and the replicas running

@@ -9,20 +9,20 @@ from collections.abc import Awaitable
 import click
 
 from bluegreen.cli.exit_codes import Exit
-from bluegreen.cli.lookup import all_rollouts, find
+from bluegreen.cli.lookup import all_rollouts, find, find_any
 from bluegreen.cli.options import CommonOptions, command
 from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.dependents import warn_of_dependents
-from bluegreen.cli.release.release_command import release_command, save_and_follow
+from bluegreen.cli.release.release_command import follow_saved, release_command, save_and_follow
 from bluegreen.core import commands
 from bluegreen.core.actions import router_names
-from bluegreen.core.retirement import unfit_reason
 from bluegreen.core.spec import RevisionId
 from bluegreen.deployment.operator_command import user
 from bluegreen.deployment.stores.base import RolloutHandle
+from bluegreen.deployment.undo import plan_undo, send_undo
 from bluegreen.engine import Engine
 from bluegreen.engine.job.end_condition import Goal, Until
-from bluegreen.errors import BluegreenError, CommandError, IllegalCommand
+from bluegreen.errors import BluegreenError, CommandError
 
 NUMBER_LENGTH_MAX = 18
 """The maximum number of digits in a revision number. Python refuses to parse very long integers."""
@@ -32,7 +32,7 @@ name_argument = click.argument("name", required=False)
 
 @click.command("undo")
 @name_argument
-@click.option("--to-revision", metavar="N", help="Revision number or ID. Default: the previous revision.")
+@click.option("--to-revision", metavar="N", help="Revision number or ID. Default: the last good revision.")
 @click.option("--force", is_flag=True, help="Release the revision even if it is from before an afterRetirement hook.")
 @release_command
 async def undo(
@@ -44,45 +44,42 @@ async def undo(
     until: str,
     timeout_s: float | None,
 ) -> Exit:
-    """Release an earlier revision again.
+    """Roll back to the last good revision.
 
-    A revision that was stable before goes live without gates within its scale-down delay or `rollbackWindow`. Any
-    other revision must pass the gates, as in a normal release.
+    If a release is in progress or has failed, the stable revision is declared again. Otherwise the revision that was
+    stable before it is released. Repeating the command follows the same rollback, and is refused once that has
+    completed. A revision whose last release failed is released only with --to-revision.
+
+    A revision that was stable before goes live without gates within its scale-down delay or `rollbackWindow`. If the
+    rollback must wait, the first line says for what, and names the command that ends the wait.
 
     A revision from before an `afterRetirement` hook is refused, because the hook may have removed something that the
     revision needs. With --force, it is released and must pass the gates.
 
-    Without --to-revision, revisions that were rolled back are passed over if there is another choice. Repeating the
-    command while a rollback without gates is in progress continues it.
+    Your manifest file is not changed, so the next `bluegreen run` or GitOps sync releases its revision again.
 
-    Your manifest file is not changed, so the next `bluegreen run` releases the revision in that file again.
-
-    Example: bluegreen undo shop --to-revision 1
+    Example: bluegreen undo shop
     """
     to: int | RevisionId | None = RevisionId(to_revision) if to_revision is not None else None
     if to_revision is not None and to_revision.isdecimal() and len(to_revision) <= NUMBER_LENGTH_MAX:
         to = int(to_revision)
-    handle = await find(common, name)
-    rollout = await handle.declared()
-    async with handle.connect(rollout) as backend:
-        stored = await backend.records.load()
-        state = await backend.workloads.observe(rollout)
-    record = stored.record
-    if record is None:
-        raise IllegalCommand(f"cannot undo: {handle.name} has not been released yet")
+    handle = await find_any(common, name)
+    plan = await plan_undo(handle, to, force=force, flags=common.flags)
+    receipt = await send_undo(handle, plan)  # before any output, so that a refusal is the first line too
+    screen.echo(plan.headline)
+    for warning in plan.warnings:
+        screen.echo(f"warning: {warning}")
+    target = plan.choice.revision.id
+    goal = Goal(Until(until), target)
+    if receipt is None:
+        screen.attempt = plan.source.record.attempt
+        code = await follow_saved(common, screen, handle, "Undo requested", goal, timeout_s)
+    else:
+        from bluegreen.cli.release.controlled import follow_change  # slow to import
 
-    chosen = commands.choose_undo(record, state, to)
-    to = chosen.revision.id
-    commands.undo(rollout, record, state, to_revision=to, force=force)  # refuse before anything is announced
-    if reason := unfit_reason(record, to):
-        screen.echo(f"warning: {reason}")
-
-    def save(engine: Engine) -> Awaitable[RevisionId]:
-        screen.echo(f"Rolling back to revision {chosen.revision.ordinal} ({chosen.revision.id}): {chosen.why}")
-        return engine.change(lambda now: commands.undo(now, record, state, to_revision=to, force=force), by=user())
-
-    code = await save_and_follow(common, screen, handle, save, "Undo requested", Goal(Until(until)), timeout_s)
-    await warn_of_dependents(common, handle, to)
+        is_forced = plan.undone.forced_revision is not None
+        code = await follow_change(common, screen, handle, (receipt, []), goal, timeout_s, is_forced=is_forced)
+    await warn_of_dependents(common, handle, target)
     return code
 
 
@@ -108,8 +105,14 @@ async def set_image(
         raise click.UsageError("wrong number of arguments: expected [NAME] [CONTAINER=]IMAGE")
     if len(words) == 1:
         await _reject_rollout_name(common, words[0])
-    handle = await find(common, words[0] if len(words) == 2 else None)
+    handle = await find_any(common, words[0] if len(words) == 2 else None)
     container, equals, image = words[-1].rpartition("=")
+    if handle.is_controlled:
+        from bluegreen.cli.release.controlled import follow_change  # slow to import
+        from bluegreen.deployment.controlled import spec
+
+        change = await spec.set_image(handle, image, container if equals else None)
+        return await follow_change(common, screen, handle, change, Goal(Until(until), change[0].revision), timeout_s)
 
     def save(engine: Engine) -> Awaitable[RevisionId]:
         return engine.change(lambda now: commands.set_image(now, image, container if equals else None), by=user())

@@ -9,10 +9,9 @@ from functools import partial
 import click
 
 from bluegreen.cli.exit_codes import Exit
-from bluegreen.cli.lookup import backend_line, find, find_any
+from bluegreen.cli.lookup import backend_line, find_any
 from bluegreen.cli.options import CommonOptions, reconciling_command, timeout_option
 from bluegreen.cli.output.screen import Screen
-from bluegreen.cli.release.aborted_undo import warn_of_aborted_undo
 from bluegreen.cli.release.dependents import warn_of_dependents
 from bluegreen.cli.release.release_command import current_revision, release_command, save_and_follow
 from bluegreen.core import commands
@@ -22,6 +21,7 @@ from bluegreen.deployment.commands import record_of, save_command
 from bluegreen.deployment.operator_command import OperatorCommand, user
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.deployment.stores.observe import RolloutReader, read_state
+from bluegreen.deployment.undo import must_not_be_returning
 from bluegreen.engine import Engine
 from bluegreen.engine.clock import Clock
 from bluegreen.engine.job.end_condition import Goal, Until
@@ -108,11 +108,13 @@ async def approve(
 async def abort(
     common: CommonOptions, screen: Screen, name: str | None, revision: str | None, why: str, timeout_s: float | None
 ) -> Exit:
-    """Roll back: return live traffic to the stable revision immediately.
+    """Stop a release, and return live traffic to the stable revision immediately.
 
-    After a release has finished, traffic returns to the previous revision, if that revision is still running.
+    After a release has finished, traffic returns to the previous revision, if that revision is still running. Unlike
+    `undo`, this needs no permission to edit the spec, and leaves the rollout Degraded.
 
-    If the release was an undo or a revert, the revision that was undone gets the traffic, and the command warns.
+    The abort of an undo or a revert would return traffic to the revision that was undone. It needs --revision while
+    that rollback is in progress, and is refused once it has completed.
 
     Example: bluegreen abort shop --why "errors at the checkout"
     """
@@ -152,7 +154,12 @@ async def pause(common: CommonOptions, screen: Screen, name: str | None) -> Exit
 
     Example: bluegreen pause shop
     """
-    handle = await find(common, name)
+    handle = await find_any(common, name)
+    hint = f"To allow promotions again: bluegreen resume {shlex.quote(handle.name)}{common.flags}"
+    if handle.is_controlled:
+        if (code := await _set_paused(common, screen, handle, None, None)) is Exit.OK:
+            screen.echo(f"Paused. No new promotion will start.\n{hint}")
+        return code
     rollout = await handle.declared()
     screen.echo(backend_line(common))
     async with handle.connect(rollout) as backend:
@@ -161,7 +168,7 @@ async def pause(common: CommonOptions, screen: Screen, name: str | None) -> Exit
         screen.echo("Paused. No new promotion will start.")
         view = (await RolloutReader(handle, rollout, backend).read()).view()
     screen.echo(summary(view))
-    screen.echo(f"To allow promotions again: bluegreen resume {shlex.quote(handle.name)}{common.flags}")
+    screen.echo(hint)
     screen.result(view)
     return Exit.OK
 
@@ -174,13 +181,25 @@ async def resume(common: CommonOptions, screen: Screen, name: str | None, until:
 
     Example: bluegreen resume shop
     """
-    handle = await find(common, name)
+    handle = await find_any(common, name)
     goal = Goal(Until(until))
+    if handle.is_controlled:
+        return await _set_paused(common, screen, handle, goal, timeout_s)
 
     def save(engine: Engine) -> Awaitable[RevisionId]:
         return engine.change(commands.resume, by=user())
 
     return await save_and_follow(common, screen, handle, save, "Resumed", goal, timeout_s, may_be_refused=False)
+
+
+async def _set_paused(
+    common: CommonOptions, screen: Screen, handle: RolloutHandle, goal: Goal | None, timeout_s: float | None
+) -> Exit:
+    """Pause a controller's Rollout, or resume it and follow its release until `goal`."""
+    from bluegreen.cli.release.controlled import follow_change  # slow to import
+    from bluegreen.deployment.controlled.spec import set_paused
+
+    return await follow_change(common, screen, handle, await set_paused(handle, goal is None), goal, timeout_s)
 
 
 async def _act(
@@ -205,6 +224,8 @@ async def _act(
     async def save(engine: Engine) -> RevisionId:
         nonlocal order
         order = order_for(target or await current_revision(handle, engine))
+        if goal.rollback and not target:
+            await must_not_be_returning(handle, common.flags)
         await save_command(engine, order)
         if order.gate.startswith(GATE_PREFIX):  # follow the revision that was waiting for the hook, if any
             return (await engine.backend.workloads.observe(engine.rollout)).template
@@ -214,6 +235,8 @@ async def _act(
         from bluegreen.cli.release.controlled import released_revision, request_and_follow  # slow to import
 
         order = order_for(target or await released_revision(handle, goal))
+        if goal.rollback and not target:
+            await must_not_be_returning(handle, common.flags)
         code = await request_and_follow(common, screen, handle, order, goal, timeout_s)
     else:
         doubtful = not await _is_accepted(handle, order_for, target)
@@ -221,7 +244,6 @@ async def _act(
             common, screen, handle, save, confirmation, goal, timeout_s, may_be_refused=doubtful
         )
     if order is not None and order.name == "abort":
-        await warn_of_aborted_undo(common, handle, order.revision, screen.last)
         await warn_of_dependents(common, handle)
     return code
 
@@ -233,6 +255,8 @@ async def _is_accepted(
     stored = await handle.stored()
     if stored.rollout is None or stored.record is None or stored.record.current is None:
         return False
+    if target is None and stored.record.is_return:
+        return False  # an abort would be refused
     if target is None and revision_name(stored.rollout.template) != stored.record.current:
         return False  # the template's release has not started, or the backend has its own names for revisions
     try:

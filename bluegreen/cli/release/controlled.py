@@ -1,4 +1,4 @@
-"""`promote`, `approve`, `abort`, `retry` and `status` for a Rollout object, which a controller manages."""
+"""Commands such as `promote`, `undo` and `status` for a Rollout object, which a controller manages."""
 
 from __future__ import annotations
 
@@ -16,20 +16,20 @@ from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.next_steps import continuation_hints, retry_hint
 from bluegreen.cli.release.release_command import BEGIN_S
 from bluegreen.cli.release.retirement_notices import failure_notices
-from bluegreen.core.gate_names import WINDOW_GATE
-from bluegreen.core.record import Healthy, Paused, PauseReason, Promoting
+from bluegreen.core.gate_names import UNFIT_GATE, WINDOW_GATE
+from bluegreen.core.record import Healthy, Paused, Promoting
 from bluegreen.core.retirement import GATE_PREFIX
 from bluegreen.core.spec import RevisionId
 from bluegreen.core.standing import GIVEN_UP, standing_of
 from bluegreen.deployment.commands import send_command
 from bluegreen.deployment.controlled.follow import status_lines, until_goal, until_recorded
-from bluegreen.deployment.controlled.receipt import ApprovalReceipt
+from bluegreen.deployment.controlled.receipt import ApprovalReceipt, Receipt, RequestReceipt
 from bluegreen.deployment.controlled.rollout_object import RolloutObject
 from bluegreen.deployment.operator_command import OperatorCommand
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.deployment.stores.observe import read_state
 from bluegreen.engine.follow import Countdown, PolledSource, follow
-from bluegreen.engine.job.end_condition import Ending, Goal
+from bluegreen.engine.job.end_condition import Ending, Goal, Until
 from bluegreen.engine.job.signals import StopSignal
 from bluegreen.errors import BluegreenError, IllegalCommand
 
@@ -78,16 +78,66 @@ async def request_and_follow(
         if receipt.is_repeated:
             screen.echo(f"{receipt.approver} has already approved this gate in this attempt. Each user counts once.")
         goal = evolve(goal, rollback=not receipt.approved and receipt.gate != WINDOW_GATE)
-    elif not receipt.no_effect:
+    elif isinstance(receipt, RequestReceipt) and not receipt.no_effect:
         screen.echo(f"Sent the {order.name} request for revision {order.revision}.")
     with StopSignal(timeout_s) as stop:
-        ending, current = await until_recorded(handle, await RolloutObject.read(handle), receipt, screen, stop)
-        if ending.reason:
-            screen.echo(ending.reason)
-        if ending.code:
-            await _print_data(screen, handle, current)
-            return ending.code
-        ending, current = await until_goal(handle, current, goal, screen, stop)
+        return await _await_answer(screen, handle, receipt, stop) or await _follow(common, screen, handle, goal, stop)
+
+
+async def follow_change(
+    common: CommonOptions,
+    screen: Screen,
+    handle: RolloutHandle,
+    change: tuple[Receipt, list[str]],
+    goal: Goal | None,
+    timeout_s: float | None,
+    *,
+    is_forced: bool = False,
+) -> Exit:
+    """Wait until the controller has acted on a changed spec, and then follow the release until `goal`, if there is one.
+
+    `change` is the receipt and the warnings to print. A spec cannot say that an undo `is_forced`, so this then approves
+    the gate `unfit`.
+    """
+    receipt, warnings = change
+    for line in (*(f"warning: {warning}" for warning in warnings), backend_line(common)):
+        screen.echo(line)
+    with StopSignal(timeout_s) as stop:
+        if code := await _await_answer(screen, handle, receipt, stop):
+            return code
+        if goal is None:
+            await _print_data(screen, handle, await RolloutObject.read(handle))
+            return Exit.OK
+        if is_forced and (code := await _pass_unfit_gate(screen, handle, goal, stop)):
+            return code
+        return await _follow(common, screen, handle, goal, stop)
+
+
+async def _pass_unfit_gate(screen: Screen, handle: RolloutHandle, goal: Goal, stop: StopSignal) -> Exit:
+    """Approve the gate `unfit` if the release stops there."""
+    _, current = await until_goal(
+        handle, await RolloutObject.read(handle), evolve(goal, until=Until.PAUSED), None, stop
+    )
+    phase = current.record.phase
+    if not isinstance(phase, Paused) or (phase.gate, phase.revision) != (UNFIT_GATE, goal.revision):
+        return Exit.OK
+    receipt = await send_command(handle, "approve", phase.revision, gate=UNFIT_GATE, reason="undo --force")
+    assert receipt is not None  # the rollout has a controller
+    return await _await_answer(screen, handle, receipt, stop)
+
+
+async def _await_answer(screen: Screen, handle: RolloutHandle, receipt: Receipt, stop: StopSignal) -> Exit:
+    """Wait until the controller has recorded what was sent. Any code but 0 ends the command."""
+    ending, current = await until_recorded(handle, await RolloutObject.read(handle), receipt, screen, stop)
+    if ending.reason:
+        screen.echo(ending.reason)
+    if ending.code:
+        await _print_data(screen, handle, current)
+    return ending.code or Exit.OK
+
+
+async def _follow(common: CommonOptions, screen: Screen, handle: RolloutHandle, goal: Goal, stop: StopSignal) -> Exit:
+    ending, current = await until_goal(handle, await RolloutObject.read(handle), goal, screen, stop)
     return await _conclude(common, screen, handle, current, ending)
 
 
@@ -125,9 +175,7 @@ def _print_hints(common: CommonOptions, screen: Screen, handle: RolloutHandle, c
     phase = current.record.phase
     if not isinstance(phase, Paused | Promoting) or phase.reason is None or current.record.asked:
         return
-    if phase.reason is PauseReason.SPEC:  # `bluegreen resume` does not edit Rollout objects
-        screen.echo(f"To continue: set spec.paused of Rollout {handle.name} to false")
-    elif phase.until is None or phase.gate == WINDOW_GATE:
+    if phase.until is None or phase.gate == WINDOW_GATE:
         hints = continuation_hints(common, handle.name, phase.revision, phase.reason, phase.gate, is_supervised=True)
         for hint in hints:
             screen.echo(hint)

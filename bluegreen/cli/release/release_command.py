@@ -74,10 +74,7 @@ async def save_and_follow(
         before = (await engine.backend.records.load()).record
         screen.attempt = before.attempt if before else 0
         revision = await save(engine)
-        if driver:
-            screen.echo(f"{confirmation}. The supervisor ({driver_words(driver)}) will act on it within a second.")
-        else:
-            screen.echo(f"{confirmation}. No supervisor is running, so this command runs the rollout.")
+        _confirm(screen, confirmation, driver)
         return evolve(goal, revision=revision)
 
     async def save_alone() -> Goal:
@@ -98,6 +95,27 @@ async def save_and_follow(
         await print_next_steps(common, handle, screen, ending)
         screen.result(screen.last)
     return ending.code or Exit.OK
+
+
+async def follow_saved(
+    common: CommonOptions, screen: Screen, handle: RolloutHandle, confirmation: str, goal: Goal, timeout_s: float | None
+) -> Exit:
+    """Do what `save_and_follow` does, for a command that is saved already."""
+    screen.echo(backend_line(common))
+    _confirm(screen, confirmation, await handle.driver())
+    with StopSignal(timeout_s) as stop:
+        with screen:
+            ending = await run_or_follow(handle, await handle.declared(), screen, stop, goal)
+        await print_next_steps(common, handle, screen, ending)
+        screen.result(screen.last)
+    return ending.code or Exit.OK
+
+
+def _confirm(screen: Screen, confirmation: str, driver: int | str | None) -> None:
+    if driver:
+        screen.echo(f"{confirmation}. The supervisor ({driver_words(driver)}) will act on it within a second.")
+    else:
+        screen.echo(f"{confirmation}. No supervisor is running, so this command runs the rollout.")
 
 
 async def current_revision(handle: RolloutHandle, engine: Engine) -> RevisionId:

@@ -3,8 +3,10 @@
 rollout_object   reads the object and its record
 send             leaves a request in the object's status
 approval         creates a RolloutApproval
+spec             changes one field of the spec
+undo             checks and declares an earlier revision
 receipt          what was sent, and whether the controller has recorded it
 follow           follows the release afterwards
 
-These need to read only the Rollout object, so they work with the smallest roles, and while the spec is invalid.
+Requests need to read only the Rollout object, so they work with the smallest roles, and while the spec is invalid.
 """

@@ -15,7 +15,10 @@ from bluegreen.controller.status.client_requests import carry_out_requests
 from bluegreen.controller.status.command_requests import REQUEST_PREFIX, request_types
 from bluegreen.core.gate_names import APPROVER_PREFIX, WINDOW_GATE
 from bluegreen.core.record import ApprovalKind, Record, has_ended
+from bluegreen.core.retirement import is_hook_running
+from bluegreen.core.spec import RevisionId
 from bluegreen.deployment.controlled.rollout_object import RolloutObject
+from bluegreen.engine.job.end_condition import runs_abort_hooks
 from bluegreen.errors import Conflict, IllegalCommand
 
 _RECORDED = "The controller has recorded the request."
@@ -134,4 +137,29 @@ class ApprovalReceipt:
         )
 
 
-Receipt: TypeAlias = RequestReceipt | ApprovalReceipt
+@frozen
+class SpecReceipt:
+    """A changed spec. `generation` is the Rollout's or its workload's, and `revision` is what it declares."""
+
+    generation: int
+    is_workload: bool
+    revision: RevisionId | None
+
+    async def confirmation(self, current: RolloutObject) -> str | None:
+        """Return "" once the controller has acted on the change or holds it for a hook, and None until then."""
+        record = current.record
+        field = "workloadObservedGeneration" if self.is_workload else "observedGeneration"
+        observed = str(current.body["status"].get(field))
+        is_observed = observed.isdecimal() and int(observed) >= self.generation > 0
+        is_held = not current.status.seen and (is_hook_running(record) or runs_abort_hooks(record))
+        return "" if is_observed or is_held or (self.revision and self.revision == record.current) else None
+
+    def delay_notice(self, current: RolloutObject) -> str:
+        """Explain that the change has not been acted on."""
+        return (
+            "No controller has acted on the change, so it has had no effect yet. It stays in the spec. "
+            "Check that the controller is running."
+        )
+
+
+Receipt: TypeAlias = RequestReceipt | ApprovalReceipt | SpecReceipt

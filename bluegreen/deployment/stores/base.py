@@ -72,6 +72,10 @@ class RolloutHandle(Protocol):
         secrets.
         """
 
+    async def start_problem(self, rollout: Rollout, previous: Rollout) -> str:
+        """Return why no replica could start if `rollout`, with an earlier pod template, replaced `previous`, or ""."""
+        return ""
+
     async def use_manifest(self, rollout: Rollout, objects: Sequence[ManifestObject]) -> None:
         """Take the manifest's other objects, before its rollout is applied. Raises an error if one is missing."""
         return

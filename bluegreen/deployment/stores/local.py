@@ -89,6 +89,13 @@ class LocalRollout(RolloutHandle):
                 await sources.read(secret.name, secret.key)
             await warn_about_notify_secrets(rollout, lambda secret: sources.read(secret.name, secret.key))
 
+    async def start_problem(self, rollout: Rollout, previous: Rollout) -> str:
+        from bluegreen.backends.local.start_check import start_problem
+
+        async with self.connect(rollout) as backend:
+            assert isinstance(backend.workloads, LocalWorkloads)
+            return await start_problem(backend.workloads.declarer, rollout, previous)
+
     async def use_manifest(self, rollout: Rollout, objects: Sequence[ManifestObject]) -> None:
         from bluegreen.backends.local.declare.declarer import check_first_declaration
 

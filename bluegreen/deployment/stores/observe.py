@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+from bluegreen.core.record import Record
 from bluegreen.core.spec import Rollout
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.engine.clock import Clock
 from bluegreen.engine.job.state import RolloutState
-from bluegreen.engine.observation import WorldReader
+from bluegreen.engine.observation import Observation, WorldReader
 from bluegreen.engine.tasks import Tasks
-from bluegreen.ports import Backend
+from bluegreen.ports import Backend, Stored
 
 
 class RolloutReader:
@@ -24,6 +25,10 @@ class RolloutReader:
         observation = await self._world.observe()
         driver = await self._handle.driver()
         return RolloutState(observation, self._clock.now(), driver)
+
+    async def preview(self, record: Record) -> Observation:
+        """Observe the rollout as if `record`, and the rollout that this reader was given, were stored."""
+        return await self._world.observe_with(Stored("", record, self._world.rollout))
 
 
 async def read_state(handle: RolloutHandle) -> RolloutState:

@@ -163,11 +163,18 @@ class Api:
         """Create an object. Raises `AlreadyExists` if the name is taken."""
         return await self._object(ApiRequest("create", kind, namespace, body=_typed(kind, body)))
 
-    async def patch(self, kind: Kind, namespace: str, name: str, body: Any, *, part: str = "") -> Object:
+    async def patch(
+        self, kind: Kind, namespace: str, name: str, body: Any, *, part: str = "", dry_run: bool = False
+    ) -> Object:
         """Change an object with a merge patch, or with a JSON patch if `body` is a list.
 
         If a merge patch contains `metadata.resourceVersion`, raises `Conflict` when the object has another version.
+        With `dry_run`, the server checks the change and returns its result, but stores nothing.
         """
+        if dry_run:  # `on_answer` must not see an object that does not exist
+            return await self._call(
+                ApiRequest("patch", kind, namespace, name, part, {"dryRun": "All"}, body), read_object
+            )
         return await self._object(ApiRequest("patch", kind, namespace, name, part, body=body))
 
     async def update(self, kind: Kind, namespace: str, name: str, body: Object, *, part: str = "") -> Object:

@@ -13,7 +13,7 @@ from attrs import evolve, frozen
 
 from bluegreen.backends.local.declare.inputs import RevisionInputs, collect, collect_applied
 from bluegreen.backends.local.declare.sources import SecretSources
-from bluegreen.backends.local.runtime.env_sources import SECRET, references, resolve
+from bluegreen.backends.local.runtime.env_sources import SECRET, Inputs, references, resolve
 from bluegreen.backends.local.runtime.pod import Exec, LocalPod, read_pod
 from bluegreen.backends.local.runtime.user import User, read_user
 from bluegreen.backends.local.state.declarations import RevisionSettings, read_settings, write_settings
@@ -46,6 +46,18 @@ class Declarer:
     async def identify(self, rollout: Rollout, previous: Rollout | None, *, applied: bool) -> Rollout:
         """Return the rollout with the pod template that `declare` would return."""
         return (await self._resolve(rollout, previous, applied=applied))[0]
+
+    async def preview(self, rollout: Rollout, previous: Rollout) -> tuple[RevisionSettings | None, Inputs | None]:
+        """Return the settings and the copy of the secrets that an earlier revision has once it is declared again."""
+        rollout, inputs = await self._resolve(rollout, previous, applied=False)
+        revision = revision_name(rollout.template)
+        settings = read_settings(self.store, revision)
+        if pod := _pod_of(rollout):
+            row = self.store.revision(revision)
+            settings = (
+                self._new_settings(rollout, pod, row, revision_name(previous.template), applied=False) or settings
+            )
+        return settings, inputs.values if inputs else self.sources.copies.read(revision)
 
     async def declare(self, rollout: Rollout, previous: Rollout | None, *, applied: bool) -> Rollout:
         """Store the settings and secrets of the rollout's revision, and return the rollout to be stored.

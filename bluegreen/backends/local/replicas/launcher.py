@@ -47,15 +47,10 @@ class Launcher:
         """Return how to start the replica. Raises `BackendError` if a secret that it needs is missing."""
         settings = read_settings(self.store, revision.id)
         pod = await self._with_values(pod, revision.id, replica.number)
-        pod = evolve(pod, image=settings.image) if settings and settings.image else pod
-        start = launch(pod, revision.id, port=replica.port, marker=replica.marker, folder=revision.folder)
-        if settings is None:
-            return start
-        declared = {name for name, _ in pod.env}
-        inherited = {name: value for name, value in _inherited(settings).items() if name not in declared}
-        own = {name: value for name, value in start.env.items() if name in declared or name not in PASSED_ON}
-        start = evolve(start, env={**inherited, **own}, folder=settings.working_dir)
-        if settings.user is None:
+        start = with_settings(
+            pod, revision.id, settings, port=replica.port, marker=replica.marker, folder=revision.folder
+        )
+        if settings is None or settings.user is None:
             return start
         _give_away(logs.log_path(self.place, revision.id, replica.number), settings.user.uid)
         loader = {name: value for name, value in start.env.items() if name.startswith(_LOADER_VARIABLES)}
@@ -121,6 +116,20 @@ class Launcher:
                     raise PermanentBackendError(message, remedy="add it to the --secrets directory of bluegreen serve")
                 inputs[reference.id] = values or {}
         return inputs
+
+
+def with_settings(
+    pod: LocalPod, revision: RevisionId, settings: RevisionSettings | None, *, port: int, marker: str, folder: str
+) -> Launch:
+    """Do what `launch` does, with the image, directory and environment that the revision was declared with."""
+    pod = evolve(pod, image=settings.image) if settings and settings.image else pod
+    start = launch(pod, revision, port=port, marker=marker, folder=folder)
+    if settings is None:
+        return start
+    declared = {name for name, _ in pod.env}
+    inherited = {name: value for name, value in _inherited(settings).items() if name not in declared}
+    own = {name: value for name, value in start.env.items() if name in declared or name not in PASSED_ON}
+    return evolve(start, env={**inherited, **own}, folder=settings.working_dir)
 
 
 def _inherited(settings: RevisionSettings) -> Mapping[str, str]:

@@ -52,7 +52,7 @@ class CommandLine:
         unexpanded = list(self._unexpanded())
         yield from unexpanded
         if self.paths[0] not in [problem.path for problem in unexpanded]:
-            yield from self._program()
+            yield from self.program_problems()
 
     def _unexpanded(self) -> Iterator[Problem]:
         """Yield a warning for each shell-style `$NAME` in an argument that no shell will expand."""
@@ -66,7 +66,8 @@ class CommandLine:
                     yield Problem(path, f"{match[0]} is not expanded, because no shell runs this command", remedy)
                     break
 
-    def _program(self) -> Iterator[Problem]:
+    def program_problems(self) -> Iterator[Problem]:
+        """Yield a problem if the program, its interpreter or its script is missing or cannot be executed."""
         started = self.started
         path = self.paths[0]
         folder = Path(started.folder)

@@ -1,0 +1,158 @@
+"""The part of `undo` that is specific to a Rollout object, whose spec may be invalid or ahead of its record."""
+
+from __future__ import annotations
+
+import shlex
+from contextlib import suppress
+from functools import partial
+from typing import TYPE_CHECKING, Final
+
+from attrs import evolve, frozen
+
+from bluegreen.backends.kubernetes.client.errors import Forbidden
+from bluegreen.backends.kubernetes.client.kinds import annotations_of
+from bluegreen.backends.kubernetes.rollout_client import INVALID_SPEC, RolloutStatus
+from bluegreen.controller.declaration.fallback_rollout import fallback_rollout
+from bluegreen.controller.declaration.spec_reader import SpecReader, format_problems
+from bluegreen.controller.reconcilers.rollout.status_records import read_spec
+from bluegreen.controller.status.client_requests import apply_client_requests
+from bluegreen.core import commands
+from bluegreen.core.record import Record
+from bluegreen.core.snapshot import Observed, Unobserved, WorkloadsState
+from bluegreen.core.spec import RevisionId, Rollout
+from bluegreen.deployment.controlled.receipt import SpecReceipt
+from bluegreen.deployment.controlled.rollout_object import RolloutObject
+from bluegreen.deployment.controlled.spec import EditedObject, NotEditable
+from bluegreen.deployment.stores.base import RolloutHandle
+from bluegreen.deployment.stores.observe import RolloutReader
+from bluegreen.engine.clock import Clock
+from bluegreen.engine.follow import Countdown, PolledSource, follow
+from bluegreen.engine.observation import Observation
+from bluegreen.errors import CommandError, Conflict, IllegalCommand, SpecError
+
+if TYPE_CHECKING:
+    from bluegreen.deployment.undo import UndoPlan
+
+CATCH_UP_S: Final = 3.0
+"""How long, in seconds, a plain `undo` waits for the controller to act on the latest spec."""
+UNDONE_IN: Final = "bluegreen.dev/undone-in-attempt"
+"""The annotation that an `undo` leaves if it withdraws a pod template whose release never started.
+
+The record shows no return then, so a second `undo` would otherwise go one revision further back.
+"""
+
+
+@frozen
+class ObjectSource:
+    """The `UndoSource` of a Rollout object."""
+
+    handle: RolloutHandle
+    edited: EditedObject
+    record: Record
+    workloads: WorkloadsState
+
+    @staticmethod
+    async def read(handle: RolloutHandle, *, needs_latest_record: bool) -> ObjectSource:
+        """Read the object. With `needs_latest_record`, refuse if an outdated record could lead past the stable one."""
+        catch_up = Countdown(CATCH_UP_S)
+
+        async def judge(current: RolloutObject) -> ObjectSource | None:
+            try:
+                edited = await EditedObject.holding_template(current)
+            except NotEditable as error:
+                raise _refusal(handle, current.record, None, str(error), "") from error
+            source = ObjectSource(handle, edited, _record_of(edited), await edited.workloads(handle))
+            is_seen = RolloutStatus.of(current.body, edited.body if edited.is_workload else None).seen
+            is_settled = source.workloads.template == source.record.stable == source.record.current
+            if is_seen or not is_settled or not needs_latest_record:
+                return source
+            if catch_up.is_over:
+                raise IllegalCommand(
+                    f"cannot undo: the controller has not acted on the latest spec of {handle.name}, which may be a "
+                    "rollback already: check that the controller is running, or choose a revision with --to-revision"
+                )
+            return None
+
+        return await follow(PolledSource(partial(RolloutObject.read, handle)), judge)
+
+    @property
+    def rollout(self) -> Rollout:
+        """The rollout's outline, because its spec may be invalid."""
+        return self.edited.outline
+
+    async def try_out(self, undone: Rollout, target: RevisionId, flags: str) -> tuple[Observation, list[str]]:
+        """Let the API server check the change, and refuse it unless the controller would then release `target`."""
+        refusal = partial(_refusal, self.handle, self.record, target, flags=flags)
+        try:
+            edited = await self._patch(undone, target, None)
+            rollout, problems = await _resolve(edited, self.record)
+        except (NotEditable, SpecError) as error:
+            raise refusal(str(error)) from error
+        if (declared := (await edited.workloads(self.handle)).template) != target:
+            raise refusal(f"the API server would store the pod template of revision {target} as revision {declared}")
+        async with self.handle.connect(rollout) as backend:
+            observation = await RolloutReader(self.handle, rollout, backend).preview(self.record)
+        warnings = self.edited.sync_warnings("pod template")
+        seen = observation.snapshot.workloads
+        if problems and not (isinstance(seen, Observed) and seen.value.template == target):
+            raise refusal(f"the controller starts no release until the rest of the spec is fixed: {problems}")
+        if problems:
+            warnings.append(f"the Rollout stays Degraded until the rest of its spec is fixed: {problems}")
+        parts = (layer.seen for layer in observation.snapshot.layers)
+        errors = [part.error for part in parts if isinstance(part, Unobserved) and part.permanent]
+        if errors and edited.current.status.reason == INVALID_SPEC:  # otherwise only this user cannot read the router
+            raise refusal(f"the controller cannot move the traffic: {errors[0]}")
+        return observation, warnings
+
+    async def declare(self, plan: UndoPlan) -> SpecReceipt:
+        """Patch the pod template."""
+        target = plan.choice.revision.id
+        return (await self._patch(plan.undone, target, plan)).receipt(target)
+
+    async def _patch(self, undone: Rollout, target: RevisionId, plan: UndoPlan | None) -> EditedObject:
+        """Declare `target`, or only try that without a `plan`. Return the object as the API server stores it."""
+        while True:
+            edited = await EditedObject.holding_template(await RolloutObject.read(self.handle))
+            is_same = edited.template == self.edited.template
+            if (self.workloads if is_same else await edited.workloads(self.handle)).template == target:
+                return edited
+            record = _record_of(edited)
+            fields = edited.template_field(undone.template)
+            if plan is not None:
+                plan.confirm(edited.outline.template, record)
+            if target == record.current:
+                fields["/metadata/annotations"] = {**annotations_of(edited.body), UNDONE_IN: str(record.attempt)}
+            with suppress(Conflict):
+                return await edited.patch(fields, dry_run=plan is None)
+
+
+def _record_of(edited: EditedObject) -> Record:
+    """Return the record as the controller will have it once it has carried out the requests that wait."""
+    record = apply_client_requests(edited.current.body, edited.current.record, Clock().now())
+    is_undone = annotations_of(edited.body).get(UNDONE_IN) == str(record.attempt)
+    return evolve(record, is_return=True) if is_undone else record
+
+
+async def _resolve(edited: EditedObject, record: Record) -> tuple[Rollout, str]:
+    """Return the rollout that the controller would run, and the spec's problems, if it has any."""
+    current = edited.current
+    problems = ""
+    try:
+        rollout = await read_spec(current.api, current.body)
+    except (SpecError, Forbidden) as error:  # an editor may be unable to read a ClusterAnalysisTemplate
+        problems = format_problems(error.problems) if isinstance(error, SpecError) else ""
+        rollout = await fallback_rollout(current.api, SpecReader(), current.body, record)
+    keeps_current_template = problems and not edited.is_workload
+    return rollout if keeps_current_template else rollout.with_template(edited.outline.template), problems
+
+
+def _refusal(
+    handle: RolloutHandle, record: Record, target: RevisionId | None, problem: str, flags: str
+) -> IllegalCommand:
+    """Return the error for an undo that cannot be declared. It suggests `abort` if that leads to the same revision."""
+    advice = "bluegreen abort cannot replace this undo either"
+    with suppress(CommandError):
+        if record.current and target in (None, commands.abort(record, record.current, "", Clock().now()).stable):
+            command = f"bluegreen abort {shlex.quote(handle.name)} --revision {record.current}{flags}"
+            advice = f"To roll back without editing the spec: {command}"
+    return IllegalCommand(f"cannot undo {handle.name}: {problem}. {advice}")

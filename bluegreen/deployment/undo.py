@@ -1,0 +1,189 @@
+"""Plans and sends an `undo` on any backend. The command line and the dashboard share this code."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Mapping
+from contextlib import suppress
+from typing import TYPE_CHECKING, Protocol
+
+from attrs import evolve, field, frozen
+
+from bluegreen.core import commands
+from bluegreen.core.commands import UndoChoice
+from bluegreen.core.record import Healthy, Record, has_failed, is_given_up
+from bluegreen.core.retirement import unfit_reason
+from bluegreen.core.snapshot import WorkloadsState
+from bluegreen.core.spec import JSON, RevisionId, Rollout
+from bluegreen.deployment.commands import record_of, send_command
+from bluegreen.deployment.operator_command import user
+from bluegreen.deployment.stores.base import RolloutHandle
+from bluegreen.deployment.stores.observe import RolloutReader
+from bluegreen.deployment.undo_forecast import forecast
+from bluegreen.engine.clock import Clock
+from bluegreen.engine.engine import Engine
+from bluegreen.engine.observation import Observation
+from bluegreen.errors import BluegreenError, IllegalCommand, PermanentBackendError, StaleCommand
+
+if TYPE_CHECKING:
+    from bluegreen.deployment.controlled.receipt import Receipt
+
+
+class UndoSource(Protocol):
+    """A rollout's declaration as it was read, with the record and the revisions of that moment."""
+
+    @property
+    def rollout(self) -> Rollout: ...
+    @property
+    def record(self) -> Record: ...
+    @property
+    def workloads(self) -> WorkloadsState: ...
+
+    async def try_out(self, undone: Rollout, target: RevisionId, flags: str) -> tuple[Observation, list[str]]:
+        """Return what the engine would observe with this declaration, and warnings. Raises `IllegalCommand`."""
+
+    async def declare(self, plan: UndoPlan) -> Receipt | None:
+        """Store the plan's declaration, if `plan.confirm` still accepts it."""
+
+
+@frozen
+class UndoPlan:
+    """What an `undo` will do. `headline` says so in one line, with any wait and the command that ends it.
+
+    `undone` is the rollout to declare. `is_retry` is True if its revision is declared already, and has failed.
+    """
+
+    choice: UndoChoice
+    headline: str
+    warnings: tuple[str, ...]
+    undone: Rollout
+    source: UndoSource = field(repr=False)
+    to_revision: int | RevisionId | None = None
+    is_retry: bool = False
+
+    def confirm(self, template: Mapping[str, JSON], record: Record) -> None:
+        """Decide again, with the pod template and the record that are stored now. Raises a `CommandError`."""
+        source = self.source
+        again = commands.undo(
+            source.rollout,
+            record,
+            source.workloads,
+            to_revision=self.to_revision,
+            force=self.undone.forced_revision is not None,
+        )
+        if template != source.rollout.template or again.template != self.undone.template:
+            raise StaleCommand(
+                f"cannot undo: {self.undone.name} has changed since it was read, so this command changed nothing; "
+                "check its status"
+            )
+
+
+async def plan_undo(
+    handle: RolloutHandle, to_revision: int | RevisionId | None = None, *, force: bool = False, flags: str = ""
+) -> UndoPlan:
+    """Choose the revision, and predict its release. This changes nothing. Raises `IllegalCommand` for a refusal.
+
+    `flags` is appended to the commands that the texts suggest.
+    """
+    source = await _read(handle, needs_latest_record=to_revision is None)
+    record = source.record
+    choice = commands.choose_undo(record, source.workloads, to_revision)
+    target = choice.revision.id
+    undone = commands.undo(source.rollout, record, source.workloads, to_revision=to_revision, force=force)
+    now = Clock().now()
+    is_retry = target == record.current and has_failed(record)
+    if is_retry:
+        record = commands.retry(record, target, user(), now)
+    observation, warnings = await source.try_out(undone, target, flags)
+    waits = forecast(observation.rollout, record, observation.snapshot, now)
+    revision = f"revision {choice.revision.ordinal} ({target})"
+    if waits.has_gates:  # a missing secret must not block a rollback that does not use it
+        try:
+            await handle.check_secrets(observation.rollout)
+        except PermanentBackendError as error:
+            raise IllegalCommand(f"cannot roll back to {revision}, which must pass its gates: {error}") from error
+    if reason := unfit_reason(record, target):
+        warnings.insert(0, reason)
+    headline = f"Rolling back to {revision}: {choice.why}"
+    if clauses := waits.clauses(shlex.quote(handle.name), flags):
+        headline = f"The rollback to {revision} must wait for {', and for '.join(clauses)}"
+    return UndoPlan(choice, headline, tuple(warnings), undone, source, to_revision, is_retry)
+
+
+async def send_undo(handle: RolloutHandle, plan: UndoPlan) -> Receipt | None:
+    """Declare the plan's revision, and return without following the release. A controller's Rollout gives a receipt.
+
+    Raises `StaleCommand` if the declaration has changed since the plan was made.
+    """
+    receipt = await plan.source.declare(plan)
+    if plan.is_retry:
+        return await send_command(handle, "retry", plan.choice.revision.id, attempt=plan.source.record.attempt)
+    return receipt
+
+
+async def must_not_be_returning(handle: RolloutHandle, flags: str) -> None:
+    """Raise `IllegalCommand` if a return to an earlier revision is declared or in progress."""
+    record = await record_of(handle)
+    if record is None:
+        return
+    declared = record.current
+    if handle.is_controlled:  # the other commands wait until the declared revision is the current one
+        with suppress(BluegreenError):  # an abort must work with the smallest role, and with an invalid spec
+            declared = (await _read(handle, needs_latest_record=False)).workloads.template
+    has_ended = isinstance(record.phase, Healthy) or (is_given_up(record) and not record.request)
+    if (record.is_return and not has_ended) if declared == record.current else declared in record.stable_order:
+        name = shlex.quote(handle.name)
+        raise IllegalCommand(
+            f"cannot abort: {handle.name} is already rolling back to revision {declared}. To follow that: bluegreen "
+            f"undo {name}{flags}. To abort revision {record.current} anyway: bluegreen abort {name} "
+            f"--revision {record.current}{flags}"
+        )
+
+
+async def _read(handle: RolloutHandle, *, needs_latest_record: bool) -> UndoSource:
+    if handle.is_controlled:
+        from bluegreen.deployment.controlled.undo import ObjectSource  # slow to import
+
+        return await ObjectSource.read(handle, needs_latest_record=needs_latest_record)
+    stored = await handle.stored()
+    if stored.rollout is None or stored.record is None:
+        raise IllegalCommand(f"cannot undo: {handle.name} has not been released yet")
+    async with handle.connect(stored.rollout) as backend:
+        return StoredSource(handle, stored.rollout, stored.record, await backend.workloads.observe(stored.rollout))
+
+
+@frozen
+class StoredSource:
+    """The `UndoSource` of a rollout whose declaration is stored with its record."""
+
+    handle: RolloutHandle
+    rollout: Rollout
+    record: Record
+    workloads: WorkloadsState
+
+    async def try_out(self, undone: Rollout, target: RevisionId, flags: str) -> tuple[Observation, list[str]]:
+        """Refuse a revision that cannot start any more, unless its running replicas can take the traffic."""
+        async with self.handle.connect(undone) as backend:
+            observation = await RolloutReader(self.handle, undone, backend).preview(self.record)
+        problem = await self.handle.start_problem(undone, self.rollout)
+        if not problem:
+            return observation, []
+        state = next(state for state in self.workloads.revisions if state.id == target)
+        if state.available < (1 if target == self.record.stable else undone.replicas):
+            raise IllegalCommand(
+                f"cannot roll back to revision {state.ordinal} ({target}), because its replicas cannot start: "
+                f"{problem}. Restore that, or choose another revision with --to-revision"
+            )
+        return observation, [f"revision {target} is still running, but its replicas cannot restart: {problem}"]
+
+    async def declare(self, plan: UndoPlan) -> None:
+        """Save the rollout. The record store's compare-and-swap makes the comparison and the write one step."""
+
+        def change(now: Rollout) -> Rollout:
+            if now.template != plan.undone.template:  # otherwise another operator has sent the same undo
+                plan.confirm(now.template, record)
+            return evolve(now, template=plan.undone.template, forced_revision=plan.undone.forced_revision)
+
+        async with self.handle.connect(self.rollout) as backend:
+            record = (await backend.records.load()).record or self.record
+            await Engine(self.rollout, backend).change(change, by=user())
