@@ -101,6 +101,23 @@ def test_a_release_waits_for_a_person_and_goes_on_when_they_say_so(
     assert "No rollouts in" in run("list")
 
 
+def test_undo_rolls_back_once_and_names_the_command_that_skips_its_gates(
+    cluster: Cluster, namespace: str, shop: Callable[..., str]
+) -> None:
+    def run(*words: str, code: int = 0) -> str:
+        return bluegreen(cluster.kubeconfig, namespace, *words, code=code)
+
+    run("run", "-f", shop("shop:good"))
+    run("run", "-f", shop("shop:bad", autoPromotionEnabled=False), code=4)
+    run("promote", "--until", "retired")
+    assert "bluegreen promote" in run("undo", code=4).partition("\n")[0]
+    run("abort", code=2)
+    run("promote", "--full")
+    run("undo", code=2)
+    (row,) = json.loads(run("list", "-o", "json"))
+    assert (row["phase"], row["live_image"]) == ("Healthy", "shop:good")
+
+
 @pytest.mark.nightly
 def test_it_needs_no_more_rights_than_it_prints(
     cluster: Cluster, namespace: str, shop: Callable[..., str], tmp_path: Path

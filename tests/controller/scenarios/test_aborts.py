@@ -1,14 +1,8 @@
 """Releases that are given up, by a person or by the clock, and what becomes of them."""
 
-import asyncio
-
 import pytest
-from click.testing import CliRunner
 
 from bluegreen.backends.kubernetes.client.kinds import POD
-from bluegreen.cli.program import program
-from tests.backends.kubernetes.test_cli import bluegreen
-from tests.cluster.cluster import Cluster
 from tests.controller.shop import PREVIEW
 from tests.controller.world import World
 
@@ -101,23 +95,3 @@ async def test_a_release_that_never_becomes_ready_is_aborted_where_that_is_wante
     await shop.becomes("Degraded", "image shop:v2 cannot be pulled")
     await shop.runs(v1=1)
     assert (await shop.status())["abort"] is True
-
-
-async def test_the_cli_says_how_to_undo_a_rollout_object(world: World, cluster: Cluster) -> None:
-    await world.deploy()
-    error = await asyncio.to_thread(bluegreen, cluster.kubeconfig, world.namespace, "undo", "shop", code=2)
-    assert "shop is a Rollout object, which its controller manages: use kubectl argo rollouts" in error
-
-
-async def test_the_cli_warns_when_it_aborts_a_revert(world: World, cluster: Cluster, monkeypatch) -> None:
-    monkeypatch.setattr("bluegreen.cli.release.aborted_undo.READ_S", 60)  # for a busy machine
-    shop = await world.deploy(strategy={"scaleDownDelaySeconds": 600})
-    for version in ("v2", "v1"):
-        await shop.release(version)
-        await shop.shows(version)
-        await shop.becomes("Healthy")
-    words = ["abort", "shop", "--backend", "kubernetes", "-n", world.namespace]
-    result = await asyncio.to_thread(CliRunner().invoke, program, words, env={"KUBECONFIG": str(cluster.kubeconfig)})
-    assert result.exit_code == 0, result.output
-    assert "you aborted a rollback, so live traffic goes to revision 2" in result.stderr
-    assert await shop.live() == "v2"

@@ -1,0 +1,227 @@
+"""`undo`, `pause`, `resume` and `set image` on a Rollout object, which the controller releases."""
+
+import asyncio
+import re
+import shlex
+from contextlib import AsyncExitStack
+
+import pytest
+import yaml
+from attrs import frozen
+from click.testing import CliRunner
+
+from bluegreen.backends.kubernetes.client.api import Api
+from bluegreen.backends.kubernetes.client.kinds import (
+    HASH_LABEL,
+    INSTANCE,
+    OWN_ROLLOUT,
+    REPLICA_SET,
+    ROLLOUT,
+    Kind,
+)
+from bluegreen.backends.kubernetes.workloads.workload_ref import KINDS
+from bluegreen.cli.program import program
+from bluegreen.controller.install.rbac import user_roles
+from bluegreen.deployment.stores.cluster import ClusterRolloutStore
+from bluegreen.deployment.undo import plan_undo, send_undo
+from bluegreen.errors import StaleCommand
+from tests.controller.shop import template
+from tests.controller.world import RBAC
+
+pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(300)]
+KEEP = {"scaleDownDelaySeconds": 600}
+SELECTOR = {"matchLabels": {"app": "shop"}}
+
+
+@frozen
+class Shell:
+    kubeconfig: object
+    namespace: str
+
+    async def __call__(self, *words, code=0):
+        """Run a command in the test's namespace, and return all of its output."""
+        return await self.run([*words, "--backend", "kubernetes", "-n", self.namespace], code)
+
+    async def hint(self, line, verb, code=0):
+        """Run the command with this verb that the line suggests, exactly as it is written."""
+        return await self.run(shlex.split(re.search(rf"bluegreen ({verb} [^)\n]*?)(\)|\. |\n|$)", line)[1]), code)
+
+    async def run(self, words, code):
+        result = await asyncio.to_thread(CliRunner().invoke, program, words, env={"KUBECONFIG": str(self.kubeconfig)})
+        print(f"$ bluegreen {' '.join(words)}\n{result.output}[exit {result.exit_code}]")  # noqa: T201
+        assert result.exit_code == code
+        return result.output
+
+
+@pytest.fixture
+def cli(cluster, namespace):
+    return Shell(cluster.kubeconfig, namespace)
+
+
+async def released(world, *versions, **declared):
+    shop = await world.deploy(versions[0], **{"strategy": KEEP, **declared})
+    for version in versions[1:]:
+        await shop.upgrade(version)
+    return shop
+
+
+async def mark(shop, **metadata):
+    await shop.api.patch(shop.kind, shop.namespace, "shop", {"metadata": metadata})
+
+
+@pytest.mark.parametrize("kind", [ROLLOUT, OWN_ROLLOUT], ids=["argo", "own"])
+async def test_the_commands_change_only_their_field_and_a_second_rollback_is_refused(world, cli, kind):
+    roles = {f"{role}Metadata": {"labels": {"role": role}} for role in ("active", "preview")}
+    shop = await released(world, "old", "good", kind=kind, strategy={**KEEP, **roles})
+    before = await shop.get()
+    await cli("set", "image", "shop", "shop:bad")
+    assert await shop.live() == "bad"
+    await cli("pause", "shop")
+    line = (await cli("undo", "shop", code=4)).partition("\n")[0]
+    refusal = await cli("abort", "shop", code=2)
+    await cli.hint(refusal, "undo", code=4)
+    assert await shop.live() == "bad"
+    await cli.hint(line, "resume")
+    for second in ("undo", "abort"):
+        assert "--to-revision" in await cli(second, "shop", code=2)
+    after = await shop.get()
+    assert after["spec"] == {**before["spec"], "paused": False}
+    assert after["metadata"]["annotations"].keys() == before["metadata"]["annotations"].keys()
+    assert (await shop.traffic(), len(await shop.versions())) == (["old", "good", "bad", "good"], 3)
+
+
+async def test_an_abort_in_the_status_after_a_revert_is_ignored_with_an_event(world, cli):
+    shop = await released(world, "good", "bad", "good")
+    await cli("abort", "shop", code=2)
+    await shop.abort()
+    await shop.tells("RequestIgnored")
+    assert not (await shop.becomes("Healthy"))["status"].get("abort")
+    assert await shop.traffic() == ["good", "bad", "good"]
+
+
+@pytest.mark.parametrize("kind", ["Deployment", "PodTemplate"])
+async def test_with_a_workload_ref_the_workloads_template_is_changed(world, cli, kind):
+    body = {"template": template("good")}
+    body = {"spec": {**body, "replicas": 0, "selector": SELECTOR}} if kind == "Deployment" else body
+    await world.make(KINDS[kind], "shop", labels={"kustomize.toolkit.fluxcd.io/name": "apps"}, **body)
+    ref = {"apiVersion": KINDS[kind].version, "kind": kind, "name": "shop"}
+    shop = await released(world, None, workloadRef=ref, replicas=1)
+    spec = (await shop.get())["spec"]
+    assert f"Flux manages {kind} shop" in await cli("set", "image", "shop", "shop:bad")
+    assert await shop.live() == "bad"
+    assert f"Flux manages {kind} shop" in await cli("undo", "shop")
+    await cli("undo", "shop", code=2)
+    assert (await shop.traffic(), len(await shop.versions())) == (["good", "bad", "good"], 2)
+    assert (await shop.get())["spec"] == spec
+
+
+@pytest.mark.parametrize("creator", ["Deployment", "Argo"])
+async def test_a_replicaset_that_another_controller_created_gets_the_traffic_back(world, cli, creator):
+    pods = template("good")
+    added = {"pod-template-hash": "5d4f"} if creator == "Deployment" else {HASH_LABEL: "6c9f7b", "role": "active"}
+    pods["metadata"]["labels"] |= added
+    notes = {"rollout.argoproj.io/ephemeral-metadata": '{"labels":{"role":"active"}}'} if creator == "Argo" else {}
+    metadata = {"name": "adopted", "labels": pods["metadata"]["labels"], "annotations": notes}
+    spec = {"replicas": 1, "selector": SELECTOR, "template": pods}
+    await world.api.create(REPLICA_SET, world.namespace, {"metadata": metadata, "spec": spec})
+    await world.until(REPLICA_SET, lambda found: found["adopted"]["status"].get("availableReplicas"), "it serves")
+    shop = await released(world, "good", "bad", strategy={**KEEP, "activeMetadata": {"labels": {"role": "active"}}})
+    await cli("undo", "shop")
+    assert (await shop.live(), len(await shop.versions())) == ("good", 2)
+
+
+async def test_an_invalid_template_is_withdrawn_once(world, cli):
+    shop = await released(world, "v1", "v2")
+    await shop.declare(template={**template("v3"), "metadata": {"labels": {"app": "other"}}})
+    await shop.becomes("Degraded", "InvalidSpec")
+    await mark(shop, annotations={"argocd.argoproj.io/tracking-id": "shop:argoproj.io/Rollout:shop/shop"})
+    assert "Argo CD manages Rollout shop" in await cli("undo", "shop")
+    await cli("undo", "shop", code=2)
+    assert ((await shop.status())["phase"], await shop.traffic()) == ("Healthy", ["v1", "v2"])
+
+
+@pytest.mark.parametrize(
+    "wrong", [{"prePromotionAnalysis": {"templates": [{"templateName": "missing"}]}}], ids=["analysis"]
+)
+async def test_while_the_rest_of_the_spec_is_invalid_the_refusal_names_an_abort_that_works(world, cli, wrong):
+    shop = await released(world, "good", "bad")
+    await shop.strategy(**wrong)
+    before = await shop.becomes("Degraded", "InvalidSpec")
+    refusal = await cli("undo", "shop", code=2)
+    assert (await shop.get())["spec"] == before["spec"]
+    await cli.hint(refusal, "abort")
+    assert await shop.live() == "good"
+
+
+async def test_a_promoter_is_told_to_abort(world, cli, cluster, tmp_path):
+    shop = await released(world, "good", "bad")
+    role = next(role for role in user_roles(world.namespace) if role["metadata"]["name"] == "rollout-promoter")
+    await world.api.create(Kind(f"{RBAC}/v1", "Role", "roles"), world.namespace, role)
+    binding = {"roleRef": {"apiGroup": RBAC, "kind": "Role", "name": "rollout-promoter"}}
+    binding["subjects"] = [{"kind": "User", "name": "pat"}]
+    await world.make(Kind(f"{RBAC}/v1", "RoleBinding", "rolebindings"), "pat", **binding)
+    config = yaml.safe_load(cluster.kubeconfig.read_text())
+    config["users"][0]["user"]["as"] = "pat"
+    (tmp_path / "kubeconfig").write_text(yaml.safe_dump(config))
+    pat = Shell(tmp_path / "kubeconfig", world.namespace)
+    await pat("pause", "shop", code=2)
+    await pat.hint((await pat("undo", "shop", code=2)).partition("\n")[0], "abort")
+    assert await shop.live() == "good"
+
+
+async def test_without_an_answer_from_the_controller_undo_never_goes_further_back(world, cli, monkeypatch):
+    monkeypatch.setattr("bluegreen.deployment.controlled.follow.NOTICE_S", 0)
+    monkeypatch.setattr("bluegreen.deployment.controlled.undo.CATCH_UP_S", 0)
+    monkeypatch.setattr("bluegreen.cli.release.controlled.BEGIN_S", 0)
+    shop = await released(world, "v1", "v2")
+    await mark(shop, labels={INSTANCE: "no-controller"})
+    for version in ("v3", "v2"):  # a revert in Git
+        await shop.release(version)
+    await cli("undo", "shop", code=2)
+    await shop.release("v3")
+    assert "Waiting. No controller" in await cli("undo", "shop", "--timeout", "1", code=5)
+    await cli("undo", "shop", code=2)
+    await cli("abort", "shop", code=2)
+    await mark(shop, labels={INSTANCE: world.instance})
+    await shop.becomes("Healthy")
+    await cli("undo", "shop", code=2)
+    assert await shop.traffic() == ["v1", "v2"]
+
+
+async def test_a_conflict_is_decided_again_and_a_newer_template_is_kept(world, cluster, monkeypatch):
+    shop = await released(world, "good", "bad")
+    monkeypatch.setenv("KUBECONFIG", str(cluster.kubeconfig))
+    patch = Api.patch
+    rivals = []
+
+    async def after_a_rival(api, *arguments, **options):
+        if rivals and "dry_run" in options:
+            await rivals.pop()()
+        return await patch(api, *arguments, **options)
+
+    monkeypatch.setattr(Api, "patch", after_a_rival)
+    async with AsyncExitStack() as closing:
+        handle = await ClusterRolloutStore(closing, namespace=world.namespace).controlled("shop")
+        plan = await plan_undo(handle)
+        assert (await shop.get())["spec"]["template"] == template("bad"), "a plan changes nothing"
+        rivals.append(lambda: shop.release("fix", fate="never-ready"))
+        with pytest.raises(StaleCommand):
+            await send_undo(handle, plan)
+        assert (await shop.get())["spec"]["template"] == template("fix", fate="never-ready")
+        plan = await plan_undo(handle, 1)
+        rivals.append(lambda: shop.declare(replicas=2))
+        await send_undo(handle, plan)
+    spec = (await shop.becomes("Healthy"))["spec"]
+    assert (await shop.live(), spec["replicas"]) == ("good", 2)
+
+
+async def test_a_revision_from_before_a_retirement_hook_needs_force(world, cli):
+    pod = {"restartPolicy": "Never", "containers": [{"name": "drop", "image": "shop:v2", "command": ["true"]}]}
+    pods = {"metadata": {"annotations": {"test.bluegreen.dev/run": "true"}}, "spec": pod}
+    hooks = {"afterRetirement": [{"name": "drop", "job": {"spec": {"template": pods}}}]}
+    shop = await world.deploy("v1", kind=OWN_ROLLOUT, strategy={"scaleDownDelaySeconds": 0})
+    await shop.declare(policy={**(await shop.get())["spec"]["policy"], "hooks": hooks})
+    await cli("set", "image", "shop", "shop:v2", "--until", "retired")
+    assert "--force" in await cli("undo", "shop", code=2)
+    await cli("undo", "shop", "--force")
+    assert await shop.traffic() == ["v1", "v2", "v1"]
