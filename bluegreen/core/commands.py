@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from datetime import datetime
 
-from attrs import evolve, frozen
+from attrs import evolve
 
 from bluegreen.core.gate_names import APPROVAL_GATE_PREFIX, APPROVER_PREFIX
 from bluegreen.core.gates import PROMOTION
@@ -37,11 +37,13 @@ from bluegreen.core.record import (
     is_frozen,
     is_given_up,
     requests_full_promotion,
-    waiver_kind,
 )
 from bluegreen.core.retirement import failed_hook, scheduled, unfit_reason
-from bluegreen.core.snapshot import RevisionState, WorkloadsState
+from bluegreen.core.snapshot import WorkloadsState
 from bluegreen.core.spec import HookPoint, RevisionId, Rollout
+from bluegreen.core.undo import UndoChoice as UndoChoice
+from bluegreen.core.undo import choose_undo as choose_undo
+from bluegreen.core.undo import described, refusal
 from bluegreen.errors import IllegalCommand, Problem, SpecError, StaleCommand
 
 
@@ -143,18 +145,36 @@ def abort(record: Record, revision: RevisionId, by: str, now: datetime, *, why: 
     """Return the record with the release aborted, so that the engine rolls traffic back.
 
     During a release, traffic returns to the stable revision. After the release has completed (Healthy), traffic returns
-    to the revision that was stable before. Raises `IllegalCommand` if that revision is no longer running.
+    to the revision that was stable before. Raises `IllegalCommand` if that revision is no longer running, or if the
+    completed release was itself a rollback.
     """
     _must_be_current(record, revision, "abort")
     if is_given_up(record):
         return evolve(record, request=None) if record.request else record
+    if isinstance(record.phase, Healthy) and record.is_return:
+        raise IllegalCommand(
+            f"the rollback to revision {revision} has completed, so there is nothing to abort: "
+            "to release another revision, use undo --to-revision N"
+        )
     if isinstance(record.phase, Healthy) and record.previous is None:
         advice = "use undo to roll back"
         if any(mark.later_revision == revision for mark in record.unfit):
             advice = "release a fix, because after its afterRetirement hook only undo --force can roll back"
         raise IllegalCommand(f"revision {revision} is Healthy and no previous revision is still running: {advice}")
     reason = f"aborted by {by}" + (f": {why}" if why else "")
-    return with_entry(failed(record, Reason.ABORTED, reason, now), EntryKind.ABORTED, now, by=by, why=why)
+    aborted = failed(record, Reason.ABORTED, reason, now)
+    if record.is_return:  # the operator has changed their mind, which says nothing about the revision
+        aborted = evolve(aborted, proven=record.proven, failed=record.failed)
+    return with_entry(aborted, EntryKind.ABORTED, now, by=by, why=why)
+
+
+def marked_failed(record: Record) -> Record:
+    """Return the record with the current revision marked as failed, unless it stays the stable one."""
+    revision = record.current
+    if revision is None or (revision == record.stable and not isinstance(record.phase, Healthy)):
+        return record
+    proven = tuple(other for other in record.proven if other != revision)
+    return evolve(record, proven=proven, failed=tuple(sorted({*record.failed, revision})))
 
 
 def failed(record: Record, reason: Reason, why: str, now: datetime) -> Record:
@@ -168,13 +188,13 @@ def failed(record: Record, reason: Reason, why: str, now: datetime) -> Record:
         stable = previous
         previous = None
     return evolve(
-        record.ended_runs(now, why),
+        marked_failed(record).ended_runs(now, why),
         phase=Degraded(record.current, now, reason, why, why),
         stable=stable,
         previous=previous,
         request=None,
         dead_since=None,
-        proven=tuple(revision for revision in record.proven if revision != record.current),
+        hold=record.hold if previous else None,
         layers=tuple(evolve(layer, off_since=None, heals=0) for layer in record.layers),
         findings=Findings(rollback=Rollback.REQUESTED),
         interrupted=False,
@@ -244,81 +264,6 @@ def set_image(rollout: Rollout, image: str, container: str | None = None) -> Rol
     return rollout.with_image(image, container)
 
 
-@frozen
-class UndoChoice:
-    """The revision that `undo` rolls back to, and an explanation of why it was chosen."""
-
-    revision: RevisionState
-    why: str
-
-
-def choose_undo(record: Record, workloads: WorkloadsState, to_revision: int | RevisionId | None = None) -> UndoChoice:
-    """Choose the revision that `undo` rolls back to. `to_revision` selects one by its sequence number or its ID.
-
-    Without `to_revision`, a fast-track rollback that is still in progress keeps its revision, so that repeating the
-    command does not cancel it. Otherwise the first of these is chosen, skipping the revision of the current template:
-
-    1. the previously stable revision, if it is still running and was never rolled back
-    2. the stable revision
-    3. the previously stable revision, if it is still running
-    4. the newest revision that served traffic and was never rolled back
-    5. the newest revision that has not failed
-    6. the newest revision that failed
-
-    Raises `IllegalCommand` if there is no such revision.
-    """
-    known = sorted(workloads.revisions, key=lambda state: state.ordinal, reverse=True)
-    if to_revision is None and _is_rolling_back_to(record, workloads.template):
-        why = "the rollback to it is still in progress (to cancel it, choose another revision)"
-        choices = [(0, UndoChoice(state, why)) for state in known if state.id == workloads.template]
-    elif to_revision is None:
-        stable_number = next((state.ordinal for state in known if state.id == record.stable), 0)
-        choices = [_rank_for_undo(record, state, stable_number) for state in known if state.id != workloads.template]
-        choices.sort(key=lambda choice: choice[0])
-    else:
-        choices = [
-            (0, UndoChoice(state, "it was requested")) for state in known if to_revision in (state.id, state.ordinal)
-        ]
-    if not choices:
-        listed = ", ".join(f"{state.ordinal} ({state.id})" for state in known) or "none"
-        missing = "no other revision" if to_revision is None else "no such revision"
-        raise IllegalCommand(f"{missing} to roll back to; known revisions: {listed}")
-    return choices[0][1]
-
-
-def _is_rolling_back_to(record: Record, revision: RevisionId) -> bool:
-    """Return True if the declared `revision` is a rollback that has not started, or is on the fast track."""
-    if record.current != revision:
-        return revision != record.stable and revision in record.proven
-    return not has_ended(record) and waiver_kind(record) is WaiverKind.FAST_TRACK
-
-
-def _rank_for_undo(record: Record, state: RevisionState, stable_number: int) -> tuple[int, UndoChoice]:
-    """Rank the revision `state` as a candidate for `undo` to roll back to. Return the rank (0 is best) and why."""
-    ended = [
-        entry.kind
-        for entry in record.history
-        if entry.revision == state.id and entry.kind in (EntryKind.COMPLETED, EntryKind.ABORTED)
-    ]
-    if state.id == record.previous:
-        was_undone = state.ordinal > stable_number and state.id not in record.proven  # an adopted one is never proven
-        rank = 2 if was_undone else 0
-        why = "it served before and is still running"
-    elif state.id == record.stable:
-        rank = 1
-        why = "it is the stable revision"
-    elif state.id in record.proven:
-        rank = 3
-        why = "it is the newest revision that served and was never rolled back"
-    elif ended[-1:] != [EntryKind.ABORTED]:
-        rank = 4
-        why = "no revision that served before is left, and this one has not failed"
-    else:
-        rank = 5
-        why = "it is the only choice left, although it failed"
-    return rank, UndoChoice(state, why)
-
-
 def undo(
     rollout: Rollout,
     record: Record,
@@ -329,19 +274,17 @@ def undo(
 ) -> Rollout:
     """Return the rollout with the pod template of an earlier revision, so that applying it rolls back.
 
-    `to_revision` is that revision's number or ID. If it is None, `choose_undo` picks the safest earlier revision.
-    Raises `IllegalCommand` if there is no such revision, or its template is no longer stored. Unless `force` is set,
-    it also raises that for a revision from before an `afterRetirement` hook.
+    `to_revision` is that revision's number or ID. If it is None, `choose_undo` picks the revision. Raises
+    `IllegalCommand` if that refuses, or if the revision's template is not stored. Unless `force` is set, it also raises
+    that for a revision from before an `afterRetirement` hook.
     """
     chosen = choose_undo(record, workloads, to_revision).revision
+    problem = f"cannot roll back to {described(chosen)}"
     if chosen.template is None:
-        raise IllegalCommand(
-            f"cannot roll back: the pod template of revision {chosen.ordinal} ({chosen.id}) is no longer stored"
-        )
+        remedy = "use abort" if chosen.id in (record.stable, record.previous) else "apply its manifest"
+        raise refusal(f"{problem}: its pod template is no longer stored; {remedy} instead", record, workloads)
     reason = unfit_reason(record, chosen.id)
     if reason and not force:
-        raise IllegalCommand(
-            f"cannot roll back to revision {chosen.ordinal} ({chosen.id}): {reason}. "
-            "Release a fix instead, or restore what the hook removed and use undo --force"
-        )
+        remedy = "Release a fix instead, or restore what the hook removed and use undo --force"
+        raise refusal(f"{problem}: {reason}. {remedy}", record, workloads)
     return evolve(rollout.with_template(chosen.template), forced_revision=chosen.id if reason else None)

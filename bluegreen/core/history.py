@@ -63,15 +63,12 @@ def _shortened(text: str, limit: int) -> str:
     return text if len(text) <= limit else text[: limit - 3] + "..."
 
 
-def last_result(record: Record) -> EntryKind | None:
-    """Return how the current revision's last release ended, such as `COMPLETED` or `ADOPTED`, or None if unknown."""
+def last_result(record: Record, revision: RevisionId | None) -> EntryKind | None:
+    """Return how the revision's last release ended, such as `COMPLETED` or `ADOPTED`, or None if unknown."""
     for entry in reversed(record.history):
-        if entry.kind is EntryKind.ADOPTED and entry.stable and entry.stable == record.current:
+        if entry.kind is EntryKind.ADOPTED and entry.stable and entry.stable == revision:
             return entry.kind
-        if (
-            entry.kind in (EntryKind.COMPLETED, EntryKind.ABORTED, EntryKind.FROZEN)
-            and entry.revision == record.current
-        ):
+        if entry.kind in (EntryKind.COMPLETED, EntryKind.ABORTED, EntryKind.FROZEN) and entry.revision == revision:
             return entry.kind
     return None
 
@@ -105,6 +102,8 @@ def note_declaration(
             record = with_entry(record, EntryKind.RESUMED, now, by=by)
     if changes := _changes(before, after):
         record = with_entry(record, EntryKind.DECLARED, now, revision=revision, by=by, why=", ".join(changes))
+    if before and before.template != after.template and revision == record.current == record.stable:
+        record = evolve(record, is_return=True)  # the other template's attempt never started, so no return will
     return record
 
 

@@ -123,6 +123,7 @@ from bluegreen.core.decide.replicas import ensure_replicas, forget_oldest, prepa
 from bluegreen.core.decide.restrictions import closed_window as closed_window
 from bluegreen.core.decide.restrictions import report_dependencies
 from bluegreen.core.decide.retirement_hooks import report_unfit, run_retirement_hooks
+from bluegreen.core.decide.rollback_window import update_hold
 from bluegreen.core.decide.timekeeping import update_time_notes
 from bluegreen.core.decide.traffic import settle_writes
 from bluegreen.core.record import SCHEMA, Record
@@ -171,6 +172,7 @@ def _catch_up(plan: Plan) -> None:
     """Learn what became of earlier actions. Every later stage depends on which writes and tasks are still pending."""
     settle_writes(plan)
     acknowledge(plan)
+    update_hold(plan)
 
 
 def _advance_release(plan: Plan, *, keeps_time: bool) -> None:
@@ -196,6 +198,7 @@ def _fit_revisions(plan: Plan) -> None:
     """Make replicas and routes fit the release. This follows the phase, which has said which revisions are needed."""
     point_preview(plan)  # a scale-down waits for a preview route that is leaving
     retire_expired(plan)
+    update_hold(plan)  # the previous revision may have changed in this decision
     run_retirement_hooks(plan)  # they wait until no old revision is retained
     retry_rejected(plan)  # it waits for the scale-downs above to land
     ensure_replicas(plan)  # it leaves out the revisions that have expired above

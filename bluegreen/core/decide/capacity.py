@@ -9,24 +9,30 @@ from typing import Final
 from bluegreen.core.actions import Ensure, Retire
 from bluegreen.core.decide.connection_draining import is_unserved
 from bluegreen.core.decide.decision import Plan
-from bluegreen.core.record import FreedCapacity
+from bluegreen.core.decide.rollback_window import SCALE_DOWN_FRACTION, has_enough_replicas, is_held
+from bluegreen.core.record import RECOVERY_S, FreedCapacity
 from bluegreen.core.snapshot import RevisionState
 from bluegreen.core.spec import RevisionId
 
-SCALE_DOWN_FRACTION: Final = 0.75
-"""Fraction of the desired replicas that the stable revision needs available before a revision that served may go."""
 RETRY_AFTER_S: Final = 5
 """Seconds that the backend gets to free the capacity of a scale-down, before rejected replicas are retried."""
 RECOUNT_S: Final = 30
 """Seconds after that retry at which the backend's count of rejected replicas is trusted again."""
 
 
+def is_spare(plan: Plan, revision: RevisionId) -> bool:
+    """Return True if the stable revision can do without this old revision at the moment."""
+    return plan.record.stable is None or is_unserved(plan, revision) or has_enough_replicas(plan)
+
+
 def may_go(plan: Plan, revision: RevisionId) -> bool:
-    """Return True if the stable revision can do without this old revision, so that all of it may be scaled down."""
-    stable = plan.record.stable
-    if stable is None or is_unserved(plan, revision):
-        return True
-    return stable in plan.revisions and plan.available(stable) >= SCALE_DOWN_FRACTION * plan.rollout.replicas
+    """Return True if all of this old revision may be scaled down, once its delay has expired."""
+    return is_spare(plan, revision) and not is_held(plan, revision)
+
+
+def stands_by(plan: Plan, revision: RevisionId) -> bool:
+    """Return True if the revision keeps its full size beyond its delay: it is held, and its capacity is not needed."""
+    return is_held(plan, revision) and not (rejected(plan) or _freed(plan))
 
 
 def rejected(plan: Plan) -> int:
@@ -122,6 +128,11 @@ def standby_size(plan: Plan, previous: RevisionState) -> int:
 def shortage(plan: Plan, state: RevisionState) -> str:
     """Return why the stable revision cannot do without the old revision `state` yet."""
     stable = _stable(plan)
+    if has_enough_replicas(plan):
+        return (
+            f"revision {plan.record.stable} had too few replicas available, "
+            f"and must keep {SCALE_DOWN_FRACTION:.0%} for {RECOVERY_S} s"
+        )
     cause = (
         f"revision {plan.record.stable} has {plan.available(plan.record.stable)} of {plan.rollout.replicas} "
         f"replicas available, and needs {SCALE_DOWN_FRACTION:.0%}"

@@ -7,11 +7,12 @@ from typing import assert_never
 from bluegreen.core.decide.advice import frozen_message, report_rollback, report_stranded
 from bluegreen.core.decide.decision import Plan
 from bluegreen.core.decide.gates import ask, ask_after_abort, failure_message, reason_of, waiting_message
-from bluegreen.core.decide.progressing_phase import DEAD_AFTER_S, progressing
+from bluegreen.core.decide.progressing_phase import progressing
 from bluegreen.core.decide.refusals import concerns_router, postpone_deadline, refusal
 from bluegreen.core.decide.release_lifecycle import complete, fail
 from bluegreen.core.decide.restrictions import restrictions
 from bluegreen.core.decide.retirement_hooks import schedule_hooks
+from bluegreen.core.decide.rollback_window import DEAD_AFTER_S, watch_for_death
 from bluegreen.core.decide.suspension import SUSPENDED, resume_analysis, suspend_analysis
 from bluegreen.core.decide.timekeeping import in_time
 from bluegreen.core.decide.traffic import (
@@ -215,8 +216,8 @@ def _ask_after_promotion(plan: Plan, current: RevisionId) -> None:
 def healthy(plan: Plan) -> None:
     """Handle the Healthy phase: keep every router on the stable revision.
 
-    If the stable revision loses all its available replicas while the previous revision is still fully available, fail
-    the release, so that traffic is rolled back.
+    If the stable revision dies while the previous revision is still fully available, fail the release, so that traffic
+    is rolled back.
     """
     stable = plan.record.stable
     assert stable is not None  # Healthy always has a stable revision
@@ -231,18 +232,10 @@ def healthy(plan: Plan) -> None:
 
 
 def _watch_rollback_window(plan: Plan, live: RevisionId, previous: RevisionId | None) -> None:
-    """Fail the release if `live` has had no available replicas for a while, and `previous` could take over."""
-    gone = plan.workloads is not None and plan.available(live) == 0 and plan.rollout.replicas > 0
-    if not (gone and previous and plan.is_fully_available(previous) and not plan.pending("revision", previous)):
-        if plan.record.dead_since:
-            plan.remember(dead_since=None)
-        return
-    if plan.record.dead_since is None:
-        plan.remember(dead_since=plan.now)
-    since = plan.record.dead_since or plan.now
-    if plan.passed(since, DEAD_AFTER_S):
+    """Fail the release if `live` is dead, and `previous` can take over."""
+    if watch_for_death(plan, live, previous):
         why = (
-            f"revision {live} had no available replicas for {DEAD_AFTER_S} s "
+            f"revision {live} had no available replicas, and still or again had none {DEAD_AFTER_S} s or more later, "
             f"while revision {previous} was fully available"
         )
         fail(plan, Reason.DIED, why, may_freeze=True)

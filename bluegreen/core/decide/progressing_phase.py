@@ -14,6 +14,7 @@ from bluegreen.core.decide.refusals import refused_backend
 from bluegreen.core.decide.release_lifecycle import fail
 from bluegreen.core.decide.restrictions import note_decisions, note_dependencies, rejected_gates, restrictions
 from bluegreen.core.decide.retirement_hooks import resume_hooks
+from bluegreen.core.decide.rollback_window import DEAD_AFTER_S
 from bluegreen.core.decide.suspension import resume_analysis, suspend_analysis
 from bluegreen.core.decide.timekeeping import in_time
 from bluegreen.core.decide.traffic import all_followed, bring_back, end_all_pending, stranded, track
@@ -39,11 +40,6 @@ from bluegreen.core.restrictions.windows import Opening
 from bluegreen.core.snapshot import Everything, Unobserved
 from bluegreen.core.spec import RevisionId
 
-DEAD_AFTER_S = 30
-"""Seconds without an available replica after which a revision counts as dead.
-
-If the stable revision is dead, the next revision does not wait for traffic to return to it.
-"""
 _PAUSED_MESSAGE = "spec.paused is set, so no promotion will start"
 _RECOVERY_ADVICE = "The release continues automatically once the problem is resolved. To stop the release, use abort"
 

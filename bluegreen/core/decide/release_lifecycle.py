@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from bluegreen.core.commands import failed
+from bluegreen.core.commands import failed, marked_failed
 from bluegreen.core.decide.advice import frozen_message
 from bluegreen.core.decide.connection_draining import mark_unserved
 from bluegreen.core.decide.decision import Plan
@@ -10,8 +10,10 @@ from bluegreen.core.decide.gates import after_abort_pending
 from bluegreen.core.decide.lost_record import find_stable, has_rival, is_first_deployment
 from bluegreen.core.decide.restrictions import may_be_another_template
 from bluegreen.core.decide.retirement_hooks import close_hooks
+from bluegreen.core.decide.rollback_window import is_held
 from bluegreen.core.decide.traffic import bring_back, end_all_pending
 from bluegreen.core.record import (
+    HISTORY_LIMIT,
     Degraded,
     EntryKind,
     Healthy,
@@ -29,6 +31,13 @@ from bluegreen.core.record import (
 )
 from bluegreen.core.retirement import failed_hook, unfinished_hooks, unfit_reason
 from bluegreen.core.spec import OnFailure, RevisionId
+from bluegreen.core.undo import is_return
+
+_SKIPPED = "gates and hooks are skipped"
+_STILL_APPLY: dict[WaiverKind | None, str] = {
+    WaiverKind.FIRST_DEPLOYMENT: ": only beforePreview hooks, approvals, dependencies and windows apply",
+    WaiverKind.PROMOTE_FULL: ": only approvals, dependencies and windows apply",
+}
 
 
 def adopt(plan: Plan) -> bool:
@@ -133,18 +142,15 @@ def begin(plan: Plan, revision: RevisionId, waiver: Waiver | None = None) -> Non
     _accept_frozen(plan, revision)
     if runs := [memory.run.ended(plan.now, "the attempt ended") for memory in plan.record.gates if memory.run]:
         plan.archive_runs(runs)
+    if plan.workloads is not None:  # otherwise this is a retry
+        plan.remember(is_return=is_return(plan.record, plan.workloads))
+        _prune_revisions(plan, revision)
     record = plan.record
     attempt = record.attempt + 1
-    stable = record.stable
     if waiver is None and is_first_deployment(plan, revision):
         waiver = Waiver(revision, attempt, "first deployment", "", plan.now, kind=WaiverKind.FIRST_DEPLOYMENT)
-    elif waiver is None and revision != stable and (why := fast_track(plan, revision)):
+    elif waiver is None and revision != record.stable and (why := fast_track(plan, revision)):
         waiver = Waiver(revision, attempt, why, "", plan.now, kind=WaiverKind.FAST_TRACK)
-    proven = record.proven
-    if stable and revision != stable and _ordinal(plan, revision) < _ordinal(plan, stable):
-        proven = tuple(other for other in proven if other != stable)  # the stable revision is being undone
-    if revision != stable and may_be_another_template(plan, revision):
-        proven = tuple(other for other in proven if other != revision)
     plan.remember(
         phase=Progressing(revision, plan.now),
         current=revision,
@@ -155,7 +161,6 @@ def begin(plan: Plan, revision: RevisionId, waiver: Waiver | None = None) -> Non
         gates=(),
         approvals=(),
         outcomes=(),
-        proven=proven,
         dead_since=None,
         interrupted=False,
     )
@@ -164,8 +169,21 @@ def begin(plan: Plan, revision: RevisionId, waiver: Waiver | None = None) -> Non
     if waiver is None:
         plan.note(EntryKind.STARTED)
     else:
-        why = waiver.why if waiver.kind is WaiverKind.FAST_TRACK else f"gates skipped: {waiver.why}"
-        plan.note(EntryKind.STARTED, by=waiver.by, why=why, waiver=waiver.kind)
+        plan.note(
+            EntryKind.STARTED, by=waiver.by, why=waiver.why + _STILL_APPLY.get(waiver.kind, ""), waiver=waiver.kind
+        )
+
+
+def _prune_revisions(plan: Plan, starting: RevisionId) -> None:
+    """Forget revisions that were deleted long ago, and what is known of `starting` if its ID proves nothing."""
+    record = plan.record
+    kept = {*plan.revisions, *record.stable_order[-HISTORY_LIMIT:]}
+    doubtful = starting if starting != record.stable and may_be_another_template(plan, starting) else None
+    plan.remember(
+        stable_order=tuple(revision for revision in record.stable_order if revision in kept and revision != doubtful),
+        proven=tuple(revision for revision in record.proven if revision != doubtful),
+        failed=tuple(revision for revision in record.failed if revision in kept),
+    )
 
 
 def _accept_frozen(plan: Plan, revision: RevisionId) -> None:
@@ -181,33 +199,27 @@ def _accept_frozen(plan: Plan, revision: RevisionId) -> None:
         plan.note(EntryKind.ACCEPTED, why=why)
 
 
-_SKIPPED = "gates and hooks are skipped"
-
-
 def fast_track(plan: Plan, revision: RevisionId) -> str:
     """Return the reason why releasing `revision` counts as a quick rollback, which skips gates and hooks, or "".
 
     All of these must be true:
 
-    - The revision was stable before, and was never rolled back.
+    - The revision was stable before, and has not failed or been undone since.
     - No `afterRetirement` hook has started since then.
-    - Its scale-down delay has not expired, or it is within the rollout's `rollbackWindow`.
-    - If the rollout has hooks, the revision is not newer than the stable one. For a newer revision, the effects of the
-      hooks' earlier run may be out of date.
+    - Its scale-down delay has not expired, its scale-down is held, or it is within the rollout's `rollbackWindow`.
+    - If the rollout has hooks, the attempt is a return. Otherwise the effects of their earlier run may be out of date.
     """
     record = plan.record
     state = plan.revisions.get(revision)
     if revision not in record.proven or state is None or record.stable is None:
         return ""
-    if unfit_reason(record, revision):
+    if unfit_reason(record, revision) or (plan.rollout.policy.hooks and not record.is_return):
         return ""
     window = plan.rollout.rollback_window_revisions
     ordinal = state.ordinal
     stable_ordinal = _ordinal(plan, record.stable)
-    if ordinal > stable_ordinal and plan.rollout.policy.hooks:
-        return ""
     kept = next((entry for entry in record.retained if entry.revision == revision), None)
-    if state.replicas and kept is not None and _within_delay(plan, kept, is_older=ordinal < stable_ordinal):
+    if state.replicas and kept is not None and (is_held(plan, revision) or _within_delay(plan, kept)):
         return f"fast track: the revision served before and is still running; {_SKIPPED}"
     between = sum(ordinal < other.ordinal < stable_ordinal for other in plan.revisions.values())
     if window is not None and ordinal < stable_ordinal and between < window:
@@ -215,11 +227,11 @@ def fast_track(plan: Plan, revision: RevisionId) -> str:
     return ""
 
 
-def _within_delay(plan: Plan, kept: Retained, *, is_older: bool) -> bool:
+def _within_delay(plan: Plan, kept: Retained) -> bool:
     """Return True if the scale-down delay of an old revision (`kept`) has not expired.
 
     Only the timer counts. After it expires the result is False, even if the revision's replicas are still running. A
-    timer that has not started counts only for a revision that is older than the stable one.
+    timer that has not started counts only for a return.
 
     scaleDownDelayRevisionLimit cancels delays. While it is exceeded, only the previous revision's delay counts.
     """
@@ -228,7 +240,7 @@ def _within_delay(plan: Plan, kept: Retained, *, is_older: bool) -> bool:
     if limit is not None and rank > limit:
         return False
     if kept.since is None:
-        return is_older and kept.delay_s != 0
+        return plan.record.is_return and kept.delay_s != 0
     return kept.delay_s is None or not plan.passed(kept.since, kept.delay_s)
 
 
@@ -245,6 +257,7 @@ def fail(plan: Plan, reason: Reason, why: str, *, may_freeze: bool = False) -> N
     If `may_freeze` is true and the policy has `onFailure: freeze`, leave the traffic where it is instead.
     """
     if may_freeze and plan.rollout.policy.on_failure is OnFailure.FREEZE:
+        plan.record = marked_failed(plan.record)
         if isinstance(plan.record.phase, Healthy):  # a later abort needs a revision to roll back to
             plan.remember(stable=plan.record.previous, previous=None)
         plan.record = plan.record.ended_runs(plan.now, why)
@@ -260,18 +273,20 @@ def complete(plan: Plan) -> None:
     """Complete the release: make the new revision stable, and remember the old one in case of a later rollback."""
     record = plan.record
     assert record.current is not None  # only the current revision can be promoted
-    previous = record.stable if record.stable != record.current else record.previous
-    known = {
-        revision
-        for revision in (*record.proven, record.current)
-        if revision in plan.revisions or revision == record.current
-    }
+    left = record.stable
+    proven = {*record.proven, left} - set(record.failed) - ({left} if record.is_return else set())
+    order = record.stable_order
+    if record.is_return and record.current not in order:  # it was stable before the record can tell
+        order = (record.current, *order)
     plan.remember(
         phase=Healthy(record.current, plan.now),
         stable=record.current,
-        previous=previous,
-        proven=tuple(sorted(known)),
+        previous=left if left != record.current else record.previous,
+        stable_order=order,
+        proven=tuple(sorted({record.current, *(revision for revision in plan.revisions if revision in proven)})),
+        failed=tuple(revision for revision in record.failed if revision != record.current),
         dead_since=None,
+        hold=None,
     )
     plan.record = plan.record.ended_runs(plan.now, "the attempt completed")
     plan.note(EntryKind.COMPLETED)

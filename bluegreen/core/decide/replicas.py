@@ -7,10 +7,20 @@ from datetime import datetime
 from attrs import evolve
 
 from bluegreen.core.actions import Ensure, Forget, Prepare, Retire
-from bluegreen.core.decide.capacity import may_go, rejected, report_held, scale_down, shortage, standby_size
+from bluegreen.core.decide.capacity import (
+    is_spare,
+    may_go,
+    rejected,
+    report_held,
+    scale_down,
+    shortage,
+    standby_size,
+    stands_by,
+)
 from bluegreen.core.decide.connection_draining import drain_seconds, is_unserved, left_at
 from bluegreen.core.decide.decision import Plan
 from bluegreen.core.decide.preview_route import in_use
+from bluegreen.core.decide.rollback_window import is_held
 from bluegreen.core.decide.timekeeping import backend_confirms
 from bluegreen.core.decide.traffic import all_followed, followed, is_reconfirming
 from bluegreen.core.history import without_forgotten
@@ -59,7 +69,7 @@ def _scale_down_or_hold(plan: Plan, entries: list[Retained]) -> None:
         if is_kept and plan.pending("revision", entry.revision):
             plan.act(Ensure(entry.revision, state.replicas))  # kept after all: invalidate the pending scale-down
         is_blocked = entry.delay_s is not None and (entry.since is None or entry.revision in plan.expired)
-        if is_blocked and not may_go(plan, entry.revision):
+        if is_held(plan, entry.revision) or (is_blocked and not may_go(plan, entry.revision)):
             report_held(plan, entry.revision, shortage(plan, state))
 
 
@@ -127,7 +137,7 @@ def _update_timer(plan: Plan, entry: Retained, window_open: bool) -> Retained:
     That revision must also have enough replicas available, or lack the capacity for them.
     """
     runs = window_open or is_unserved(plan, entry.revision)
-    if entry.since is None and runs and (may_go(plan, entry.revision) or rejected(plan)):
+    if entry.since is None and runs and (is_spare(plan, entry.revision) or rejected(plan)):
         return evolve(entry, since=plan.now)
     if _only_probes_are_pending(plan):
         return entry
@@ -153,7 +163,7 @@ def _expired(plan: Plan, entries: list[Retained]) -> set[RevisionId]:
     expired: set[RevisionId] = set()
     for entry in entries:
         delay = 0 if entry.revision in excess else entry.delay_s
-        if entry.since is None or delay is None:
+        if entry.since is None or delay is None or stands_by(plan, entry.revision):
             continue
         drain = drain_seconds(plan, entry.revision)
         due = plan.passed(entry.since, delay) and plan.passed(left_at(plan, entry.since), drain)

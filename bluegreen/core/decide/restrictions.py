@@ -1,8 +1,8 @@
 """The gates that restrict who may promote and when: approvals, dependencies (`after`) and the release window.
 
 Unlike other gates, they also apply to a first deployment and to `promote --full`, and they must keep passing until the
-first router has moved. They do not hold a return to a revision that was stable, unless that revision has failed since,
-was undone and is newer than the stable one, or may be another template with the same ID (`may_be_another_template`).
+first router has moved. They do not hold a revision that was stable and has not failed since. A revision that was undone
+is exempt only in a return, and one that `may_be_another_template` never is.
 """
 
 from __future__ import annotations
@@ -16,7 +16,6 @@ from bluegreen.core.decide.images import revision_images
 from bluegreen.core.gate_names import APPROVER_PREFIX, WINDOW_GATE
 from bluegreen.core.gate_order import window_name
 from bluegreen.core.gates import Gate
-from bluegreen.core.history import last_result
 from bluegreen.core.python_gates import StandInGate
 from bluegreen.core.record import Approval, ApprovalKind, DependencyNeed, EntryKind, Record, WaiverKind, waiver_kind
 from bluegreen.core.restrictions.approvals import ApprovalGate
@@ -182,23 +181,10 @@ def _approver_entries(plan: Plan, rule: ApprovalRule) -> list[Approval]:
 
 def _rollback_exemption(plan: Plan) -> str:
     """Return why the attempt is a rollback, or "". Its revision must have been stable, and not have failed since."""
-    is_rollback = plan.record.current in plan.record.proven or _returns_to_unproven(plan)
-    return "not required, because this revision was stable before" if is_rollback else ""
-
-
-def _returns_to_unproven(plan: Plan) -> bool:
-    """Return True for a rollback to a revision that `proven` lacks, because it was adopted or was undone once.
-
-    It must be older than the stable revision. A newer one was undone last, or was deleted and created again.
-    """
     record = plan.record
-    result = last_result(record)
-    current = plan.revisions.get(record.current) if record.current else None
-    stable = plan.revisions.get(record.stable) if record.stable else None
-    if result is EntryKind.ADOPTED and not plan.rollout.policy.approvals:
-        return True
-    is_older = current is not None and stable is not None and current.ordinal < stable.ordinal
-    return is_older and result in (EntryKind.ADOPTED, EntryKind.COMPLETED)
+    is_known_good = record.current in record.stable_order and record.current not in record.failed
+    is_rollback = record.current in record.proven or (record.is_return and is_known_good)
+    return "not required, because this revision was stable before" if is_rollback else ""
 
 
 def _outage_exemption(plan: Plan) -> str:

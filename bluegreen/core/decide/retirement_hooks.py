@@ -47,7 +47,7 @@ def schedule_hooks(plan: Plan) -> None:
     hooks = declared_hooks(plan.rollout)
     newest = max(plan.revisions.values(), key=lambda state: state.ordinal, default=None)
     was_unfit = any(memory.gate == UNFIT_GATE for memory in record.gates)
-    is_rollback = newest is None or newest.id != record.current or was_unfit
+    is_rollback = record.is_return or newest is None or newest.id != record.current or was_unfit
     plan.remember(unfit=tuple(mark for mark in record.unfit if mark.revision != record.current))
     _store_due(plan, {} if is_rollback else hooks)
     if hooks and is_rollback:

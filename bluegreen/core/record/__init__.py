@@ -19,6 +19,7 @@ from attrs import evolve, field, frozen
 from bluegreen import deprecated_names
 from bluegreen.core.added_fields import SINCE_SCHEMA_2, opens_old_pickles
 from bluegreen.core.record import schema_1
+from bluegreen.core.record.notes import RECOVERY_S as RECOVERY_S
 from bluegreen.core.record.notes import AttemptImages as AttemptImages
 from bluegreen.core.record.notes import ContainerImage as ContainerImage
 from bluegreen.core.record.notes import DeadlineTime as DeadlineTime
@@ -26,6 +27,7 @@ from bluegreen.core.record.notes import DependencyNeed as DependencyNeed
 from bluegreen.core.record.notes import DueHook as DueHook
 from bluegreen.core.record.notes import DueHooks as DueHooks
 from bluegreen.core.record.notes import FreedCapacity as FreedCapacity
+from bluegreen.core.record.notes import Hold as Hold
 from bluegreen.core.record.notes import TimerStart as TimerStart
 from bluegreen.core.record.notes import UnfitMark as UnfitMark
 from bluegreen.core.record.parts import NO_REVISION as NO_REVISION
@@ -53,6 +55,7 @@ from bluegreen.core.record.phases import Promoting as Promoting
 from bluegreen.core.record.phases import Reason as Reason
 from bluegreen.core.record.phases import Rollback as Rollback
 from bluegreen.core.record.phases import UnmetNeed as UnmetNeed
+from bluegreen.core.record.stable_order import ending_with
 from bluegreen.core.runs import AnalysisRun
 from bluegreen.core.snapshot import Key, Outcome
 from bluegreen.core.spec import RevisionId
@@ -78,13 +81,18 @@ class Record:
     - `asked`: the keys of the measurements and hooks that gates requested and that have not finished.
     - `runs`: the analysis runs of earlier attempts.
     - `may_show`: the revisions that any router may route to, now or once a requested switch takes effect.
-    - `proven`: the revisions that were stable, were never aborted or undone, and still exist.
+    - `stable_order`: the revisions that were stable, oldest first, including deleted ones. The constructor keeps
+      `stable` at its end.
+    - `proven`: the revisions that were stable, have not failed or been undone since, and still exist.
+    - `failed`: the revisions whose last release failed or was aborted. The abort of a rollback does not count.
+    - `is_return`: the latest attempt is a rollback, such as an undo or a revert.
+    - `dead_since`: the first time in the current `hold` at which the live revision had no available replica.
     - `layers`: what is known about each router's active and preview route.
     - `findings`: the facts behind the phase's message.
     - `interrupted`: the attempt was aborted only because the job that applied it was stopped.
     - `unserved`: the revisions that no router has routed to since they last had zero replicas.
-    - `freed`, `deadline_time`, `timer_starts`, `images`, `due_hooks`, `unfit`, `needs`: notes that parts of the state
-      machine keep for later decisions. Their classes describe them.
+    - `hold`, `freed`, `deadline_time`, `timer_starts`, `images`, `due_hooks`, `unfit`, `needs`: notes that parts of the
+      state machine keep for later decisions. Their classes describe them.
     - `schema`: the stored format. Only `decide` raises it, and only with a change that has to be saved anyway, because
       older versions refuse a newer format. While it is 1, the constructor derives the newer fields from the older.
     """
@@ -121,12 +129,17 @@ class Record:
     due_hooks: DueHooks | None = field(default=None, metadata=SINCE_SCHEMA_2)
     unfit: tuple[UnfitMark, ...] = field(default=(), metadata=SINCE_SCHEMA_2)
     needs: tuple[DependencyNeed, ...] = field(default=(), metadata=SINCE_SCHEMA_2)
+    stable_order: tuple[RevisionId, ...] = field(default=(), metadata=SINCE_SCHEMA_2)
+    failed: tuple[RevisionId, ...] = field(default=(), metadata=SINCE_SCHEMA_2)
+    is_return: bool = field(default=False, metadata=SINCE_SCHEMA_2)
+    hold: Hold | None = field(default=None, metadata=SINCE_SCHEMA_2)
 
     def __attrs_post_init__(self) -> None:
         # Here, so that it covers every way to get a record: the codec, a pickle, a command, and a program's own store.
         if self.schema == 1:
             for name, value in schema_1.derived_fields(self).items():
                 object.__setattr__(self, name, value)
+        object.__setattr__(self, "stable_order", ending_with(self.stable_order, self.stable))
 
     @staticmethod
     def new(now: datetime) -> Record:
@@ -206,6 +219,17 @@ def waiver_kind(record: Record) -> WaiverKind | None:
 def requests_full_promotion(record: Record) -> bool:
     """Return True if an operator has requested a new attempt that skips its gates."""
     return record.request is not None and record.request.what == WaiverKind.PROMOTE_FULL
+
+
+def scale_down_at(record: Record, revision: RevisionId) -> datetime | None:
+    """Return the earliest time of an old revision's scale-down, or None if its timer is not running."""
+    kept = next((entry for entry in record.retained if entry.revision == revision), None)
+    if kept is None or kept.since is None or kept.delay_s is None:
+        return None
+    due = kept.since + timedelta(seconds=kept.delay_s)
+    if record.hold is None or revision != record.previous:
+        return due
+    return record.hold.recovered_at and max(due, record.hold.recovered_at + timedelta(seconds=RECOVERY_S))
 
 
 def elapsed(since: datetime, now: datetime) -> timedelta:

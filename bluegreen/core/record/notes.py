@@ -3,10 +3,24 @@
 from __future__ import annotations
 
 from datetime import datetime
+from typing import Final
 
 from attrs import frozen
 
 from bluegreen.core.spec import RevisionId
+
+RECOVERY_S: Final = 60
+"""Seconds for which the stable revision must have enough replicas available, without a break, to end a hold."""
+
+
+@frozen
+class Hold:
+    """The previous revision's scale-down is held, because the stable revision has had too few replicas available.
+
+    `recovered_at` is since when it has had enough again, or None if it has not.
+    """
+
+    recovered_at: datetime | None = None
 
 
 @frozen

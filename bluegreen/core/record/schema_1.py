@@ -51,6 +51,7 @@ from bluegreen.core.record.phases import (
     Rollback,
     UnmetNeed,
 )
+from bluegreen.core.record.stable_order import Order, ending_with, is_earlier, stable_before
 from bluegreen.core.runs import AnalysisRun
 from bluegreen.core.spec import HookPoint, RevisionId
 
@@ -84,6 +85,7 @@ _DIGITS_MAX: Final = 18
 def derived_fields(record: Record) -> dict[str, Any]:
     """Return the fields of `record`, by name, with the facts that schema 1 keeps in sentences and notes."""
     phase = record.phase
+    history = tuple(entry if entry.kind else _entry(entry, record) for entry in record.history)
     return {
         "findings": _findings(record),
         "interrupted": isinstance(phase, Degraded) and _STOPPED_JOB.search(phase.why) is not None,
@@ -91,9 +93,49 @@ def derived_fields(record: Record) -> dict[str, Any]:
         "gates": tuple(map(_gate, record.gates)),
         "approvals": tuple(map(_approval, record.approvals)),
         "runs": tuple(map(_run, record.runs)),
-        "history": tuple(entry if entry.kind else _entry(entry, record) for entry in record.history),
+        "history": history,
+        **_releases(record, history),
         **_notes(record.layers),
     }
+
+
+def _releases(record: Record, history: tuple[Entry, ...]) -> dict[str, Any]:
+    """Replay the history, to find which revisions were stable, which failed, and whether the last attempt returned."""
+    order: Order = ()
+    failed = set[RevisionId | None]()
+    current = None
+    declared = None
+    is_return = False
+    is_completed = False
+    for entry in history:
+        match entry.kind:
+            case EntryKind.ADOPTED | EntryKind.PROMOTING:
+                order = ending_with(order, entry.stable)
+            case EntryKind.DECLARED:
+                is_return |= entry.revision == current != declared and order[-1:] == (current,)
+                declared = entry.revision
+            case EntryKind.STARTED if entry.revision != current:
+                is_return = (current is not None and order[-1:] == (entry.revision,)) or is_earlier(
+                    order, entry.revision
+                )
+                current = entry.revision
+                declared = current
+            case EntryKind.COMPLETED | EntryKind.ACCEPTED:
+                order = ending_with(order, entry.revision)
+                if entry.kind is EntryKind.COMPLETED and not entry.stable:
+                    failed.discard(entry.revision)
+            case EntryKind.ABORTED | EntryKind.FROZEN:
+                if is_completed:
+                    order = ending_with(order, stable_before(order))
+                if not (is_return and entry.by) and order[-1:] != (entry.revision,):
+                    failed.add(entry.revision)
+            case _:
+                pass
+        if entry.kind in (EntryKind.STARTED, EntryKind.COMPLETED, EntryKind.ABORTED, EntryKind.FROZEN):
+            is_completed = entry.kind is EntryKind.COMPLETED
+    if record.previous and record.previous != stable_before(ending_with(order, record.stable)):
+        order = ending_with(order, record.previous)  # its entries have been dropped
+    return {"stable_order": order, "failed": tuple(sorted(filter(None, failed))), "is_return": is_return}
 
 
 # Facts in sentences.

@@ -12,6 +12,7 @@ from bluegreen.core.gate_order import gates_of
 from bluegreen.core.gates import LAST_RETRY_S, ClockGate, Gate, HookGate, ManualGate, Stage
 from bluegreen.core.record import (
     RECOVERING,
+    RECOVERY_S,
     SCHEMA,
     Degraded,
     Findings,
@@ -120,6 +121,7 @@ class RecordTable:
             findings=Findings(suspended=record.findings.suspended, needs_operator=record.findings.needs_operator),
             schema=SCHEMA,
             dead_since=_cap_age(record.dead_since, HOLD_S),
+            hold=record.hold and evolve(record.hold, recovered_at=_cap_age(record.hold.recovered_at, RECOVERY_S)),
             history=(),
             saved_at=None,
         )

@@ -48,7 +48,7 @@ def _unready_dependencies(turn: Turn) -> Iterator[str]:
 
 def _is_exempt(record: Record) -> bool:
     """Return True for a rollback, and for a promotion that is repeating a switch after an outside edit."""
-    was_stable = last_result(record) in (EntryKind.ADOPTED, EntryKind.COMPLETED)
+    was_stable = last_result(record, record.current) in (EntryKind.ADOPTED, EntryKind.COMPLETED)
     return record.current in record.proven or was_stable or any(layer.heals for layer in record.layers)
 
 

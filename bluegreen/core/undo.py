@@ -1,0 +1,133 @@
+"""Says which attempts are returns, and chooses the revision that `undo` declares.
+
+A return is an attempt that goes back to the stable revision after another was declared, or to a revision that first
+became stable before the one that it leaves.
+"""
+
+from __future__ import annotations
+
+from attrs import frozen
+
+from bluegreen.core.history import last_result
+from bluegreen.core.record import EntryKind, Healthy, Record, has_failed
+from bluegreen.core.record.stable_order import is_earlier, stable_before
+from bluegreen.core.release_variables import container_images
+from bluegreen.core.snapshot import RevisionState, WorkloadsState
+from bluegreen.core.spec import RevisionId
+from bluegreen.errors import IllegalCommand
+
+
+def is_return(record: Record, workloads: WorkloadsState) -> bool:
+    """Return True if the attempt of the declared revision is a return, whether or not it has started."""
+    declared = workloads.template
+    if declared == record.current:
+        return record.is_return
+    if declared == record.stable:
+        return record.current is not None
+    if declared in record.stable_order:
+        return is_earlier(record.stable_order, declared)
+    return _predates_record(record, workloads)
+
+
+def _predates_record(record: Record, workloads: WorkloadsState) -> bool:
+    """Return True if the declared revision is older than the one that was adopted, so it may have been stable."""
+    numbers = {state.id: state.ordinal for state in workloads.revisions}
+    if workloads.template not in numbers or not any(entry.kind is EntryKind.ADOPTED for entry in record.history):
+        return False
+    return any(numbers[workloads.template] < numbers.get(first, 0) for first in record.stable_order[:1])
+
+
+@frozen
+class UndoChoice:
+    """The revision that `undo` rolls back to, and an explanation of why it was chosen."""
+
+    revision: RevisionState
+    why: str
+
+
+def choose_undo(record: Record, workloads: WorkloadsState, to_revision: int | RevisionId | None = None) -> UndoChoice:
+    """Choose the revision that `undo` rolls back to. `to_revision` selects one by its sequence number or its ID.
+
+    Without `to_revision`, the first case that applies decides:
+
+    1. A rollback is declared and has not completed: choose its revision again. If it has failed, refuse.
+    2. The declared revision is not the stable one: choose the stable one.
+    3. The latest attempt was a rollback: refuse.
+    4. Choose the revision that was stable before.
+
+    Raises `IllegalCommand` to refuse. It also refuses if the chosen revision is unknown or deleted, or if its last
+    release failed. It never chooses another revision instead.
+    """
+    if to_revision is not None:
+        for state in _newest_first(workloads):
+            if to_revision in (state.id, state.ordinal):
+                return UndoChoice(state, "it was requested")
+        raise refusal("there is no such revision to roll back to", record, workloads)
+    if is_return(record, workloads):
+        return _continued(record, workloads)
+    target, why = _target(record, workloads)
+    chosen = _state(workloads, target)
+    if target is None:
+        raise refusal("cannot undo: no earlier stable revision is known", record, workloads)
+    if chosen is None:
+        raise refusal(f"cannot undo: the revision to go back to, {target}, was deleted", record, workloads)
+    if target in record.failed:
+        raise refusal(f"cannot undo: the last release of {described(chosen)} failed", record, workloads)
+    return UndoChoice(chosen, why)
+
+
+def _continued(record: Record, workloads: WorkloadsState) -> UndoChoice:
+    """Choose the declared revision, whose attempt is a return. A second `undo` must never reverse the first."""
+    state = _state(workloads, workloads.template)
+    subject = f"the rollback to {described(state) if state else f'revision {workloads.template}'}"
+    has_started = workloads.template == record.current
+    if has_started and isinstance(record.phase, Healthy):
+        raise refusal(f"nothing to undo: {subject} has already completed", record, workloads)
+    if has_started and has_failed(record) and not record.request:
+        raise refusal(f"cannot undo: {subject} has failed or was aborted; use retry to repeat it", record, workloads)
+    if state is None:
+        raise refusal(f"nothing to undo: {subject} is in progress, and has yet to create it again", record, workloads)
+    return UndoChoice(state, "the rollback to it is still in progress (to cancel it, choose another revision)")
+
+
+def _target(record: Record, workloads: WorkloadsState) -> tuple[RevisionId | None, str]:
+    if workloads.template == record.stable:
+        return stable_before(record.stable_order), "it was stable before the current revision"
+    traffic = "no traffic moves" if set(record.may_show) == {record.stable} else "live traffic returns to it"
+    return record.stable, f"it is the stable revision, and {traffic}"
+
+
+def refusal(problem: str, record: Record, workloads: WorkloadsState) -> IllegalCommand:
+    """Return the error for an `undo` that is refused. It lists the revisions from which an operator can choose."""
+    lines = [f"{problem}. To choose a revision, use undo --to-revision N. Known revisions:"]
+    for state in _newest_first(workloads):
+        images = ", ".join(container_images(state.template).values()) or "image unknown"
+        lines.append(f"  {described(state)}  {images}  {outcome(record, state.id)}")
+    return IllegalCommand("\n".join(lines if workloads.revisions else [problem]))
+
+
+def outcome(record: Record, revision: RevisionId) -> str:
+    """Say what became of the revision."""
+    if revision == record.stable:
+        return "stable, although its release failed" if revision in record.failed else "stable"
+    if revision == record.current and not has_failed(record):
+        return "being released"
+    if revision in record.failed:
+        return "failed or aborted"
+    if revision not in record.stable_order:
+        return "not known to have been stable"
+    is_undone = revision not in record.proven and last_result(record, revision) is not EntryKind.ADOPTED
+    return "was stable, and was undone" if is_undone else "was stable"
+
+
+def described(state: RevisionState) -> str:
+    """Return the revision's number and ID, as messages give them."""
+    return f"revision {state.ordinal} ({state.id})"
+
+
+def _state(workloads: WorkloadsState, revision: RevisionId | None) -> RevisionState | None:
+    return next((state for state in workloads.revisions if state.id == revision), None)
+
+
+def _newest_first(workloads: WorkloadsState) -> list[RevisionState]:
+    return sorted(workloads.revisions, key=lambda state: state.ordinal, reverse=True)
