@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from contextlib import suppress
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING, Protocol, TypeAlias
 
 from attrs import evolve, field, frozen
 
@@ -15,6 +15,7 @@ from bluegreen.core.record import Healthy, Record, has_failed, is_given_up
 from bluegreen.core.retirement import unfit_reason
 from bluegreen.core.snapshot import WorkloadsState
 from bluegreen.core.spec import JSON, RevisionId, Rollout
+from bluegreen.core.undo import described, is_return
 from bluegreen.deployment.commands import record_of, send_command
 from bluegreen.deployment.operator_command import user
 from bluegreen.deployment.stores.base import RolloutHandle
@@ -27,6 +28,9 @@ from bluegreen.errors import BluegreenError, IllegalCommand, PermanentBackendErr
 
 if TYPE_CHECKING:
     from bluegreen.deployment.controlled.receipt import Receipt
+
+
+Confirm: TypeAlias = Callable[[Mapping[str, JSON], Record], None]
 
 
 class UndoSource(Protocol):
@@ -42,8 +46,8 @@ class UndoSource(Protocol):
     async def try_out(self, undone: Rollout, target: RevisionId, flags: str) -> tuple[Observation, list[str]]:
         """Return what the engine would observe with this declaration, and warnings. Raises `IllegalCommand`."""
 
-    async def declare(self, plan: UndoPlan) -> Receipt | None:
-        """Store the plan's declaration, if `plan.confirm` still accepts it."""
+    async def declare(self, undone: Rollout, target: RevisionId, confirm: Confirm) -> Receipt | None:
+        """Store the pod template of `undone`, unless `confirm` raises an error for what is stored at that moment."""
 
 
 @frozen
@@ -64,14 +68,11 @@ class UndoPlan:
     def confirm(self, template: Mapping[str, JSON], record: Record) -> None:
         """Decide again, with the pod template and the record that are stored now. Raises a `CommandError`."""
         source = self.source
-        again = commands.undo(
-            source.rollout,
-            record,
-            source.workloads,
-            to_revision=self.to_revision,
-            force=self.undone.forced_revision is not None,
-        )
-        if template != source.rollout.template or again.template != self.undone.template:
+        is_changed = template != source.rollout.template
+        if (
+            is_changed
+            or commands.choose_undo(record, source.workloads, self.to_revision).revision != self.choice.revision
+        ):
             raise StaleCommand(
                 f"cannot undo: {self.undone.name} has changed since it was read, so this command changed nothing; "
                 "check its status"
@@ -96,7 +97,7 @@ async def plan_undo(
         record = commands.retry(record, target, user(), now)
     observation, warnings = await source.try_out(undone, target, flags)
     waits = forecast(observation.rollout, record, observation.snapshot, now)
-    revision = f"revision {choice.revision.ordinal} ({target})"
+    revision = described(choice.revision)
     if waits.has_gates:  # a missing secret must not block a rollback that does not use it
         try:
             await handle.check_secrets(observation.rollout)
@@ -115,7 +116,7 @@ async def send_undo(handle: RolloutHandle, plan: UndoPlan) -> Receipt | None:
 
     Raises `StaleCommand` if the declaration has changed since the plan was made.
     """
-    receipt = await plan.source.declare(plan)
+    receipt = await plan.source.declare(plan.undone, plan.choice.revision.id, plan.confirm)
     if plan.is_retry:
         return await send_command(handle, "retry", plan.choice.revision.id, attempt=plan.source.record.attempt)
     return receipt
@@ -124,14 +125,15 @@ async def send_undo(handle: RolloutHandle, plan: UndoPlan) -> Receipt | None:
 async def must_not_be_returning(handle: RolloutHandle, flags: str) -> None:
     """Raise `IllegalCommand` if a return to an earlier revision is declared or in progress."""
     record = await record_of(handle)
-    if record is None:
+    if record is None or record.current is None:
         return
-    declared = record.current
-    if handle.is_controlled:  # the other commands wait until the declared revision is the current one
+    workloads = WorkloadsState(record.current)
+    if handle.is_controlled:  # elsewhere, an abort waits until the declared revision is the current one
         with suppress(BluegreenError):  # an abort must work with the smallest role, and with an invalid spec
-            declared = (await _read(handle, needs_latest_record=False)).workloads.template
+            workloads = (await _read(handle, needs_latest_record=False)).workloads
+    declared = workloads.template
     has_ended = isinstance(record.phase, Healthy) or (is_given_up(record) and not record.request)
-    if (record.is_return and not has_ended) if declared == record.current else declared in record.stable_order:
+    if is_return(record, workloads) and not (has_ended and declared == record.current):
         name = shlex.quote(handle.name)
         raise IllegalCommand(
             f"cannot abort: {handle.name} is already rolling back to revision {declared}. To follow that: bluegreen "
@@ -149,7 +151,8 @@ async def _read(handle: RolloutHandle, *, needs_latest_record: bool) -> UndoSour
     if stored.rollout is None or stored.record is None:
         raise IllegalCommand(f"cannot undo: {handle.name} has not been released yet")
     async with handle.connect(stored.rollout) as backend:
-        return StoredSource(handle, stored.rollout, stored.record, await backend.workloads.observe(stored.rollout))
+        workloads = await backend.workloads.observe(stored.rollout)
+    return StoredSource(handle, stored.rollout, stored.record, workloads)
 
 
 @frozen
@@ -171,18 +174,18 @@ class StoredSource:
         state = next(state for state in self.workloads.revisions if state.id == target)
         if state.available < (1 if target == self.record.stable else undone.replicas):
             raise IllegalCommand(
-                f"cannot roll back to revision {state.ordinal} ({target}), because its replicas cannot start: "
+                f"cannot roll back to {described(state)}, because its replicas cannot start: "
                 f"{problem}. Restore that, or choose another revision with --to-revision"
             )
         return observation, [f"revision {target} is still running, but its replicas cannot restart: {problem}"]
 
-    async def declare(self, plan: UndoPlan) -> None:
+    async def declare(self, undone: Rollout, target: RevisionId, confirm: Confirm) -> None:
         """Save the rollout. The record store's compare-and-swap makes the comparison and the write one step."""
 
         def change(now: Rollout) -> Rollout:
-            if now.template != plan.undone.template:  # otherwise another operator has sent the same undo
-                plan.confirm(now.template, record)
-            return evolve(now, template=plan.undone.template, forced_revision=plan.undone.forced_revision)
+            if now.template != undone.template:  # otherwise another operator has sent the same undo
+                confirm(now.template, record)
+            return evolve(now, template=undone.template, forced_revision=undone.forced_revision)
 
         async with self.handle.connect(self.rollout) as backend:
             record = (await backend.records.load()).record or self.record

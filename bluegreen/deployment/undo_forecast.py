@@ -5,13 +5,13 @@ from __future__ import annotations
 import shlex
 from datetime import datetime
 
-from attrs import frozen
+from attrs import evolve, frozen
 
 from bluegreen.core.decide.decision import Plan
 from bluegreen.core.decide.gates import ask
 from bluegreen.core.decide.release_lifecycle import begin, follow_template
 from bluegreen.core.decide.restrictions import restrictions
-from bluegreen.core.gate_names import APPROVAL_GATE_PREFIX, UNFIT_GATE
+from bluegreen.core.gate_names import APPROVAL_GATE_PREFIX
 from bluegreen.core.gates import Stage
 from bluegreen.core.record import Healthy, Promoting, Record
 from bluegreen.core.snapshot import Snapshot
@@ -60,8 +60,9 @@ def forecast(rollout: Rollout, record: Record, snapshot: Snapshot, now: datetime
         begin(plan, target)
     if isinstance(plan.record.phase, Promoting | Healthy):
         return Waits()
+    plan.rollout = evolve(rollout, forced_revision=target)  # an undo to an unfit revision is refused, or forced
     restricting = restrictions(plan)
     approvals += [(gate.name, target) for gate in restricting if ask(plan, Stage.PRE_PROMOTION, (gate,))]
     pending = [waiting[0].name for stage in (Stage.PRE_PREVIEW, Stage.PRE_PROMOTION) if (waiting := ask(plan, stage))]
-    has_gates = bool(set(pending) - {UNFIT_GATE, *(gate.name for gate in restricting)})
+    has_gates = bool(set(pending) - {gate.name for gate in restricting})
     return Waits(target, rollout.paused, has_gates, tuple(approvals), missing)

@@ -223,5 +223,7 @@ async def test_a_revision_from_before_a_retirement_hook_needs_force(world, cli):
     await shop.declare(policy={**(await shop.get())["spec"]["policy"], "hooks": hooks})
     await cli("set", "image", "shop", "shop:v2", "--until", "retired")
     assert "--force" in await cli("undo", "shop", code=2)
+    await shop.befall("v2", "never-ready")
+    await shop.has()
     await cli("undo", "shop", "--force")
     assert await shop.traffic() == ["v1", "v2", "v1"]

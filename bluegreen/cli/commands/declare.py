@@ -78,7 +78,7 @@ async def undo(
         from bluegreen.cli.release.controlled import follow_change  # slow to import
 
         is_forced = plan.undone.forced_revision is not None
-        code = await follow_change(common, screen, handle, (receipt, []), goal, timeout_s, is_forced=is_forced)
+        code = await follow_change(common, screen, handle, receipt, goal, timeout_s, is_forced=is_forced)
     await warn_of_dependents(common, handle, target)
     return code
 
@@ -111,8 +111,8 @@ async def set_image(
         from bluegreen.cli.release.controlled import follow_change  # slow to import
         from bluegreen.deployment.controlled import spec
 
-        change = await spec.set_image(handle, image, container if equals else None)
-        return await follow_change(common, screen, handle, change, Goal(Until(until), change[0].revision), timeout_s)
+        receipt = await spec.set_image(handle, image, container if equals else None)
+        return await follow_change(common, screen, handle, receipt, Goal(Until(until), receipt.revision), timeout_s)
 
     def save(engine: Engine) -> Awaitable[RevisionId]:
         return engine.change(lambda now: commands.set_image(now, image, container if equals else None), by=user())

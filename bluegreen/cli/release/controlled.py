@@ -17,19 +17,19 @@ from bluegreen.cli.release.next_steps import continuation_hints, retry_hint
 from bluegreen.cli.release.release_command import BEGIN_S
 from bluegreen.cli.release.retirement_notices import failure_notices
 from bluegreen.core.gate_names import UNFIT_GATE, WINDOW_GATE
-from bluegreen.core.record import Healthy, Paused, Promoting
+from bluegreen.core.record import Healthy, Paused, Promoting, Record, has_ended
 from bluegreen.core.retirement import GATE_PREFIX
 from bluegreen.core.spec import RevisionId
 from bluegreen.core.standing import GIVEN_UP, standing_of
 from bluegreen.deployment.commands import send_command
 from bluegreen.deployment.controlled.follow import status_lines, until_goal, until_recorded
-from bluegreen.deployment.controlled.receipt import ApprovalReceipt, Receipt, RequestReceipt
+from bluegreen.deployment.controlled.receipt import ApprovalReceipt, Receipt, RequestReceipt, SpecReceipt
 from bluegreen.deployment.controlled.rollout_object import RolloutObject
 from bluegreen.deployment.operator_command import OperatorCommand
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.deployment.stores.observe import read_state
 from bluegreen.engine.follow import Countdown, PolledSource, follow
-from bluegreen.engine.job.end_condition import Ending, Goal, Until
+from bluegreen.engine.job.end_condition import Ending, Goal
 from bluegreen.engine.job.signals import StopSignal
 from bluegreen.errors import BluegreenError, IllegalCommand
 
@@ -88,7 +88,7 @@ async def follow_change(
     common: CommonOptions,
     screen: Screen,
     handle: RolloutHandle,
-    change: tuple[Receipt, list[str]],
+    receipt: Receipt,
     goal: Goal | None,
     timeout_s: float | None,
     *,
@@ -96,12 +96,11 @@ async def follow_change(
 ) -> Exit:
     """Wait until the controller has acted on a changed spec, and then follow the release until `goal`, if there is one.
 
-    `change` is the receipt and the warnings to print. A spec cannot say that an undo `is_forced`, so this then approves
-    the gate `unfit`.
+    A spec cannot say that an undo `is_forced`, so this then approves the gate `unfit`.
     """
-    receipt, warnings = change
-    for line in (*(f"warning: {warning}" for warning in warnings), backend_line(common)):
-        screen.echo(line)
+    for warning in receipt.warnings if isinstance(receipt, SpecReceipt) else ():
+        screen.echo(f"warning: {warning}")
+    screen.echo(backend_line(common))
     with StopSignal(timeout_s) as stop:
         if code := await _await_answer(screen, handle, receipt, stop):
             return code
@@ -114,14 +113,15 @@ async def follow_change(
 
 
 async def _pass_unfit_gate(screen: Screen, handle: RolloutHandle, goal: Goal, stop: StopSignal) -> Exit:
-    """Approve the gate `unfit` if the release stops there."""
-    _, current = await until_goal(
-        handle, await RolloutObject.read(handle), evolve(goal, until=Until.PAUSED), None, stop
-    )
-    phase = current.record.phase
-    if not isinstance(phase, Paused) or (phase.gate, phase.revision) != (UNFIT_GATE, goal.revision):
+    """Approve the gate `unfit` once the release has started, which may be after a hook of the last one."""
+
+    async def judge(current: RolloutObject) -> Record | None:
+        return current.record if current.record.current == goal.revision or current.status.seen else None
+
+    record = await follow(PolledSource(partial(RolloutObject.read, handle)), judge, stop)
+    if record is None or record.current != goal.revision or has_ended(record) or record.approved(UNFIT_GATE):
         return Exit.OK
-    receipt = await send_command(handle, "approve", phase.revision, gate=UNFIT_GATE, reason="undo --force")
+    receipt = await send_command(handle, "approve", str(goal.revision), gate=UNFIT_GATE, reason="undo --force")
     assert receipt is not None  # the rollout has a controller
     return await _await_answer(screen, handle, receipt, stop)
 

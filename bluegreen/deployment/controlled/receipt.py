@@ -144,6 +144,7 @@ class SpecReceipt:
     generation: int
     is_workload: bool
     revision: RevisionId | None
+    warnings: tuple[str, ...] = ()
 
     async def confirmation(self, current: RolloutObject) -> str | None:
         """Return "" once the controller has acted on the change or holds it for a hook, and None until then."""

@@ -105,9 +105,9 @@ class EditedObject:
         """Return the argument of `patch` that declares this pod template."""
         return {"/spec/template" if "spec" in self.body else "/template": template}
 
-    def receipt(self, revision: RevisionId | None = None) -> SpecReceipt:
+    def receipt(self, revision: RevisionId | None, *warnings: str) -> SpecReceipt:
         """Return the receipt for this version, which declares `revision`."""
-        return SpecReceipt(self.body["metadata"].get("generation", 0), self.is_workload, revision)
+        return SpecReceipt(self.body["metadata"].get("generation", 0), self.is_workload, revision, warnings)
 
     def sync_warnings(self, field: str) -> list[str]:
         """Return a warning if Argo CD or Flux manages the object, and would reverse a change to `field`."""
@@ -123,19 +123,19 @@ class EditedObject:
         return [warning] if tool else []
 
 
-async def set_paused(handle: RolloutHandle, paused: bool) -> tuple[SpecReceipt, list[str]]:
-    """Set `spec.paused`. Return the receipt and warnings."""
+async def set_paused(handle: RolloutHandle, paused: bool) -> SpecReceipt:
+    """Set `spec.paused`."""
     while True:
         current = await RolloutObject.read(handle)
         edited = EditedObject(current, current.kind, current.body)
         with suppress(Conflict):
             if bool(current.body["spec"].get("paused")) != paused:
                 edited = await edited.patch({"/spec/paused": paused})
-            return edited.receipt(), edited.sync_warnings("spec.paused")
+            return edited.receipt(None, *edited.sync_warnings("spec.paused"))
 
 
-async def set_image(handle: RolloutHandle, image: str, container: str | None) -> tuple[SpecReceipt, list[str]]:
-    """Change one image in the pod template. Return the receipt and warnings."""
+async def set_image(handle: RolloutHandle, image: str, container: str | None) -> SpecReceipt:
+    """Change one image in the pod template."""
     while True:
         edited = await EditedObject.holding_template(await RolloutObject.read(handle))
         rollout = commands.set_image(
@@ -144,4 +144,4 @@ async def set_image(handle: RolloutHandle, image: str, container: str | None) ->
         with suppress(Conflict):
             edited = await edited.patch(edited.template_field(rollout.template))
             break
-    return edited.receipt((await edited.workloads(handle)).template), edited.sync_warnings("image")
+    return edited.receipt((await edited.workloads(handle)).template, *edited.sync_warnings("image"))

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import shlex
+from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from attrs import evolve, frozen
 
@@ -29,9 +30,6 @@ from bluegreen.engine.clock import Clock
 from bluegreen.engine.follow import Countdown, PolledSource, follow
 from bluegreen.engine.observation import Observation
 from bluegreen.errors import CommandError, Conflict, IllegalCommand, SpecError
-
-if TYPE_CHECKING:
-    from bluegreen.deployment.undo import UndoPlan
 
 CATCH_UP_S: Final = 3.0
 """How long, in seconds, a plain `undo` waits for the controller to act on the latest spec."""
@@ -104,13 +102,12 @@ class ObjectSource:
             raise refusal(f"the controller cannot move the traffic: {errors[0]}")
         return observation, warnings
 
-    async def declare(self, plan: UndoPlan) -> SpecReceipt:
+    async def declare(self, undone: Rollout, target: RevisionId, confirm: Callable[..., None]) -> SpecReceipt:
         """Patch the pod template."""
-        target = plan.choice.revision.id
-        return (await self._patch(plan.undone, target, plan)).receipt(target)
+        return (await self._patch(undone, target, confirm)).receipt(target)
 
-    async def _patch(self, undone: Rollout, target: RevisionId, plan: UndoPlan | None) -> EditedObject:
-        """Declare `target`, or only try that without a `plan`. Return the object as the API server stores it."""
+    async def _patch(self, undone: Rollout, target: RevisionId, confirm: Callable[..., None] | None) -> EditedObject:
+        """Declare `target`, and return the object as the API server stores it. Without `confirm`, do a dry run."""
         while True:
             edited = await EditedObject.holding_template(await RolloutObject.read(self.handle))
             is_same = edited.template == self.edited.template
@@ -118,12 +115,12 @@ class ObjectSource:
                 return edited
             record = _record_of(edited)
             fields = edited.template_field(undone.template)
-            if plan is not None:
-                plan.confirm(edited.outline.template, record)
-            if target == record.current:
+            if confirm is not None:
+                confirm(edited.outline.template, record)
+            if target == record.current == record.stable:
                 fields["/metadata/annotations"] = {**annotations_of(edited.body), UNDONE_IN: str(record.attempt)}
             with suppress(Conflict):
-                return await edited.patch(fields, dry_run=plan is None)
+                return await edited.patch(fields, dry_run=confirm is None)
 
 
 def _record_of(edited: EditedObject) -> Record:

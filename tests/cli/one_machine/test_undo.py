@@ -57,7 +57,7 @@ def test_a_running_revision_takes_the_traffic_although_its_files_and_a_hooks_sec
     delay = {"scaleDownDelaySeconds": 600}
     cli("run", "-f", manifest.write("shop:v1", command=[str(old / "shop-server")], strategy=delay))
     pid = get(manifest, "/me")["pid"]
-    hook = {"name": "migrate", "command": ["true"], "secrets": {"TOKEN": {"name": "shop", "key": "PASSWORD"}}}
+    hook = {"name": "migrate", "command": ["true"], **FROM_SECRET}
     file = manifest.write("shop:v2", command=COMMAND, strategy=delay, policy={"hooks": {"beforePreview": [hook]}})
     cli("run", "-f", file, "--secrets", save(tmp_path / "vault"), "--until", "healthy")
     shutil.rmtree(old)

@@ -231,17 +231,17 @@ def test_a_return_in_progress_is_aborted_only_by_name_and_can_be_started_again(s
     play(main(), shop.machine)
 
 
-def test_a_stale_undo_keeps_a_newer_declaration_and_other_changes(shop):
+def test_a_stale_undo_keeps_other_changes_and_never_overwrites_a_newer_template(shop):
     async def main():
         await shop.release("good", "bad")
         plan = await plan_undo(shop.handle)
+        await shop.change(lambda rollout: commands.pause(evolve(rollout, replicas=3)))
+        await send_undo(shop.handle, plan)
+        await send_undo(shop.handle, plan)
+        assert (shop.declared, shop.stored.rollout.replicas, shop.stored.rollout.paused) == ("good", 3, True)
         await shop.change(lambda rollout: rollout.with_image("fix"))
         with pytest.raises(StaleCommand):
             await send_undo(shop.handle, plan)
         assert shop.declared == "fix"
-        await shop.change(lambda rollout: commands.pause(evolve(rollout.with_image("bad"), replicas=3)))
-        await send_undo(shop.handle, plan)
-        await send_undo(shop.handle, plan)
-        assert (shop.declared, shop.stored.rollout.replicas, shop.stored.rollout.paused) == ("good", 3, True)
 
     play(main(), shop.machine)
