@@ -13,7 +13,17 @@ from bluegreen.core import commands
 from bluegreen.core.gates import Stage, Yes
 from bluegreen.core.json_values import encoded
 from bluegreen.core.python_gates import MissingGate
-from bluegreen.core.record import SCHEMA, DeadlineTime, DependencyNeed, FreedCapacity, Phase, Request, Waiver, Write
+from bluegreen.core.record import (
+    SCHEMA,
+    DeadlineTime,
+    DependencyNeed,
+    FreedCapacity,
+    Hold,
+    Phase,
+    Request,
+    Waiver,
+    Write,
+)
 from bluegreen.core.snapshot import Key
 from bluegreen.core.spec import (
     Analysis,
@@ -64,6 +74,7 @@ def lived() -> list[Record]:
     needs = (DependencyNeed(V2, "after/api", "a1", "2.0"),)
     records.append(evolve(late.memory, interrupted=True, freed=FreedCapacity(V1, START, retried=True), needs=needs))
     records.append(evolve(late.memory, deadline_time=DeadlineTime(START, 5, 9)))
+    records.append(evolve(late.memory, is_return=True, hold=Hold(START)))
     return [*records, started().memory]
 
 

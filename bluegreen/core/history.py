@@ -102,8 +102,6 @@ def note_declaration(
             record = with_entry(record, EntryKind.RESUMED, now, by=by)
     if changes := _changes(before, after):
         record = with_entry(record, EntryKind.DECLARED, now, revision=revision, by=by, why=", ".join(changes))
-    if before and before.template != after.template and revision == record.current == record.stable:
-        record = evolve(record, is_return=True)  # the other template's attempt never started, so no return will
     return record
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from datetime import datetime
 
-from attrs import frozen
+from attrs import evolve, frozen
 
 from bluegreen.core import commands
 from bluegreen.core.check_gate import has_hold, with_hold, without_hold
@@ -75,6 +75,8 @@ async def declare(
             record = commands.note_declaration(
                 record, previous, without_hold(rollout), revision, by, driver.clock.now()
             )
+        if record and is_stable and await _replaces_unstarted(driver, record, previous, rollout):
+            record = evolve(record, is_return=True)  # no attempt will start and note it
         if await try_save(driver, stored, record, rollout):
             break
     if hold and held and rollout != stored.rollout and (await backend.records.load()).rollout in (None, stored.rollout):
@@ -85,6 +87,13 @@ async def declare(
             )
         rollout = without_hold(rollout)
     return Declaration(rollout, revision, stored)
+
+
+async def _replaces_unstarted(driver: Driver, record: Record, before: Rollout | None, after: Rollout) -> bool:
+    """Return True if `before` declares a revision other than the stable one, and its attempt has not started."""
+    if before is None or before.template == after.template or record.current != record.stable:
+        return False
+    return (await driver.backend.workloads.observe(before)).template != record.stable
 
 
 async def run_command(driver: Driver, command: Callable[[Record, datetime], Record]) -> None:

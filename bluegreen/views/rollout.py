@@ -22,7 +22,7 @@ from bluegreen.core.outages import (
     unserved_routers,
     with_unready_reasons,
 )
-from bluegreen.core.record import Degraded, Healthy, Paused, Progressing, Promoting, Reason, Record
+from bluegreen.core.record import Degraded, Healthy, Paused, Progressing, Promoting, Reason, Record, scale_down_at
 from bluegreen.core.restrictions.dependencies import older_dependencies
 from bluegreen.core.snapshot import (
     Everything,
@@ -348,9 +348,6 @@ def _revisions(
 def _revision(state: RevisionState, record: Record | None, layers: tuple[LayerView, ...]) -> RevisionView:
     named = (("stable", record.stable), ("current", record.current), ("previous", record.previous)) if record else ()
     retained = next((entry for entry in record.retained if entry.revision == state.id), None) if record else None
-    retires_at = None
-    if retained is not None and retained.since is not None and retained.delay_s is not None:
-        retires_at = retained.since + timedelta(seconds=retained.delay_s)
     return RevisionView(
         id=state.id,
         ordinal=state.ordinal,
@@ -362,7 +359,7 @@ def _revision(state: RevisionState, record: Record | None, layers: tuple[LayerVi
         live_on=tuple(layer.name for layer in layers if layer.active == state.id),
         preview_on=tuple(layer.name for layer in layers if layer.preview == state.id),
         retained=retained is not None,
-        retires_at=retires_at,
+        retires_at=record and scale_down_at(record, state.id),
         addresses=state.addresses,
         reasons=state.reasons,
         delay_s=retained.delay_s if retained else None,

@@ -64,6 +64,14 @@ def load(node: RealNode, request: pytest.FixtureRequest) -> Iterator[Load]:
 
 
 @pytest.fixture
+def figures(request: pytest.FixtureRequest) -> Iterator[list[str]]:
+    """Lines for the terminal summary. A property that the test itself adds would be printed twice."""
+    lines: list[str] = []
+    yield lines
+    request.node.user_properties.extend(("requests", line) for line in lines)
+
+
+@pytest.fixture
 def shop(node: RealNode, controller: Controller, load: Load) -> Iterator[Shop]:
     """The application's Services in a new namespace."""
     with new_namespace(node, f"test-{uuid4().hex[:8]}") as namespace:

@@ -78,6 +78,14 @@ class Shop:
 
         self.wait(connected, f"the Job {name} to listen")
 
+    def set_database(self, revision: str, state: str) -> None:
+        """Tell each pod of a revision that its database is `up` or `down`."""
+        for pod in self.pods(f"version={revision}"):
+            connection = HTTPConnection(pod["status"]["podIP"], 8080, timeout=30)
+            with self._node.network.entered(), closing(connection):
+                connection.request("GET", f"/database/{state}")
+                assert connection.getresponse().status == 200
+
     def address(self, name: str) -> str:
         """Return a Service's cluster IP."""
         return self._get("api/v1", f"services/{name}")["spec"]["clusterIP"]

@@ -18,9 +18,9 @@ Safety rules
        unless it has traffic.
        - A revision that never served is scaled down when its delay expires.
        - A revision that served is scaled down after its delay, once the stable revision has 75% of the desired replicas
-         available. Below that, it shrinks only by the number of the stable revision's replicas that were rejected for
-         lack of capacity. The previous revision does so only while the stable one has at least as many available, and
-         any other only while the stable one has at least one. A scale-down that is on hold is in the status message.
+         available. After any moment with fewer, the previous revision is held until it has had 75% for 60 s.
+       - Until then, it shrinks only by the number of the stable revision's replicas that were rejected for lack of
+         capacity, and only while that has one available, or for the previous revision, at least as many.
        - The stable revision gets capacity first. When the desired replicas are raised, the previous revision grows as
          the stable one becomes available, or at once if the stable one is failing.
        - A needed revision that was deleted is created again if the backend can do that. Otherwise the status says so.
@@ -31,16 +31,16 @@ Safety rules
        in three cases, and each waiver is recorded: the first deployment, promote-full, and a fast-track rollback.
        - Losing the record waives nothing. It is never a first deployment while another revision has replicas.
          A revision is not started while a router that selects all revisions would give it traffic before its gates.
-       - Only the declared scale-down delay and rollback window give a fast track. Draining connections does not.
+       - Only the scale-down delay, a hold and the rollback window give a fast track. Draining connections does not.
        - Approvals, dependencies (`after`) and release windows are not waived by a first deployment or by promote-full,
          and must still pass when the first router moves. If a first replica would get live traffic at once, they must
          pass before it starts.
-       - They are waived by the fast track, and for a revision that was stable and has not failed since, unless it was
-         undone and is newer than the stable one. A window is also waived by promote-full while the stable revision has
-         nothing available.
+       - They are waived for a revision that was stable and has not failed since; if it was undone, only in a return. A
+         window is also waived by promote-full while the stable revision has nothing available.
        - An `afterRetirement` hook starts only for the newest revision, when no other has a replica, even a terminating
          one. From then on, an older revision has no fast track, and starts only if an operator forces that.
-    5. An abort always rolls traffic back, subject to rule 1.
+    5. An abort rolls traffic back, subject to rule 1. A return (see `core.undo`) that has completed cannot be aborted:
+       the revision that it left gets traffic again only by a declaration, or because the live revision has died.
     6. All routers route to the same revision, or are being moved to it. If a split has to be kept, the rollout is
        Degraded.
     7. These rules hold despite crashes, two engines running at once, stale or missing observations, and clock jumps.
@@ -95,6 +95,7 @@ Modules
     traffic                     which revision each router sends live traffic to
     preview_route               which revision each preview route reaches, if any
     refusals                    which router errors stop a release
+    rollback_window             when the previous revision is held, and when the live one has died
     replicas                    which revisions run, and when they are scaled down
     capacity                    how much of an old revision may go while the stable one lacks replicas
     connection_draining         how long clients need a revision after traffic has left it
@@ -110,7 +111,7 @@ from datetime import datetime
 from attrs import evolve
 
 from bluegreen.core.actions import Cancel, Ensure, Measure, RunHook
-from bluegreen.core.decide.advice import report_fast_track, report_mistakes, report_outage
+from bluegreen.core.decide.advice import report_fast_track, report_mistakes, report_open_connections, report_outage
 from bluegreen.core.decide.capacity import retry_rejected
 from bluegreen.core.decide.decision import Decision, Plan
 from bluegreen.core.decide.gates import acknowledge, cancel_unwanted
@@ -154,6 +155,7 @@ def _decide(
         _advance_release(plan, keeps_time=keeps_time)
         _warn(plan)
         _fit_revisions(plan)
+        report_open_connections(plan)  # it needs the scale-down timers
     report_mistakes(plan)  # last, so that it repeats no error that a stage has reported
     if plan.findings != plan.record.findings:
         plan.remember(findings=plan.findings)

@@ -5,12 +5,16 @@ Each fact that code needs is also set in `Plan.findings`, so that no code has to
 
 from __future__ import annotations
 
+from datetime import UTC
+
 from bluegreen.core.actions import reworded, router_names
 from bluegreen.core.commands import fast_track_reason
+from bluegreen.core.decide.connection_draining import is_unserved
 from bluegreen.core.decide.decision import Plan
 from bluegreen.core.decide.traffic import stranded
 from bluegreen.core.outages import is_lost, lost_revision_text, unknown_live_revision, unserved_routers
-from bluegreen.core.record import Degraded, Healthy, Rollback
+from bluegreen.core.record import Degraded, Healthy, Rollback, scale_down_at
+from bluegreen.core.record.stable_order import is_earlier
 from bluegreen.core.snapshot import Unobserved
 from bluegreen.core.spec import RevisionId
 
@@ -82,6 +86,32 @@ def _whereabouts(plan: Plan, stable: RevisionId) -> tuple[Rollback, bool, str]:
     if plan.available(current):
         return Rollback.BLOCKED, True, f"{neither}. {promote_full}"
     return Rollback.BLOCKED, True, f"{neither}; holding still: traffic is not moved, and both revisions are kept"
+
+
+def awaited_route(plan: Plan, stable: RevisionId) -> str:
+    """Say what happens until `stable` has all live traffic. That is a rollback only if another revision has some."""
+    if set(plan.record.may_show) - {stable}:
+        return f"rolling traffic back to revision {stable}"
+    return f"waiting for revision {stable} to be available and to have all live traffic"
+
+
+def report_open_connections(plan: Plan) -> None:
+    """After a rollback, say until when the revision that lost its traffic can be reached on connections that are open.
+
+    A switch, such as that of a Service's selector, affects only new connections.
+    """
+    record = plan.record
+    if not (plan.given_up or record.is_return):
+        return
+    for entry in record.retained:
+        revision = entry.revision
+        was_replaced = revision != record.current and is_earlier(record.stable_order, revision)
+        may_be_busy = any(state and (state.in_flight is None or state.busy(revision)) for _, state in plan.layers)
+        if was_replaced or is_unserved(plan, revision) or revision in record.may_show or not may_be_busy:
+            continue
+        due = scale_down_at(record, revision)
+        when = f"is due at {due.astimezone(UTC):%Y-%m-%d %H:%M:%S} UTC" if due else "is not scheduled"
+        plan.add_message(f"open connections can reach revision {revision} until its scale-down, which {when}")
 
 
 def report_stranded(plan: Plan, stable: RevisionId, advice: str = "") -> None:

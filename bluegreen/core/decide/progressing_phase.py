@@ -6,7 +6,7 @@ from datetime import datetime
 from typing import assert_never
 
 from bluegreen.core.actions import PREPARE_LABEL, Ensure, revision_label, reworded, router_names
-from bluegreen.core.decide.advice import report_stranded
+from bluegreen.core.decide.advice import awaited_route, report_stranded
 from bluegreen.core.decide.decision import Plan
 from bluegreen.core.decide.gates import ask, checks_due, failure_message, gates_asked, reason_of
 from bluegreen.core.decide.preview_route import preview_behind
@@ -86,7 +86,7 @@ def _advance(plan: Plan) -> None:
 
 def _may_start(plan: Plan, current: RevisionId, stable: RevisionId | None, forced: bool) -> bool:
     """Return True if the revision may have replicas. Otherwise set the phase that says what it is waiting for."""
-    if not (forced or _may_prepare(plan, stable)):
+    if not (forced or stable is None or _may_prepare(plan, stable)):
         _wait_for_rollback(plan, current, stable)
         return False
     if stable is None and plan.record.waived() is None and (routers := _routers_that_bypass_gates(plan, current)):
@@ -219,14 +219,12 @@ def _preview_size(plan: Plan) -> int:
     return plan.rollout.replicas if preview is None else preview
 
 
-def _may_prepare(plan: Plan, stable: RevisionId | None) -> bool:
+def _may_prepare(plan: Plan, stable: RevisionId) -> bool:
     """Return True if the new revision may be scaled up now, without waiting for a rollback to the stable revision.
 
     That is normally the case once every observed router routes to the stable revision. If the stable revision has no
     available replicas, the rollback cannot happen, so the wait ends after `DEAD_AFTER_S` seconds.
     """
-    if stable is None:
-        return True
     for name, state in plan.layers:
         if state is None or state.active == stable:
             continue
@@ -237,7 +235,7 @@ def _may_prepare(plan: Plan, stable: RevisionId | None) -> bool:
     return True
 
 
-def _wait_for_rollback(plan: Plan, current: RevisionId, stable: RevisionId | None) -> None:
+def _wait_for_rollback(plan: Plan, current: RevisionId, stable: RevisionId) -> None:
     """Wait for traffic to return to the stable revision before the new revision starts.
 
     Enter Degraded if the stable revision has no available replicas when the progress deadline expires.
@@ -251,7 +249,7 @@ def _wait_for_rollback(plan: Plan, current: RevisionId, stable: RevisionId | Non
         advice = "" if is_served else f"; use promote --full to send traffic to revision {current}"
         _degrade(plan, Reason.PROGRESS_DEADLINE, why + advice, needs_operator=True)
         return
-    message = f"rolling traffic back to revision {stable} before starting revision {current}"
+    message = f"{awaited_route(plan, stable)} before starting revision {current}"
     if is_served:
         message = (
             f"waiting for the stable revision {stable} to take the traffic back; "
@@ -411,7 +409,7 @@ def _return_to_stable(plan: Plan, stable: RevisionId) -> None:
         plan.note(EntryKind.COMPLETED, stable=stable, why="the declared template is the stable revision")
         resume_hooks(plan)
     elif in_time(plan, phase.since, plan.rollout.progress_deadline_seconds) and not isinstance(phase, Degraded):
-        plan.set_message(f"rolling traffic back to revision {stable}")
+        plan.set_message(awaited_route(plan, stable))
         report_stranded(plan, stable)
     else:
         incomplete = f"revision {stable} is still not fully available, or does not have all live traffic"

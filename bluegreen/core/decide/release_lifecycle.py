@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from bluegreen.core.commands import failed, marked_failed
-from bluegreen.core.decide.advice import frozen_message
+from bluegreen.core.decide.advice import awaited_route, frozen_message
 from bluegreen.core.decide.connection_draining import mark_unserved
 from bluegreen.core.decide.decision import Plan
 from bluegreen.core.decide.gates import after_abort_pending
@@ -126,7 +126,7 @@ def _close_attempt(plan: Plan, template: RevisionId) -> None:
     if isinstance(phase, Promoting | Healthy | Paused):
         plan.enter(Progressing(template, plan.now))
     if isinstance(plan.record.phase, Progressing):
-        plan.set_message(f"rolling traffic back to revision {stable} before starting revision {template}")
+        plan.set_message(f"{awaited_route(plan, stable)} before starting revision {template}")
     else:
         plan.set_message(f"cancelling an unconfirmed traffic switch before starting revision {template}")
     if plan.given_up:

@@ -20,7 +20,6 @@ from bluegreen.core.decide.capacity import (
 from bluegreen.core.decide.connection_draining import drain_seconds, is_unserved, left_at
 from bluegreen.core.decide.decision import Plan
 from bluegreen.core.decide.preview_route import in_use
-from bluegreen.core.decide.rollback_window import is_held
 from bluegreen.core.decide.timekeeping import backend_confirms
 from bluegreen.core.decide.traffic import all_followed, followed, is_reconfirming
 from bluegreen.core.history import without_forgotten
@@ -69,7 +68,7 @@ def _scale_down_or_hold(plan: Plan, entries: list[Retained]) -> None:
         if is_kept and plan.pending("revision", entry.revision):
             plan.act(Ensure(entry.revision, state.replicas))  # kept after all: invalidate the pending scale-down
         is_blocked = entry.delay_s is not None and (entry.since is None or entry.revision in plan.expired)
-        if is_held(plan, entry.revision) or (is_blocked and not may_go(plan, entry.revision)):
+        if stands_by(plan, entry.revision) or (is_blocked and not may_go(plan, entry.revision)):
             report_held(plan, entry.revision, shortage(plan, state))
 
 

@@ -10,6 +10,7 @@ from bluegreen.core import commands
 from bluegreen.core.actions import Ensure, Retire
 from bluegreen.core.gates import Answer, No, Stage, Yes
 from bluegreen.core.record import Reason, Write
+from bluegreen.core.snapshot import Snapshot
 from bluegreen.core.spec import OnFailure
 from tests.support.worlds import NOT_YET, V1, V2, V3, Play, Says, changed, healthy, released
 
@@ -302,10 +303,10 @@ def test_the_current_revision_that_dies_in_its_window_is_taken_back() -> None:
 
 
 def test_a_short_faint_in_the_window_is_forgiven() -> None:
-    play = released(scale_down_delay_seconds=300)
+    play = released(scale_down_delay_seconds=1000)
     for _ in range(5):
         play.world.fail(V2, for_s=20)
-        play.go(30)
+        play.go(81)
     play.phase(Healthy)
     assert play.live() == {"edge": V2}
     assert play.memory.dead_since is None
@@ -398,3 +399,45 @@ def test_while_frozen_no_clock_runs_for_any_revision() -> None:
     play.go(500)
     assert play.reason is Reason.FROZEN
     assert play.wanted() == {V1: 2, V2: 2, V3: 2}
+
+
+def without_connection_counts(snapshot: Snapshot) -> Snapshot:
+    """Make each router one that cannot count connections, like a Service."""
+    layers = (
+        evolve(layer, seen=evolve(layer.seen, value=evolve(layer.seen.value, in_flight=None)))
+        for layer in snapshot.layers
+    )
+    return evolve(snapshot, layers=tuple(layers))
+
+
+@pytest.mark.parametrize(
+    ("way", "fields", "when"),
+    [
+        ("abort", {"abort_scale_down_delay_seconds": 45}, "is due at 2026-01-01 12:01:45 UTC"),
+        ("abort", {"abort_scale_down_delay_seconds": 0}, "is not scheduled"),
+        ("revert", {"scale_down_delay_seconds": 20}, "is due at 2026-01-01 12:01:20 UTC"),
+    ],
+)
+def test_after_a_rollback_the_status_says_until_when_open_connections_reach_the_revision(way, fields, when) -> None:
+    play = released(**fields)
+    play.alter = without_connection_counts
+    play.go()
+    assert play.memory.phase.message == ""
+    if way == "abort":
+        play.command(commands.abort)
+    else:
+        play.apply("v1")
+    play.go(19)
+    assert f"open connections can reach revision {V2} until its scale-down, which {when}" in play.memory.phase.message
+    play.go(100)
+    assert ("open connections" in play.memory.phase.message) == (V2 in play.wanted())
+
+
+def test_open_connections_are_not_mentioned_for_a_revision_that_never_had_traffic_or_was_replaced() -> None:
+    play = released(scale_down_delay_seconds=600)
+    play.alter = without_connection_counts
+    play.apply("v3", auto_promotion_enabled=False)
+    play.go(5)
+    play.command(commands.abort)
+    play.go(5)
+    assert (len(play.wanted()), "open connections" in play.memory.phase.message) == (3, False)

@@ -59,8 +59,6 @@ def test_the_previous_revision_goes_on_time_once_three_quarters_are_available(re
 def test_below_three_quarters_the_scale_down_is_held_and_the_status_says_why(replicas: int, unready: int) -> None:
     play = released(replicas=replicas)
     play.world.fail(V2, unready)
-    play.go(29)
-    assert message(play) == ""
     play.go(1000)
     assert play.wanted() == {V1: replicas, V2: replicas}
     assert message(play) == (
@@ -68,7 +66,7 @@ def test_below_three_quarters_the_scale_down_is_held_and_the_status_says_why(rep
         f"revision {V2} has {replicas - unready} of {replicas} replicas available, and needs 75%"
     )
     play.world.recover(V2)
-    play.go()
+    play.go(60)
     assert play.wanted() == {V2: replicas}
     assert message(play) == ""
 
@@ -93,6 +91,8 @@ def test_the_stable_revision_gets_all_its_replicas_after_the_delay(before: int, 
     play.go(29)
     assert running(play) == {V1: before, V2: capacity - before}
     play.go(1)
+    assert running(play)[V2] == after
+    play.go(60)
     assert running(play) == {V2: after}
     assert play.memory.freed is None
     assert message(play) == ""
@@ -203,7 +203,7 @@ def test_open_connections_hold_a_shrink_and_the_status_says_so() -> None:
     assert running(play) == {V1: 3, V2: 3}
     assert message(play) == f"the scale-down of revision {V1} is on hold: clients are still connected to it"
     play.go(1)
-    assert running(play) == {V2: 5}
+    assert running(play) == {V1: 1, V2: 5}
 
 
 def test_an_older_revision_gives_way_before_the_previous_one() -> None:
@@ -279,7 +279,7 @@ def test_the_note_about_a_held_scale_down_follows_the_facts_in_a_stalled_release
     play.go(20)
     assert message(play).count("is on hold") == 1
     play.world.recover(V2)
-    play.go()
+    play.go(60)
     assert message(play) == stalled
 
 

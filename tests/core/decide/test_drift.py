@@ -41,7 +41,7 @@ def test_traffic_is_not_brought_back_to_a_revision_with_nothing_available() -> N
     play.world.recover(V2)
     play.go()
     assert play.live() == {"edge": V2}
-    assert play.phase(Healthy).message == ""
+    assert not play.memory.findings.outage
 
 
 def test_an_hour_into_a_release_the_stable_revision_still_has_half_a_minute_to_recover() -> None:

@@ -42,7 +42,7 @@ def test_it_passes_no_gate_and_that_is_recorded() -> None:
     play.go()
     play.phase(Healthy)
     assert [entry.why for entry in play.memory.history if entry.what == "Started"] == [
-        "gates skipped: first deployment"
+        "first deployment: only beforePreview hooks, approvals, dependencies and windows apply"
     ]
 
 

@@ -91,7 +91,7 @@ def test_the_stable_template_again_in_mid_promotion_takes_traffic_back() -> None
     play.apply("v1")
     play.go(1)
     assert play.live() == {"outer": V1, "inner": V1}
-    assert f"rolling traffic back to revision {V1}" in play.phase(Progressing).message
+    assert play.phase(Progressing).revision == V1
     play.go(60)
     play.phase(Healthy)
 

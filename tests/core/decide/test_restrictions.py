@@ -285,7 +285,9 @@ def test_an_undo_is_not_held_but_releasing_the_undone_revision_again_is(kind, af
 
 @both
 def test_an_undo_is_not_held_if_an_earlier_undo_of_its_target_was_aborted(kind):
-    play = Release().release("v2").release("v1")
+    play = Release().release("v2")
+    play.apply("v1")
+    play.step(act=False)
     play.command(commands.abort)
     play.release("v3").restrict(kind)
     assert play.live() == {"edge": V3}
@@ -293,21 +295,23 @@ def test_an_undo_is_not_held_if_an_earlier_undo_of_its_target_was_aborted(kind):
 
 
 @both
-def test_an_undo_to_an_adopted_revision_is_not_held_unless_it_was_aborted(kind):
-    for aborted in (False, True):
-        play = Release()
-        play.record = None
-        play.apply("v2")
-        play.go(600)
-        assert V1 not in play.memory.proven
-        play.restrict(kind)
-        if aborted:
-            play.apply("v1")
-            play.step()
+@pytest.mark.parametrize("ending", ["none", "abort", "failure"])
+def test_an_undo_to_an_adopted_revision_is_not_held_unless_it_has_failed(kind, ending):
+    play = Release()
+    play.record = None
+    play.apply("v2")
+    play.go(600)
+    play.restrict(kind)
+    if ending != "none":
+        play.apply("v1")
+        play.step()
+        if ending == "abort":
             play.command(commands.abort)
-            play.go(10)
-            play.command(commands.retry)
-        assert play.release("v1").live() == {"edge": V2 if aborted else V1}
+        else:
+            play.record = commands.failed(play.memory, Reason.GATE_FAILED, "too slow", play.now)
+        play.go(10)
+        play.command(commands.retry)
+    assert play.release("v1").live() == {"edge": V2 if ending == "failure" else V1}
 
 
 @both

@@ -159,7 +159,7 @@ def test_nothing_is_retired_while_the_stable_revision_is_not_whole() -> None:
     play.go(1000)
     assert play.wanted() == {V1: 2, V2: 2}
     play.world.recover(V2)
-    play.go(1)
+    play.go(60)
     assert play.wanted() == {V2: 2}
 
 

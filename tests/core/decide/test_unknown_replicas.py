@@ -23,7 +23,9 @@ NO_ROLLBACK = f"aborted; revision aaa has nothing available, so traffic is not r
 
 def served(active: RevisionId, *revisions: RevisionState) -> Snapshot:
     """Return a snapshot whose router reaches unknown replicas of the active revision."""
-    router = LayerSeen("edge", Observed(RouterState(active, "v1", note=UNKNOWN_REPLICAS_NOTE), NOW))
+    router = LayerSeen(
+        "edge", Observed(RouterState(active, "v1", note=UNKNOWN_REPLICAS_NOTE, in_flight=frozenset()), NOW)
+    )
     return evolve(look(active, *revisions), layers=(router,))
 
 

@@ -3,6 +3,10 @@
 //	HASH=abc       append "-abc" to the answer
 //	FAULT=crash    exit with code 1 before listening
 //	FAULT=errors   become ready, but answer all other requests with status 500
+//	FAULT=leak     exit with code 137, as if killed for memory, 12 seconds after the first request
+//	FAULT=fragile  become ready, but exit with code 2 on any other request
+//
+// After a request for /database/down, it is unready and fails requests, until one for /database/up.
 package main
 
 import (
@@ -27,13 +31,27 @@ func main() {
 		revision += "-" + hash
 	}
 	var stopping atomic.Bool
-	http.HandleFunc("/ready", func(http.ResponseWriter, *http.Request) {})
+	var databaseDown atomic.Bool
+	http.HandleFunc("/database/", func(_ http.ResponseWriter, request *http.Request) {
+		databaseDown.Store(request.URL.Path == "/database/down")
+	})
+	http.HandleFunc("/ready", func(response http.ResponseWriter, _ *http.Request) {
+		if databaseDown.Load() {
+			response.WriteHeader(http.StatusServiceUnavailable)
+		}
+	})
 	http.HandleFunc("/", func(response http.ResponseWriter, _ *http.Request) {
+		switch os.Getenv("FAULT") {
+		case "leak":
+			time.AfterFunc(12*time.Second, func() { os.Exit(137) })
+		case "fragile":
+			os.Exit(2)
+		}
 		time.Sleep(50 * time.Millisecond) // so that requests are in flight at any moment
 		if stopping.Load() {
 			response.Header().Set("Connection", "close")
 		}
-		if os.Getenv("FAULT") == "errors" {
+		if os.Getenv("FAULT") == "errors" || databaseDown.Load() {
 			response.WriteHeader(http.StatusInternalServerError)
 		}
 		fmt.Fprint(response, revision)
