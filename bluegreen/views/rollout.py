@@ -359,7 +359,7 @@ def _revision(state: RevisionState, record: Record | None, layers: tuple[LayerVi
         live_on=tuple(layer.name for layer in layers if layer.active == state.id),
         preview_on=tuple(layer.name for layer in layers if layer.preview == state.id),
         retained=retained is not None,
-        retires_at=record and scale_down_at(record, state.id),
+        retires_at=scale_down_at(record, state.id) if record else None,
         addresses=state.addresses,
         reasons=state.reasons,
         delay_s=retained.delay_s if retained else None,
