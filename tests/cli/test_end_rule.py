@@ -258,7 +258,7 @@ def test_undo_says_where_it_goes_and_what_is_skipped(machine: Machine) -> None:
     said = play(main(), machine)
     assert said.code is Exit.OK
     assert "Rolling back to revision 1 " in said.text
-    assert "): it served before and is still running" in said.text
+    assert "): it was stable before the current revision" in said.text
     (skipped,) = (line for line in said.text.splitlines() if "Gates and hooks are skipped for revision 1 " in line)
     assert skipped.endswith("the revision served before and is still running")
 

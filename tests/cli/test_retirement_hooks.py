@@ -175,7 +175,7 @@ def test_run_says_that_it_waits_for_a_removed_hook_and_approve_ends_the_wait(rel
 
 
 @pytest.mark.search
-def test_the_hints_at_the_gate_unfit_lead_back_to_healthy(released, monkeypatch, capsys) -> None:
+def test_the_hints_at_the_gate_unfit_lead_back_to_healthy(released, monkeypatch) -> None:
     monkeypatch.setattr(MemoryRollout, "hook_log_location", lambda _, key: "output.log" if key.attempt == 2 else "")
 
     @released
@@ -185,8 +185,7 @@ def test_the_hints_at_the_gate_unfit_lead_back_to_healthy(released, monkeypatch,
         assert (paused.code, "bluegreen abort" in paused.text) == (Exit.PAUSED, False)
         assert "To keep the stable revision: apply its manifest again" in paused.text
         assert f"{GATE} (secrets are not masked): output.log" in (await machine("logs", "--hook")).text
-        await machine("abort")
-        assert capsys.readouterr().err.startswith("Live traffic stays on or returns to revision 2")
+        assert (await machine("abort")).code is Exit.BAD_INPUT
         assert (await machine("run", "-f", with_contract(machine))).code is Exit.OK
 
 

@@ -27,7 +27,7 @@ def test_the_version_option_prints_the_same_as_the_command() -> None:
 def test_rollback_suggests_abort_and_undo() -> None:
     result = invoke("rollback", "shop")
     assert result.exit_code == Exit.BAD_INPUT
-    assert re.search(r"error: No such command 'rollback'\. Use 'abort' .* or 'undo' ", result.stderr)
+    assert re.search(r"error: No such command 'rollback'\. Use 'undo' .* or 'abort' ", result.stderr)
     assert "rbac" not in result.stderr
 
 

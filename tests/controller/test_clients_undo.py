@@ -94,7 +94,7 @@ async def test_an_abort_in_the_status_after_a_revert_is_ignored_with_an_event(wo
     shop = await released(world, "good", "bad", "good")
     await cli("abort", "shop", code=2)
     await shop.abort()
-    await shop.tells("RequestIgnored")
+    await shop.tells("RolloutRequestIgnored")
     assert not (await shop.becomes("Healthy"))["status"].get("abort")
     assert await shop.traffic() == ["good", "bad", "good"]
 
@@ -111,7 +111,7 @@ async def test_with_a_workload_ref_the_workloads_template_is_changed(world, cli,
     assert await shop.live() == "bad"
     assert f"Flux manages {kind} shop" in await cli("undo", "shop")
     await cli("undo", "shop", code=2)
-    assert (await shop.traffic(), len(await shop.versions())) == (["good", "bad", "good"], 2)
+    assert (await shop.traffic(), len((await shop.versions()).keys() - {""})) == (["good", "bad", "good"], 2)
     assert (await shop.get())["spec"] == spec
 
 
@@ -140,17 +140,26 @@ async def test_an_invalid_template_is_withdrawn_once(world, cli):
     assert ((await shop.status())["phase"], await shop.traffic()) == ("Healthy", ["v1", "v2"])
 
 
-@pytest.mark.parametrize(
-    "wrong", [{"prePromotionAnalysis": {"templates": [{"templateName": "missing"}]}}], ids=["analysis"]
-)
-async def test_while_the_rest_of_the_spec_is_invalid_the_refusal_names_an_abort_that_works(world, cli, wrong):
+async def test_while_the_rest_of_the_spec_is_invalid_the_refusal_names_an_abort_that_works(world, cli):
     shop = await released(world, "good", "bad")
-    await shop.strategy(**wrong)
+    await shop.strategy(prePromotionAnalysis={"templates": [{"templateName": "missing"}]})
     before = await shop.becomes("Degraded", "InvalidSpec")
     refusal = await cli("undo", "shop", code=2)
     assert (await shop.get())["spec"] == before["spec"]
     await cli.hint(refusal, "abort")
     assert await shop.live() == "good"
+
+
+@pytest.mark.parametrize("field", ["activeService", "workloadRef"])
+async def test_a_misspelled_name_is_refused_and_names_abort(world, cli, field):
+    shop = await released(world, "good", "bad")
+    if field == "activeService":
+        await shop.strategy(activeService="shpo")
+    else:
+        await shop.declare(workloadRef={"apiVersion": "apps/v1", "kind": "Deployment", "name": "shpo"})
+    before = await shop.becomes("Degraded", "InvalidSpec")
+    assert "bluegreen abort " in await cli("undo", "shop", code=2)
+    assert (await shop.get())["spec"] == before["spec"]
 
 
 async def test_a_promoter_is_told_to_abort(world, cli, cluster, tmp_path):

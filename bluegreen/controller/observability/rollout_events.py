@@ -175,6 +175,8 @@ def _entry_event(
             return RolloutEvent("RolloutRetry", f"Rollout is retrying {revision}{by}")
         case EntryKind.PROMOTED_FULLY if record.request:
             return RolloutEvent("RolloutRetry", f"Rollout is retrying {revision} and skipping all gates{by}")
+        case EntryKind.IGNORED if entry.request and entry.request.refused:
+            return RolloutEvent("RolloutRequestIgnored", f"Ignored the request {entry.why}{by}", warning=True)
         case EntryKind.PROGRESS_DEADLINE:
             return RolloutEvent("ProgressDeadlineExceeded", entry.why, warning=True)
         case EntryKind.BACKEND:

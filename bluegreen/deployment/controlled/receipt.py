@@ -141,6 +141,7 @@ class ApprovalReceipt:
 class SpecReceipt:
     """A changed spec. `generation` is the Rollout's or its workload's, and `revision` is what it declares."""
 
+    attempt: int
     generation: int
     is_workload: bool
     revision: RevisionId | None
@@ -152,8 +153,10 @@ class SpecReceipt:
         field = "workloadObservedGeneration" if self.is_workload else "observedGeneration"
         observed = str(current.body["status"].get(field))
         is_observed = observed.isdecimal() and int(observed) >= self.generation > 0
+        # Older API servers give a PodTemplate no generation.
+        has_started = self.revision == record.current and (record.attempt > self.attempt or not self.generation)
         is_held = not current.status.seen and (is_hook_running(record) or runs_abort_hooks(record))
-        return "" if is_observed or is_held or (self.revision and self.revision == record.current) else None
+        return "" if is_observed or has_started or is_held else None
 
     def delay_notice(self, current: RolloutObject) -> str:
         """Explain that the change has not been acted on."""

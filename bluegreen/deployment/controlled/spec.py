@@ -107,7 +107,8 @@ class EditedObject:
 
     def receipt(self, revision: RevisionId | None, *warnings: str) -> SpecReceipt:
         """Return the receipt for this version, which declares `revision`."""
-        return SpecReceipt(self.body["metadata"].get("generation", 0), self.is_workload, revision, warnings)
+        generation = self.body["metadata"].get("generation", 0)
+        return SpecReceipt(self.current.record.attempt, generation, self.is_workload, revision, warnings)
 
     def sync_warnings(self, field: str) -> list[str]:
         """Return a warning if Argo CD or Flux manages the object, and would reverse a change to `field`."""

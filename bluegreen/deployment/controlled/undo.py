@@ -15,7 +15,7 @@ from bluegreen.backends.kubernetes.client.kinds import annotations_of
 from bluegreen.backends.kubernetes.rollout_client import INVALID_SPEC, RolloutStatus
 from bluegreen.controller.declaration.fallback_rollout import fallback_rollout
 from bluegreen.controller.declaration.spec_reader import SpecReader, format_problems
-from bluegreen.controller.reconcilers.rollout.status_records import read_spec
+from bluegreen.controller.reconcilers.rollout.status_records import declared_spec
 from bluegreen.controller.status.client_requests import apply_client_requests
 from bluegreen.core import commands
 from bluegreen.core.record import Record
@@ -135,12 +135,11 @@ async def _resolve(edited: EditedObject, record: Record) -> tuple[Rollout, str]:
     current = edited.current
     problems = ""
     try:
-        rollout = await read_spec(current.api, current.body)
+        rollout = await declared_spec(current.api, current.body)
     except (SpecError, Forbidden) as error:  # an editor may be unable to read a ClusterAnalysisTemplate
         problems = format_problems(error.problems) if isinstance(error, SpecError) else ""
         rollout = await fallback_rollout(current.api, SpecReader(), current.body, record)
-    keeps_current_template = problems and not edited.is_workload
-    return rollout if keeps_current_template else rollout.with_template(edited.outline.template), problems
+    return rollout if problems else rollout.with_template(edited.outline.template), problems
 
 
 def _refusal(

@@ -15,7 +15,7 @@ EVENT_REASONS: Final = (
     *("NewReplicaSetCreated", "ScalingReplicaSet", "SwitchService"),
     *(f"AnalysisRun{phase}" for phase in ("Running", "Successful", "Inconclusive", "Failed", "Error")),
     *("ReplicaSetCreateError", "TrafficRoutingError", "ReconciliationError", "RolloutHookFailed"),
-    *("RolloutApproved", "RolloutRejected", "RolloutApprovalIgnored", "DependencyUnmet"),
+    *("RolloutApproved", "RolloutRejected", "RolloutApprovalIgnored", "RolloutRequestIgnored", "DependencyUnmet"),
 )
 """The reasons of the Events that the controller records on a Rollout."""
 

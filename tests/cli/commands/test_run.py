@@ -88,7 +88,7 @@ def test_an_abort_takes_traffic_back_and_a_retry_begins_again(cli: Cli, manifest
 @pytest.mark.search
 def test_undo_set_image_pause_and_resume_change_the_declaration(cli: Cli, manifest: Manifest) -> None:
     cli("run", "-f", manifest.write())
-    assert "no other revision to roll back to" in cli("undo", code=Exit.BAD_INPUT).stderr
+    assert "no earlier stable revision" in cli("undo", code=Exit.BAD_INPUT).stderr
     cli("set", "image", "shop", "shop=shop:v2")
     assert manifest.live() == "shop:v2"
     cli("pause")

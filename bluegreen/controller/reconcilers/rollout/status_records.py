@@ -77,13 +77,13 @@ class StatusRecords:
         raise PermanentBackendError("only the controller can save the record of a Rollout object", remedy=remedy)
 
 
-async def read_spec(api: Api, body: Object) -> Rollout:
-    """Parse a Rollout object with the default policies that its attempt started with, and its approval rules."""
+def read_only_records(api: Api, kind: Kind, namespace: str, name: str) -> Records:
+    """Return a read-only `Records` store that loads the spec and the record from a Rollout object."""
+    return StatusRecords(api, kind, namespace, name, partial(declared_spec, api), lambda: datetime.now(UTC))
+
+
+async def declared_spec(api: Api, body: Object) -> Rollout:
+    """Parse a Rollout object with the default policies and the approval rules of its current attempt."""
     record = record_in(body)
     defaults = remembered_defaults(body, record).policies if record else ()
     return remembered_rules(body, record).applied_to((await SpecReader().read(api, body, defaults)).rollouts[0])
-
-
-def read_only_records(api: Api, kind: Kind, namespace: str, name: str) -> Records:
-    """Return a read-only `Records` store that loads the spec and the record from a Rollout object."""
-    return StatusRecords(api, kind, namespace, name, partial(read_spec, api), lambda: datetime.now(UTC))
