@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import asyncio
 import shlex
 from collections.abc import Callable, Mapping
 from contextlib import suppress
-from typing import TYPE_CHECKING, Protocol, TypeAlias
+from typing import TYPE_CHECKING, Final
 
 from attrs import evolve, field, frozen
 
@@ -28,26 +29,10 @@ from bluegreen.errors import BluegreenError, IllegalCommand, PermanentBackendErr
 
 if TYPE_CHECKING:
     from bluegreen.deployment.controlled.receipt import Receipt
+    from bluegreen.deployment.controlled.undo import ObjectSource
 
-
-Confirm: TypeAlias = Callable[[Mapping[str, JSON], Record], None]
-
-
-class UndoSource(Protocol):
-    """A rollout's declaration as it was read, with the record and the revisions of that moment."""
-
-    @property
-    def rollout(self) -> Rollout: ...
-    @property
-    def record(self) -> Record: ...
-    @property
-    def workloads(self) -> WorkloadsState: ...
-
-    async def try_out(self, undone: Rollout, target: RevisionId, flags: str) -> tuple[Observation, list[str]]:
-        """Return what the engine would observe with this declaration, and warnings. Raises `IllegalCommand`."""
-
-    async def declare(self, undone: Rollout, target: RevisionId, confirm: Confirm) -> Receipt | None:
-        """Store the pod template of `undone`, unless `confirm` raises an error for what is stored at that moment."""
+READ_S: Final = 3.0
+"""How long, in seconds, the search for a declared return may delay an abort."""
 
 
 @frozen
@@ -61,17 +46,21 @@ class UndoPlan:
     headline: str
     warnings: tuple[str, ...]
     undone: Rollout
-    source: UndoSource = field(repr=False)
+    source: StoredSource | ObjectSource = field(repr=False)
     to_revision: int | RevisionId | None = None
     is_retry: bool = False
 
+    @property
+    def target(self) -> RevisionId:
+        """The chosen revision's ID."""
+        return self.choice.revision.id
+
     def confirm(self, template: Mapping[str, JSON], record: Record) -> None:
         """Decide again, with the pod template and the record that are stored now. Raises a `CommandError`."""
-        source = self.source
-        is_changed = template != source.rollout.template
+        is_changed = template != self.source.rollout.template
         if (
             is_changed
-            or commands.choose_undo(record, source.workloads, self.to_revision).revision != self.choice.revision
+            or commands.choose_undo(record, self.source.workloads, self.to_revision).revision.id != self.target
         ):
             raise StaleCommand(
                 f"cannot undo: {self.undone.name} has changed since it was read, so this command changed nothing; "
@@ -96,9 +85,9 @@ async def plan_undo(
     if is_retry:
         record = commands.retry(record, target, user(), now)
     observation, warnings = await source.try_out(undone, target, flags)
-    waits = forecast(observation.rollout, record, observation.snapshot, now)
+    waits, has_gates = forecast(observation, record, now, shlex.quote(handle.name), flags)
     revision = described(choice.revision)
-    if waits.has_gates:  # a missing secret must not block a rollback that does not use it
+    if has_gates:  # a missing secret must not block a rollback that does not use it
         try:
             await handle.check_secrets(observation.rollout)
         except PermanentBackendError as error:
@@ -106,8 +95,8 @@ async def plan_undo(
     if reason := unfit_reason(record, target):
         warnings.insert(0, reason)
     headline = f"Rolling back to {revision}: {choice.why}"
-    if clauses := waits.clauses(shlex.quote(handle.name), flags):
-        headline = f"The rollback to {revision} must wait for {', and for '.join(clauses)}"
+    if waits:
+        headline = f"The rollback to {revision} must wait for {', and for '.join(waits)}"
     return UndoPlan(choice, headline, tuple(warnings), undone, source, to_revision, is_retry)
 
 
@@ -116,9 +105,9 @@ async def send_undo(handle: RolloutHandle, plan: UndoPlan) -> Receipt | None:
 
     Raises `StaleCommand` if the declaration has changed since the plan was made.
     """
-    receipt = await plan.source.declare(plan.undone, plan.choice.revision.id, plan.confirm)
+    receipt = await plan.source.declare(plan.undone, plan.target, plan.confirm)
     if plan.is_retry:
-        return await send_command(handle, "retry", plan.choice.revision.id, attempt=plan.source.record.attempt)
+        return await send_command(handle, "retry", plan.target, attempt=plan.source.record.attempt)
     return receipt
 
 
@@ -129,20 +118,21 @@ async def must_not_be_returning(handle: RolloutHandle, flags: str) -> None:
         return
     workloads = WorkloadsState(record.current)
     if handle.is_controlled:  # elsewhere, an abort waits until the declared revision is the current one
-        with suppress(BluegreenError):  # an abort must work with the smallest role, and with an invalid spec
-            workloads = (await _read(handle, needs_latest_record=False)).workloads
+        with suppress(BluegreenError, TimeoutError):  # an abort must work with the smallest role, and an invalid spec
+            async with asyncio.timeout(READ_S):
+                workloads = (await _read(handle, needs_latest_record=False)).workloads
     declared = workloads.template
     has_ended = isinstance(record.phase, Healthy) or (is_given_up(record) and not record.request)
     if is_return(record, workloads) and not (has_ended and declared == record.current):
         name = shlex.quote(handle.name)
         raise IllegalCommand(
             f"cannot abort: {handle.name} is already rolling back to revision {declared}. To follow that: bluegreen "
-            f"undo {name}{flags}. To abort revision {record.current} anyway: bluegreen abort {name} "
+            f"status {name}{flags}. To abort revision {record.current} anyway: bluegreen abort {name} "
             f"--revision {record.current}{flags}"
         )
 
 
-async def _read(handle: RolloutHandle, *, needs_latest_record: bool) -> UndoSource:
+async def _read(handle: RolloutHandle, *, needs_latest_record: bool) -> StoredSource | ObjectSource:
     if handle.is_controlled:
         from bluegreen.deployment.controlled.undo import ObjectSource  # slow to import
 
@@ -157,7 +147,7 @@ async def _read(handle: RolloutHandle, *, needs_latest_record: bool) -> UndoSour
 
 @frozen
 class StoredSource:
-    """The `UndoSource` of a rollout whose declaration is stored with its record."""
+    """A stored declaration as it was read, with the record and the revisions of that moment."""
 
     handle: RolloutHandle
     rollout: Rollout
@@ -165,7 +155,10 @@ class StoredSource:
     workloads: WorkloadsState
 
     async def try_out(self, undone: Rollout, target: RevisionId, flags: str) -> tuple[Observation, list[str]]:
-        """Refuse a revision that cannot start any more, unless its running replicas can take the traffic."""
+        """Return what the engine would observe once `undone` is declared, and warnings.
+
+        Refuses a revision that cannot start any more, unless its running replicas can take the traffic.
+        """
         async with self.handle.connect(undone) as backend:
             observation = await RolloutReader(self.handle, undone, backend).preview(self.record)
         problem = await self.handle.start_problem(undone, self.rollout)
@@ -179,8 +172,8 @@ class StoredSource:
             )
         return observation, [f"revision {target} is still running, but its replicas cannot restart: {problem}"]
 
-    async def declare(self, undone: Rollout, target: RevisionId, confirm: Confirm) -> None:
-        """Save the rollout. The record store's compare-and-swap makes the comparison and the write one step."""
+    async def declare(self, undone: Rollout, target: RevisionId, confirm: Callable[..., None]) -> None:
+        """Save the pod template of `undone`, unless `confirm` raises an error for the version that it replaces."""
 
         def change(now: Rollout) -> Rollout:
             if now.template != undone.template:  # otherwise another operator has sent the same undo

@@ -79,7 +79,8 @@ async def test_the_commands_change_only_their_field_and_a_second_rollback_is_ref
     await cli("pause", "shop")
     line = (await cli("undo", "shop", code=4)).partition("\n")[0]
     refusal = await cli("abort", "shop", code=2)
-    await cli.hint(refusal, "undo", code=4)
+    await cli.hint(refusal, "status", code=4)
+    await cli("undo", "shop", code=4)
     assert await shop.live() == "bad"
     await cli.hint(line, "resume")
     for second in ("undo", "abort"):

@@ -7,13 +7,11 @@ import pytest
 from attrs import evolve
 
 from bluegreen.backends.kubernetes.client.errors import NotInstalled
-from bluegreen.backends.kubernetes.client.kinds import OWN_ROLLOUT, ROLLOUT
-from bluegreen.cli.lookup import _kubectl_advice
+from bluegreen.backends.kubernetes.client.kinds import ROLLOUT
 from bluegreen.core.record import Waiver, WaiverKind
 from bluegreen.deployment.controlled import send
 from bluegreen.deployment.controlled.rollout_object import RolloutObject
 from bluegreen.deployment.operator_command import OperatorCommand, user
-from bluegreen.deployment.stores.cluster import ControlledRollout
 from bluegreen.testing import virtual_time
 from tests.controller.objects import declared, status_now
 from tests.controller.status.test_client_requests import waiting
@@ -41,9 +39,3 @@ async def test_a_full_promotion_of_a_first_deployment_is_reported_to_have_no_eff
     current = RolloutObject(None, ROLLOUT, declared(play.rollout, status_now(play)), play.memory)
     receipt = await send._leave_request(current, OperatorCommand("promote-full", play.memory.current), None, "ann")
     assert "no effect: a first deployment already skips" in await receipt.confirmation(current)
-
-
-@pytest.mark.parametrize("kind", [ROLLOUT, OWN_ROLLOUT])
-def test_argos_plugin_is_suggested_only_for_argos_kind(kind):
-    handle = ControlledRollout(SimpleNamespace(secrets=None), kind, "shop", "default")
-    assert ("kubectl argo rollouts" in _kubectl_advice(handle)) == (kind == ROLLOUT)

@@ -69,8 +69,7 @@ async def undo(
     screen.echo(plan.headline)
     for warning in plan.warnings:
         screen.echo(f"warning: {warning}")
-    target = plan.choice.revision.id
-    goal = Goal(Until(until), target)
+    goal = Goal(Until(until), plan.target)
     if receipt is None:
         screen.attempt = plan.source.record.attempt
         code = await follow_saved(common, screen, handle, "Undo requested", goal, timeout_s)
@@ -79,7 +78,7 @@ async def undo(
 
         is_forced = plan.undone.forced_revision is not None
         code = await follow_change(common, screen, handle, receipt, goal, timeout_s, is_forced=is_forced)
-    await warn_of_dependents(common, handle, target)
+    await warn_of_dependents(common, handle, plan.target)
     return code
 
 

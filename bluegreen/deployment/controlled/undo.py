@@ -42,7 +42,7 @@ The record shows no return then, so a second `undo` would otherwise go one revis
 
 @frozen
 class ObjectSource:
-    """The `UndoSource` of a Rollout object."""
+    """The counterpart of `StoredSource` for a Rollout object."""
 
     handle: RolloutHandle
     edited: EditedObject

@@ -186,7 +186,6 @@ async def test_users_promote_abort_retry_and_approve_under_the_admission_policie
     monkeypatch.setattr("bluegreen.cli.release.controlled.BEGIN_S", 60)
     users = Users(kubectl)
     users.add_minimal_approver()
-    monkeypatch.setattr("bluegreen.cli.release.aborted_undo.READ_S", 60)
     login = str(kubectl.login(tmp_path, namespace="one"))
     options = ManagerOptions(login, instance="test", metrics_port=0, leader_elect=False)
     async with logged_in(kubectl, "admin") as api:
@@ -208,7 +207,7 @@ async def test_users_promote_abort_retry_and_approve_under_the_admission_policie
             await only_an_approver_overrides_the_window(users, shop)
             await an_abort_works_while_the_spec_is_invalid(users, shop)
             await kubectl_and_argos_plugin_retry_and_abort(users, shop)
-            await the_abort_of_a_revert_warns(users, shop)
+            await the_abort_of_a_revert_is_refused(users, shop)
 
 
 async def a_promoter_promotes(users, shop):
@@ -224,7 +223,7 @@ async def a_promoter_promotes(users, shop):
     for words in (("list",), ("undo", "shoop")):  # min may list nothing, which is not the same as no rollouts
         assert "cannot list resource" in await users.run("min", *words, code=6)
     assert "no image was given" in await users.run("admin", "set", "image", "shop", code=2)
-    assert "use kubectl argo rollouts" in await users.run("pat", "undo", "shop", code=2)
+    assert "bluegreen abort shop/shop" in await users.run("pat", "undo", "shop", code=2)
     output = await users.run("pat", "abort", "shoop", code=6)
     assert re.search("choose from: .*shop/shop", output)
     assert "bluegreen rbac" not in output
@@ -324,11 +323,12 @@ async def kubectl_and_argos_plugin_retry_and_abort(users, shop):
     await shop.becomes("Degraded", "RolloutAborted")
 
 
-async def the_abort_of_a_revert_warns(users, shop):
+async def the_abort_of_a_revert_is_refused(users, shop):
     await shop.release("v1")
     await shop.becomes("Healthy|Paused")
-    assert "which had been undone" in await users.run("pat", "abort", "shop")
-    assert await shop.live() == "v2"
+    before = await shop.live()
+    await users.run("pat", "abort", "shop", code=2)
+    assert await shop.live() == before
 
 
 @pytest.mark.nightly

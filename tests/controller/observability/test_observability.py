@@ -116,7 +116,8 @@ def test_the_page_names_every_event() -> None:
     approvals = {"RolloutApproved", "RolloutRejected", "RolloutApprovalIgnored"}  # see tests/controller/approvals
     dependencies = {"DependencyUnmet"}  # see tests/controller/reconcilers/rollout/test_dependencies.py
     hooks = {"RolloutHookFailed"}  # see tests/controller/test_retirement_records.py
-    assert rows("Events").keys() == happened | set(FIRST) | approvals | dependencies | hooks
+    requests = {"RolloutRequestIgnored"}  # see tests/controller/test_clients_undo.py
+    assert rows("Events").keys() == happened | set(FIRST) | approvals | dependencies | hooks | requests
     assert rows("Events").keys() == set(EVENT_REASONS), "each Event is a trigger of Argo's notifications"
 
 
