@@ -92,6 +92,22 @@ def test_run_waits_for_the_hook_and_undo_then_needs_force(released, runner: Runn
         assert f"Skipped {GATE}" in (await machine("history")).text
 
 
+def test_an_undo_behind_an_abort_hook_names_the_command_that_ends_the_wait(released, runner: Runner) -> None:
+    @released
+    async def _(machine: Machine) -> None:
+        await machine("run", "-f", machine.write(image="shop:v2"))
+        path = Path(with_contract(machine, "shop:v3"))
+        path.write_text(path.read_text().replace("afterRetirement", "onAbort"))
+        await machine("run", "-f", str(path), "--until", "healthy")
+        async with machine.served():
+            await machine("abort", "--timeout", "5")
+            waiting = await machine("undo", "--to-revision", "1", "--timeout", "5")
+            command = waiting.text.partition("(to pass it: bluegreen ")[2].partition(")")[0]
+            await machine(*command.split())
+            await asyncio.sleep(10)
+        assert (runner.images, machine.live().ordinal) == (["shop:v3"], 1)
+
+
 def test_a_command_that_exits_earlier_says_what_runs_the_hook(released, runner: Runner) -> None:
     @released
     async def _(machine: Machine) -> None:

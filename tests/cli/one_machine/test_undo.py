@@ -7,7 +7,7 @@ from contextlib import closing
 import pytest
 
 from tests.cli.one_machine.test_replica_secrets import FROM_SECRET, save
-from tests.cli.one_machine.test_revision_settings import COMMAND, get, program
+from tests.cli.one_machine.test_revision_settings import COMMAND, get, program, serve
 from tests.cli.support import Manifest
 
 pytestmark = [pytest.mark.real, pytest.mark.search]
@@ -65,3 +65,16 @@ def test_a_running_revision_takes_the_traffic_although_its_files_and_a_hooks_sec
     (cli.state_dir / "default.shop" / "secrets" / "applied.json").unlink()
     assert str(old / "shop-server") in cli("undo").stdout.splitlines()[1]
     assert get(manifest, "/me")["pid"] == pid
+
+
+@pytest.mark.nightly
+def test_a_secret_that_only_a_stopped_supervisor_had_must_be_given(cli, manifest, tmp_path):
+    cli("run", "-f", manifest.write(command=COMMAND))
+    serve(cli, "--secrets", secrets := save(tmp_path / "credentials"))
+    cli("run", "-f", manifest.write("shop:v2", command=COMMAND, container=FROM_SECRET))
+    cli("run", "-f", manifest.write("shop:v3", command=COMMAND))
+    cli.started[0].terminate()
+    cli.started[0].wait(60)
+    assert "Secret shop/PASSWORD" in cli("undo", "--timeout", "20", code=2).stderr
+    cli("undo", "--secrets", secrets)
+    assert get(manifest, "/env")["BLUEGREEN_IMAGE"] == "shop:v2"
