@@ -19,7 +19,8 @@ def test_a_recorded_decision_is_made_again(path):
         decision = decide(rollout, record, snapshot, now)
         assert decision.actions == recorded.actions, number
         assert scrambled(decision.record.phase) == scrambled(recorded.record.phase), number
-        if recorded.record is record:  # an older supervisor may still be running, and refuses a newer schema
+        has_news = decision.record.hold is not None or decision.record.phase != recorded.record.phase
+        if recorded.record is record and not has_news:  # an older supervisor would refuse a newer schema
             assert decision.record is record, number
         elif record is not None:
             assert decision.record.schema == SCHEMA, number

@@ -10,6 +10,7 @@ from bluegreen.backends.memory import World
 from bluegreen.core import commands
 from bluegreen.engine.waiting import wait_for_change
 from bluegreen.errors import IllegalCommand, RolloutDegraded, SpecError, StaleCommand, WaitTimedOut
+from bluegreen.testing.virtual_time import run
 from tests.support.engines import driving, engine_on, virtual
 from tests.support.worlds import V1, V2, V3, Says, changed, rollout
 
@@ -304,3 +305,25 @@ async def test_old_revisions_leave_the_world_beyond_the_history_limit() -> None:
         await engine.apply(declared.with_image("v2"))
         await asyncio.sleep(60)
         assert set(world.revisions) == {V2}
+
+
+@pytest.mark.parametrize("by", ["", "ann"])
+def test_a_second_undo_is_refused_although_no_engine_has_seen_what_the_first_one_replaced(by: str) -> None:
+    run(_undo_twice(by))
+
+
+async def _undo_twice(by: str) -> None:
+    async with driving() as (engine, world):
+        await engine.apply(rollout("v2"))
+        await engine.wait_for(Healthy)
+    person = engine_on(world, rollout("v2"))
+
+    async def undo() -> None:
+        workloads = await person.backend.workloads.observe(world.stored.rollout)
+        await person.change(lambda now: commands.undo(now, world.record, workloads), by=by)
+
+    await person.apply(rollout("v3"), by=by)
+    await undo()
+    with pytest.raises(IllegalCommand):
+        await undo()
+    assert world.stored.rollout.template == rollout("v2").template

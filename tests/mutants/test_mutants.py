@@ -20,7 +20,7 @@ AREAS = {
     "decide": ("bluegreen/core/decide/", "bluegreen/core/gate_order.py", "bluegreen/core/preview.py"),
     "analysis": ("bluegreen/core/analysis/", "bluegreen/core/runs.py"),
     "engine": ("bluegreen/engine/",),
-    "commands": ("bluegreen/core/commands.py", "bluegreen/core/history.py"),
+    "commands": ("bluegreen/core/commands.py", "bluegreen/core/history.py", "bluegreen/core/undo.py"),
     "gates": ("bluegreen/core/gates.py", "bluegreen/core/restrictions/"),
     "record": ("bluegreen/core/record/", "bluegreen/codec.py"),
     "memory": ("bluegreen/backends/memory/",),
@@ -249,7 +249,8 @@ def test_when_all_are_noticed_it_ends_well(monkeypatch: pytest.MonkeyPatch, caps
     lines = capsys.readouterr().out.splitlines()
     assert f"{len(BUGS)} of {len(BUGS)} planted bugs noticed" in lines[-1]
     assert any(
-        re.search(r"^a-faint-counts-as-death +core/decide/phases.py +test_x.py::test_that_\w+ +1.5$", x) for x in lines
+        re.search(r"^a-faint-counts-as-death +core/decide/rollback_window.py +test_x.py::test_that_\w+ +1.5$", x)
+        for x in lines
     )
 
 
@@ -259,7 +260,7 @@ def test_a_survivor_is_shown_last_and_fails(
     shown(monkeypatch, surviving="a-faint-counts-as-death")
     assert command.main(["--jobs", "2", "decide/"]) == 1
     lines = capsys.readouterr().out.splitlines()
-    assert re.match(r"a-faint-counts-as-death +core/decide/phases.py +SURVIVES", lines[-3])
+    assert re.match(r"a-faint-counts-as-death +core/decide/rollback_window.py +SURVIVES", lines[-3])
 
 
 def test_tests_that_fail_without_a_bug_say_nothing(
