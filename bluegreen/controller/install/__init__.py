@@ -232,8 +232,11 @@ def _object(version: str, kind: str, spec: Object) -> Object:
 
 
 def _deployment(image: str, arguments: list[str], *, probed: bool) -> Object:
+    health = {"httpGet": {"path": "/healthz", "port": "metrics"}, "timeoutSeconds": 5}
     probes = {
-        "livenessProbe": {"httpGet": {"path": "/healthz", "port": "metrics"}, "periodSeconds": 10, "timeoutSeconds": 5},
+        # On a busy node, the start can take longer than the 30 s that the liveness probe allows. This allows 5 minutes.
+        "startupProbe": {**health, "periodSeconds": 2, "failureThreshold": 150},
+        "livenessProbe": {**health, "periodSeconds": 10},
         "readinessProbe": {"httpGet": {"path": "/readyz", "port": "metrics"}, "periodSeconds": 5, "timeoutSeconds": 5},
     }
     container: dict[str, Any] = {

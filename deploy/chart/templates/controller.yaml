@@ -298,10 +298,15 @@ spec:
         ports:
         - {name: metrics, containerPort: 8090}
 {{- if not (regexMatch "^(127[.]|::1$)" (.Values.metricsAddress | default "")) }}
+        startupProbe:
+          httpGet: {path: /healthz, port: metrics}
+          timeoutSeconds: 5
+          periodSeconds: 2
+          failureThreshold: 150
         livenessProbe:
           httpGet: {path: /healthz, port: metrics}
-          periodSeconds: 10
           timeoutSeconds: 5
+          periodSeconds: 10
         readinessProbe:
           httpGet: {path: /readyz, port: metrics}
           periodSeconds: 5

@@ -166,7 +166,14 @@ def test_the_chart_passes_the_same_options_as_the_install_command(cluster: Clust
 @pytest.mark.parametrize(("address", "probed"), [("0.0.0.0", True), ("127.0.0.1", False), ("::1", False)])
 def test_pods_get_no_probes_that_the_kubelet_could_not_reach(address: str, probed: bool) -> None:
     container = container_in(printed("--namespaced", f"--metrics-address={address}"))
-    assert ("livenessProbe" in container, "readinessProbe" in container) == (probed, probed)
+    assert [probe in container for probe in ("startupProbe", "livenessProbe", "readinessProbe")] == [probed] * 3
+
+
+def test_a_controller_that_starts_slowly_has_five_minutes_before_its_liveness_probe_applies() -> None:
+    container = container_in(printed("--namespaced"))
+    startup = container["startupProbe"]
+    assert startup["httpGet"] == container["livenessProbe"]["httpGet"]
+    assert startup["periodSeconds"] * startup["failureThreshold"] == 300
 
 
 @pytest.mark.parametrize("command", [install, controller_command])

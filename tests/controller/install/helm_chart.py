@@ -62,7 +62,7 @@ _KEPT: Final = {"helm.sh/resource-policy": "keep"}
 _IS_ON: Final = 'dig "{}" {} (.Values.features | default dict)'
 """Tests whether a feature is enabled, also after `helm upgrade --reuse-values` from a chart without features."""
 _ARGUMENTS: Final = r"( +)args: (\[[^]]*\])\n"
-_PROBES: Final = r"(?s) +livenessProbe:.*?\n(?= +resources:)"
+_PROBES: Final = r"(?s) +startupProbe:.*?\n(?= +resources:)"
 _IS_REACHABLE: Final = f'not (regexMatch "{LOOPBACK}" (.Values.metricsAddress | default ""))'
 _UNLESS_FOREIGN: Final = """\
 {{- $found := lookup OBJECT }}
