@@ -130,7 +130,8 @@ def shortage(plan: Plan, state: RevisionState) -> str:
         cause += f"; there is no capacity for {rejected(plan)} of them"
         if not _may_shrink(plan, state):
             cause += f", but revision {state.id} has more available and keeps its replicas"
-    return f"{cause} ({'; '.join(stable.reasons)})" if stable and stable.reasons else cause
+    # Other reasons have a restart count, so the record would be saved for each restart: see `with_unready_reasons`.
+    return f"{cause} ({'; '.join(stable.reasons)})" if stable and stable.rejected and stable.reasons else cause
 
 
 def report_held(plan: Plan, revision: RevisionId, cause: str) -> None:

@@ -73,6 +73,22 @@ def test_below_three_quarters_the_scale_down_is_held_and_the_status_says_why(rep
     assert message(play) == ""
 
 
+def test_a_restart_does_not_change_the_record_of_a_held_scale_down() -> None:
+    def alter(snapshot: Snapshot) -> Snapshot:
+        seen = snapshot.workloads
+        assert isinstance(seen, Observed)
+        states = tuple(evolve(state, reasons=("crashing, restart count 2",)) for state in seen.value.revisions)
+        return evolve(snapshot, workloads=evolve(seen, value=evolve(seen.value, revisions=states)))
+
+    play = released(replicas=3)
+    play.world.fail(V2, 1)
+    play.go(1000)
+    before = play.memory
+    play.alter = alter
+    play.go(1)
+    assert play.memory == before
+
+
 def test_a_revision_that_never_served_goes_on_time_whatever_the_stable_one_has() -> None:
     play = healthy(auto_promotion_enabled=False, replicas=4)
     play.apply("v2")
