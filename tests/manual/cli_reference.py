@@ -37,7 +37,7 @@ ARGUMENTS = """\
 - `--secrets` names a directory with the [secrets](hooks.md#secrets) of hooks and metrics. On Kubernetes, the default is
   to read the Secrets of the rollout's namespace.
 
-If a controller manages the rollout as a Rollout object, `get`, `status`, `history` and `logs --hook` can inspect it.
+If a controller manages the rollout as a Rollout object, `get`, `status`, `history` and `logs` can inspect it.
 `promote`, `approve`, `abort` and `retry` send [requests](exit-codes.md#requests-to-the-controller), and `run` has
 [limitations](exit-codes.md#rollout-objects-and-the-controller). The [runbook](../how-to/runbook.md) has the
 `kubectl argo rollouts` commands that replace the other commands.

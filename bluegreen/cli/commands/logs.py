@@ -10,7 +10,7 @@ import click
 
 from bluegreen.cli.commands.hook_logs import ALL_HOOKS, print_hook_logs
 from bluegreen.cli.exit_codes import Exit
-from bluegreen.cli.lookup import find, store_of
+from bluegreen.cli.lookup import find_any
 from bluegreen.cli.options import CommonOptions, command
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.plain import echo
@@ -61,6 +61,10 @@ async def logs(
     traffic or are being released are included. Colors and other control characters are removed. With -o json, each line
     is one JSON object, with the text as it was written.
 
+    On Kubernetes, the logs are those of the containers that fail, including init containers, and of the one that the
+    annotation kubectl.kubernetes.io/default-container names. If there is none, the first container is used. A pod with
+    several containers is shown as POD/CONTAINER. If a restarted container has no log yet, its previous run is printed.
+
     --hook prints the last output lines of the hooks in the latest release attempt, with secrets masked. It also shows
     where to find the full output. Put the rollout's NAME before --hook.
 
@@ -71,10 +75,9 @@ async def logs(
     if hook is not None:
         if revision or every or since or follow or tail is not None:
             raise click.UsageError("--hook cannot be used with --revision, --all, --since, --follow or --tail")
-        controlled = await store_of(common).controlled(name) if name else None
-        await print_hook_logs(controlled or await find(common, name), hook, screen)
+        await print_hook_logs(await find_any(common, name), hook, screen)
         return Exit.OK
-    handle = await find(common, name)
+    handle = await find_any(common, name)
     start = _start_time(since)
     lines = tail if tail is not None or since else TAIL
 
@@ -96,10 +99,12 @@ async def logs(
 def _print_line(screen: Screen, number: int | None, line: PrintedLine) -> None:
     if screen.output is OutputFormat.TEXT:
         label = line.revision if number is None else number
-        echo(f"revision {label}  {line.replica}  {format_time(line.at, datetime.now(UTC))}  {line.text}")
+        replica = f"{line.replica}/{line.container}" if line.container else line.replica
+        echo(f"revision {label}  {replica}  {format_time(line.at, datetime.now(UTC))}  {line.text}")
     else:
         source = {"revision": line.revision, "ordinal": number, "replica": line.replica.removeprefix("replica ")}
-        screen.data_line({"at": line.at.isoformat(), **source, "text": line.text})
+        container = {"container": line.container} if line.container else {}
+        screen.data_line({"at": line.at.isoformat(), **source, **container, "text": line.text})
 
 
 async def _lines(

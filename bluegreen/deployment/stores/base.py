@@ -28,12 +28,13 @@ ManifestObject: TypeAlias = Mapping[str, Any]
 
 @frozen
 class PrintedLine:
-    """One log line of a replica, with its time."""
+    """One log line of a replica, with its time. `container` is empty unless the replica has several."""
 
     revision: RevisionId
     replica: str
     at: datetime
     text: str
+    container: str = ""
 
 
 class NoSuchRollout(CommandError):

@@ -31,6 +31,7 @@ from bluegreen.backends.kubernetes.client.kinds import (
 from bluegreen.backends.kubernetes.preflight import object_warnings
 from bluegreen.backends.kubernetes.rollout_client import RolloutClient, is_written_by_argo, record_text
 from bluegreen.backends.kubernetes.services import creatable_fields, create_service, service_names
+from bluegreen.backends.kubernetes.workloads.pod_logs import read_log, shown_containers
 from bluegreen.backends.kubernetes.workloads.workload_ref import KINDS
 from bluegreen.core.snapshot import Key
 from bluegreen.core.spec import RevisionId, Rollout
@@ -283,7 +284,7 @@ class ClusterRollout(RolloutHandle):
     async def logs(
         self, revisions: Collection[RevisionId] | None, lines: int | None, since: datetime | None, *, follow: bool
     ) -> AsyncIterator[PrintedLine]:
-        """Yield the log lines of the rollout's pods.
+        """Yield the log lines of the rollout's pods. If no log can be read, raise the first error.
 
         `follow=True` is not supported. It raises `CommandError` with a `kubectl logs -f` command to use instead.
         """
@@ -296,19 +297,24 @@ class ClusterRollout(RolloutHandle):
         if follow:
             command = f"kubectl logs -f -n {self.namespace} -l '{labels}'"
             raise CommandError(f"--follow is not supported on Kubernetes; use: {command}")
-        query = {"timestamps": "true"}
-        if since:
-            query["sinceSeconds"] = str(max(int((datetime.now(UTC) - since).total_seconds()), 1))
+        query = {"sinceSeconds": str(max(int((datetime.now(UTC) - since).total_seconds()), 1))} if since else {}
         entries: list[PrintedLine] = []
+        errors: list[BackendError] = []
+        has_read = False
         for pod in (await api.list(POD, self.namespace, labels=labels))[0] if revisions else ():
-            name = pod["metadata"]["name"]
-            container = pod["spec"]["containers"][0]["name"]
             revision = RevisionId(pod["metadata"]["labels"][HASH_LABEL])
-            with suppress(BackendError):  # A pod that has not started has no log.
-                text = await api.log(self.namespace, name, container=container, lines=lines, **query)
-                for at, _, line in (raw.rstrip("\r").partition(" ") for raw in text.split("\n")):
-                    with suppress(ValueError):  # The last line may be truncated within its timestamp.
-                        entries.append(PrintedLine(revision, name, datetime.fromisoformat(at), line))
+            has_several = len(pod["spec"]["containers"]) > 1 or pod["spec"].get("initContainers")
+            for container in shown_containers(pod):
+                try:
+                    log = await read_log(api, pod, container, lines, **query)
+                except BackendError as error:  # A pod that has not started must not hide the logs of the others.
+                    errors.append(error)
+                    continue
+                has_read = True
+                label = container if has_several else ""
+                entries += [PrintedLine(revision, pod["metadata"]["name"], at, text, label) for at, text in log]
+        if errors and not has_read:
+            raise errors[0]
         for entry in sorted(entries, key=lambda entry: entry.at):
             yield entry
 

@@ -43,6 +43,7 @@ INDEXED_LABELS: Final = {
 LAST_APPLIED: Final = "kubectl.kubernetes.io/last-applied-configuration"
 _DATA: Final = frozenset({"data", "binaryData"})
 """The content fields of ConfigMaps and Secrets. They are never cached."""
+_CONTAINER: Final = ("name", "image", "restartPolicy", "startupProbe", "livenessProbe")
 _POD_STATUS: Final = ("phase", "reason", "message", "podIP", "conditions", "containerStatuses", "initContainerStatuses")
 
 
@@ -106,7 +107,7 @@ def _without_details(pod: Object) -> Object:
     spec = pod.get("spec") or {}
     status = pod.get("status") or {}
     containers = {
-        group: [{"name": container["name"], "image": container.get("image", "")} for container in spec.get(group) or ()]
+        group: [{key: container[key] for key in _CONTAINER if key in container} for container in spec.get(group) or ()]
         for group in ("initContainers", "containers")
     }
     gates = {"readinessGates": spec["readinessGates"]} if spec.get("readinessGates") else {}

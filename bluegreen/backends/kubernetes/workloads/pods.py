@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import re
-from collections import Counter
+from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
-from datetime import UTC, datetime
 from typing import Any, Final
 
 from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, Object, labels_of
+from bluegreen.backends.kubernetes.workloads.containers import age_s, containers_of, shorten, with_restarts
 from bluegreen.backends.kubernetes.workloads.revisions import ReplicaSetRevision
 from bluegreen.core.spec import JSON, Rollout
 from bluegreen.core.units import plural
@@ -18,15 +18,6 @@ REFUSED: Final = "pods are refused: "
 AWAITS_GATE: Final = "waiting for readiness gate"
 CREATING_S: Final = 60
 """Seconds after which a pod whose containers have not been created is reported as stuck."""
-_REASON_LENGTH: Final = 300
-_UNPULLED: Final = {
-    "ErrImagePull",
-    "ImagePullBackOff",
-    "InvalidImageName",
-    "ErrImageNeverPull",
-    "ImageInspectError",
-}
-_STARTING: Final = {"ContainerCreating", "PodInitializing", ""}
 
 
 def container_port(rollout: Rollout, template: Mapping[str, JSON]) -> int | None:
@@ -84,15 +75,25 @@ def ready_addresses(pods: Iterable[Object], available: int, port: int | None) ->
 def unready_reasons(
     pods: Iterable[Object], status: Mapping[str, Any], template: Mapping[str, Any] | None = None
 ) -> tuple[str, ...]:
-    """Return why a ReplicaSet's pods are not ready. Equal reasons are merged, as in `2 pods: ...`."""
-    unready = (pod for pod in pods if not ready_since(pod))
-    whys = (_unready_reason(pod) or _closed_gates(pod, template or {}) or stuck_reason(pod) for pod in unready)
-    counts = Counter(filter(None, whys))
-    reasons = [f"{plural(number, 'pod')}: {why}" for why, number in sorted(counts.items())]
+    """Return why a ReplicaSet's pods are not available.
+
+    Equal reasons are merged, as in `2 pods: ...`, and have the highest restart count of those pods.
+    """
+    # A pod that crashes within minReadySeconds is ready for most of the time, but never available.
+    by_readiness = sorted(pods, key=lambda pod: (not ready_since(pod), ready_since(pod)))
+    available = status.get("availableReplicas", 0)
+    restarts = defaultdict[str, list[int]](list)
+    for index, pod in enumerate(by_readiness):
+        if index >= available or not ready_since(pod):
+            for why, count in pod_problems(pod, template or {}).items():
+                restarts[why].append(count)
+    reasons = [
+        with_restarts(f"{plural(len(counts), 'pod')}: {why}", max(counts)) for why, counts in sorted(restarts.items())
+    ]
     for condition in status.get("conditions") or ():
         if condition["type"] == "ReplicaFailure" and condition["status"] == "True":
             # Drop the name of the rejected pod, which differs with each attempt.
-            reasons.append(REFUSED + _shorten(re.sub(r'^pods "[^"]*" is forbidden: ', "", condition["message"])))
+            reasons.append(REFUSED + shorten(re.sub(r'^pods "[^"]*" is forbidden: ', "", condition["message"])))
     return tuple(reasons)
 
 
@@ -107,77 +108,39 @@ def ready_since(pod: Object) -> str:
     return str(ready.get("lastTransitionTime") or "0") if ready.get("status") == "True" else ""
 
 
-def _unready_reason(pod: Object) -> str:
-    """Return why a pod is not ready, or an empty string while it is starting normally."""
+def pod_problems(pod: Object, template: Mapping[str, Any]) -> dict[str, int]:
+    """Return each problem of a pod, with the restart count of its container. A pod that starts normally has none."""
     scheduled = _condition(pod, "PodScheduled")
     status = pod.get("status", {})
     if scheduled.get("status") == "False":
-        return f"cannot be scheduled: {_shorten(scheduled.get('message') or scheduled.get('reason') or '')}"
+        return {f"cannot be scheduled: {shorten(scheduled.get('message') or scheduled.get('reason') or '')}": 0}
     if status.get("phase") == "Failed":
-        return f"the pod failed: {_shorten(' '.join(filter(None, (status.get('reason'), status.get('message')))))}"
-    images = {
-        container["name"]: container["image"]
-        for kind in ("initContainers", "containers")
-        for container in pod["spec"].get(kind, ())
-    }
-    starting = status.get("initContainerStatuses") or ()
-    running = status.get("containerStatuses") or ()
-    problems = (_container_problem(container, images.get(container["name"], "")) for container in (*starting, *running))
-    unready = (
-        f"container {container['name']} is running but not ready"
-        for container in running
-        if _runs(container) and not container["ready"]
-    )
-    return next(filter(None, (*problems, *unready)), "")
+        return {f"the pod failed: {shorten(' '.join(filter(None, (status.get('reason'), status.get('message')))))}": 0}
+    problems = {container.problem: container.restarts for container in containers_of(pod) if container.problem}
+    if other := _closed_gates(pod, template) or ("" if problems else stuck_reason(pod)):
+        problems[other] = 0
+    return problems
 
 
 def _closed_gates(pod: Object, template: Mapping[str, Any]) -> str:
     """Name the readiness gates that keep a pod with ready containers from being ready, or return ""."""
-    if _condition(pod, "ContainersReady").get("status") != "True":
+    if ready_since(pod) or _condition(pod, "ContainersReady").get("status") != "True":
         return ""
     gates = pod["spec"].get("readinessGates") or (template.get("spec") or {}).get("readinessGates") or ()
     names = [gate["conditionType"] for gate in gates if _condition(pod, gate["conditionType"]).get("status") != "True"]
     if names:
         return f"{AWAITS_GATE} {', '.join(names)}"
-    return _shorten(_condition(pod, "Ready").get("message") or "")
+    return shorten(_condition(pod, "Ready").get("message") or "")
 
 
 def stuck_reason(pod: Object) -> str:
     """Describe a pod that has been Pending for long, or return "". The cause, such as a volume, is only in Events."""
     created = pod["metadata"].get("creationTimestamp")
-    if pod.get("status", {}).get("phase") != "Pending" or not created:
+    if pod.get("status", {}).get("phase") != "Pending" or not created or age_s(created) < CREATING_S:
         return ""
-    if (datetime.now(UTC) - datetime.fromisoformat(created)).total_seconds() < CREATING_S:
-        return ""
-    running = [container["name"] for container in pod["status"].get("initContainerStatuses") or () if _runs(container)]
+    running = [container.label for container in containers_of(pod) if container.is_setup and container.is_running]
     if running:
-        return f"init container {running[-1]} is still running"
+        return f"{running[-1]} is still running"
     if not _condition(pod, "PodScheduled"):
         return "no scheduler has assigned a node: check schedulerName"
     return "the containers have not been created: kubectl describe pod shows why, such as a missing volume"
-
-
-def _runs(container: Mapping[str, Any]) -> bool:
-    return "running" in (container.get("state") or {})
-
-
-def _container_problem(container: Mapping[str, Any], image: str) -> str:
-    name = container["name"]
-    state = container.get("state") or {}
-    waiting = state.get("waiting") or {}
-    reason = waiting.get("reason", "")
-    ended = state.get("terminated") or (container.get("lastState") or {}).get("terminated") or {}
-    if reason in _UNPULLED:
-        # The kubelet alternates between pulling and backing off. Report both alike, so that the reason is stable.
-        return f"image {image} cannot be pulled ({reason.replace('ImagePullBackOff', 'ErrImagePull')})"
-    if ended.get("exitCode"):
-        details = (f"exit code {ended['exitCode']}", ended.get("reason"), ended.get("message"))
-        return f"container {name} is crashing ({_shorten(', '.join(filter(None, details)))})"
-    if reason not in _STARTING:
-        return f"container {name} cannot run: {_shorten(waiting.get('message') or '') or 'no details'} ({reason})"
-    return ""
-
-
-def _shorten(text: str) -> str:
-    line = " ".join(text.split())
-    return line if len(line) <= _REASON_LENGTH else line[: _REASON_LENGTH - 1] + "…"
