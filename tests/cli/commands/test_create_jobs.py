@@ -74,7 +74,7 @@ def test_completed_jobs_pass_conditions_that_were_written_for_argo(start, cluste
 @pytest.mark.cluster
 def test_a_failed_job_fails_the_command(start, namespace, tmp_path) -> None:
     file = template(tmp_path, metric("up", job("exit 1"), "result != nil"))
-    assert "which failed: exit code 1" in finished(start("-f", file, "-n", namespace), Exit.DEGRADED)
+    assert "step ended with exit code 1" in finished(start("-f", file, "-n", namespace), Exit.DEGRADED)
 
 
 @pytest.mark.real

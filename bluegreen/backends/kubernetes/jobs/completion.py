@@ -1,20 +1,35 @@
-"""Waits for a Kubernetes Job's result. If the Job's pod cannot start, reports why and stops the Job."""
+"""Waits for a Kubernetes Job's result. If the Job's pod cannot start, reports why and stops the Job.
+
+At a Job's deadline, Kubernetes first deletes its pods, and with them their logs. Since 1.31 it then adds the condition
+FailureTarget, and adds Failed once the pods have stopped. Earlier versions add Failed at once. In both cases the Job
+can be seen without a pod and without a result, so the watcher keeps what it last saw of the pod.
+"""
 
 from __future__ import annotations
 
 import asyncio
 import re
-from collections.abc import Iterator
+from collections import defaultdict
+from collections.abc import Iterable
 from contextlib import suppress
 from datetime import datetime
 from typing import Final
 
-from attrs import frozen
+from attrs import define, frozen
 
 from bluegreen.backends.kubernetes.cache.informer import Informers
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import NotFound
 from bluegreen.backends.kubernetes.client.kinds import JOB, POD, Kind, Object, annotations_of
+from bluegreen.backends.kubernetes.workloads.containers import (
+    UNPULLED,
+    age_s,
+    containers_of,
+    end_message,
+    shorten,
+    with_restarts,
+)
+from bluegreen.backends.kubernetes.workloads.pod_logs import main_container, read_log
 from bluegreen.backends.kubernetes.workloads.pods import stuck_reason
 from bluegreen.errors import BackendError, Conflict, PermanentBackendError
 from bluegreen.ports.task_obstacles import report_obstacle
@@ -34,10 +49,15 @@ ROOM_S = 300.0
 """Seconds to wait for a Job's pod to be created and scheduled, which may need a cluster scale-up."""
 REPORT_S = 2.0
 """Seconds for which a Job's pod must be unable to start before the rollout's status says so."""
+KEEP_LOG_S: Final = 30.0
+"""Seconds before a Job's deadline from which each check reads its log. This allows for clocks that differ."""
+_ENDED: Final = ("Complete", "Failed")
+_FAILING: Final = "FailureTarget"
+_DECIDED: Final = (*_ENDED, _FAILING, "SuccessCriteriaMet")
 _EVENT: Final = Kind("v1", "Event", "events")
-_IMAGE: Final = frozenset({"ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "InvalidImageName"})
 _POD_NAME: Final = re.compile(r'^.*?Error creating: (pods "[^"]*" is forbidden: )?')
 _CONTAINER: Final = frozenset({"CreateContainerConfigError", "CreateContainerError", "RunContainerError"})
+_NOT_STARTED: Final = ("StartError", "ContainerCannotRun")
 
 
 @frozen
@@ -57,15 +77,31 @@ class JobResult:
     exit_code: int | None = None
 
 
-class JobWatcher:
-    """Waits for Jobs in one namespace, by name."""
+@define
+class _JobNotes:
+    """What earlier checks saw of an unfinished Job."""
 
-    def __init__(self, api: Api, caches: Informers, namespace: str) -> None:
+    pod: Object | None = None
+    """Its newest pod, before any deletion."""
+    log: str = ""
+    has_run: bool = False
+    problem: str = ""
+    """Why its pod cannot start. That has been so since `stuck_since`, a time of the event loop."""
+    stuck_since: float = 0.0
+
+
+class JobWatcher:
+    """Waits for Jobs in one namespace, by name.
+
+    A failed Job has a result once it has the condition Failed. With `fail_fast`, FailureTarget is enough.
+    """
+
+    def __init__(self, api: Api, caches: Informers, namespace: str, *, fail_fast: bool = False) -> None:
         self._api = api
         self._caches = caches
         self._namespace = namespace
-        self._stuck: dict[str, tuple[float, str]] = {}
-        """For each Job whose pod cannot start: since when, and why."""
+        self._ends = (*_ENDED, _FAILING) if fail_fast else _ENDED
+        self._notes = defaultdict[str, _JobNotes](_JobNotes)
 
     async def result(self, name: str) -> JobResult | None:
         """Return a Job's result, or None if it does not finish within two seconds or the API server is unreachable.
@@ -85,7 +121,7 @@ class JobWatcher:
 
         Raises `NotFound` if the Job does not exist.
         """
-        while not _end_condition(job := await self._api.get(JOB, self._namespace, name)):
+        while not _condition(job := await self._api.get(JOB, self._namespace, name), _DECIDED):
             if _stop_reason(job):  # already stopped: keep the original reason
                 return
             metadata = {"resourceVersion": job["metadata"]["resourceVersion"], "annotations": {STOPPED: why}}
@@ -96,14 +132,33 @@ class JobWatcher:
 
     async def _poll(self, name: str) -> JobResult | None:
         job = await self._api.get(JOB, self._namespace, name)
-        if not _end_condition(job):
+        if not _condition(job, self._ends):
             await self._wait_for_change(job)
             job = await self._api.get(JOB, self._namespace, name)
-        if _end_condition(job):
-            return await self._result(job)
-        if why := await self._stuck_too_long(job):
+        if end := _condition(job, self._ends):
+            return await self._result(job, end)
+        is_ready = bool(job.get("status", {}).get("ready"))
+        self._notes[name].has_run |= is_ready
+        pod = await self._observe_pod(name) if not is_ready or _is_near_deadline(job) else None
+        if is_ready or job["spec"].get("suspend") or _condition(job, _DECIDED):
+            self._notes[name].stuck_since = asyncio.get_running_loop().time()  # any later problem is a new one
+            report_obstacle("")
+        elif why := await self._stuck_too_long(job, pod):
             await self.stop(name, why)
         return None
+
+    async def _observe_pod(self, name: str) -> Object | None:
+        """Return the Job's newest pod, and keep its state and its log."""
+        notes = self._notes[name]
+        pod = _newest(await self._pods(name))
+        if pod and not _is_deleted(pod):
+            notes.pod = pod
+            notes.has_run |= pod["status"].get("phase") != "Pending"
+        if pod and any(container.is_running or container.ended for container in containers_of(pod)):
+            with suppress(TimeoutError):
+                async with asyncio.timeout(POLL_S):  # a node that does not answer must not delay the result
+                    notes.log = log_tail(await self._log(pod)) or notes.log
+        return pod
 
     async def _wait_for_change(self, job: Object) -> None:
         name = job["metadata"]["name"]
@@ -115,34 +170,29 @@ class JobWatcher:
                 except BackendError:  # Jobs cannot be watched, so poll
                     await asyncio.sleep(POLL_S)
 
-    async def _stuck_too_long(self, job: Object) -> str:
+    async def _stuck_too_long(self, job: Object, pod: Object | None) -> str:
         """Return the reason if the Job's pod has been unable to start for too long, so that the Job should be stopped.
 
         Return an empty string if the pod is running or may still start.
         """
         name = job["metadata"]["name"]
         now = asyncio.get_running_loop().time()
-        why = ""
-        grace_s = 0.0
-        pod: Object | None = None
-        if not job["spec"].get("suspend") and not job.get("status", {}).get("ready"):
-            pod = await self._newest_pod(name)
-            why, grace_s = _start_problem(pod) if pod else (await self._why_no_pod(job), ROOM_S)
+        notes = self._notes[name]
+        why, grace_s = _start_problem(pod) if pod else (await self._why_no_pod(job), ROOM_S)
+        if not notes.problem:
+            notes.stuck_since = now
+        notes.problem = why
         if not why:
             slow = stuck_reason(pod) if pod else ""  # it may still start, so the Job is not stopped
             report_obstacle(slow and f"Job {name} has not started: {slow}")
-            self._stuck.pop(name, None)
-            return ""
-        since, _ = self._stuck.get(name, (now, why))
-        self._stuck[name] = since, why
-        if now - since >= REPORT_S:
+        elif now - notes.stuck_since >= REPORT_S:
             report_obstacle(f"Job {name} cannot start: {why}")
-        return why if now - since >= grace_s else ""
+        return why if now - notes.stuck_since >= grace_s else ""
 
     async def _why_no_pod(self, job: Object) -> str:
         """Return why the Job has no pod. Kubernetes reports that only in an Event, which the account may not read."""
         events: list[Object] = []
-        if job["metadata"]["name"] in self._stuck:  # every new Job is without a pod for a moment
+        if self._notes[job["metadata"]["name"]].problem:  # every new Job is without a pod for a moment
             fields = f"involvedObject.uid={job['metadata']['uid']},reason=FailedCreate"
             with suppress(BackendError):
                 events, _ = await self._api.list(_EVENT, self._namespace, fields=fields)
@@ -150,34 +200,38 @@ class JobWatcher:
         why = _POD_NAME.sub("", newest.get("message", ""))
         return f"no pod was created: {why or 'run kubectl describe on the Job to see why'}"
 
-    async def _result(self, job: Object) -> JobResult:
+    async def _result(self, job: Object, end: Object) -> JobResult:
         name = job["metadata"]["name"]
-        end = _end_condition(job)
         times = job["status"].get("startTime") or job["metadata"]["creationTimestamp"], end["lastTransitionTime"]
         started_at, finished_at = (datetime.fromisoformat(timestamp) for timestamp in times)
-        pod = await self._newest_pod(name)
-        container, why, code = _failed_container(pod) if pod else ("", "", None)
-        log = await self._log(pod, container) if pod else ""
-        _, problem = self._stuck.get(name, (0, ""))  # not removed: a repeated call must return the same result
+        pods = await self._pods(name)
+        remaining = _newest(pod for pod in pods if not _is_deleted(pod))
         if end["type"] == "Complete":
-            return JobResult(started_at, finished_at, log=log, exit_code=0)
+            self._notes.pop(name, None)
+            return JobResult(started_at, finished_at, log=await self._log(remaining), exit_code=0)
+        notes = self._notes[name]  # not removed: a repeated call must return the same result
+        newest = _newest(filter(None, (*pods, notes.pod)))
         stopped = _stop_reason(job)  # Kubernetes 1.22 counts its deleted pods as failed, and gives that as the reason
         if not stopped and end.get("reason") != "DeadlineExceeded":
+            pod = remaining or newest  # Kubernetes deletes the pods that were still running when another one failed
+            _, why, code = _failed_container(pod) if pod else ("", "", None)
             why = why or f"{end.get('reason')}: {end.get('message')}"
-            return JobResult(started_at, finished_at, why, log=log, exit_code=code)
+            return JobResult(started_at, finished_at, why, log=await self._log(pod) or notes.log, exit_code=code)
+        problem = _why_never_started(job, notes)
+        cause = problem or (notes.pod and (_failed_container(notes.pod)[1] or stuck_reason(notes.pod)))
         limit = f"the Job did not finish within {job['spec'].get('activeDeadlineSeconds')} s (activeDeadlineSeconds)"
-        why = stopped or ": ".join(filter(None, (limit, problem)))
-        return JobResult(started_at, finished_at, why, bool(stopped or problem), log, code)
+        why = stopped or (f"{limit}: {cause}" if cause else limit)
+        return JobResult(started_at, finished_at, why, bool(stopped or problem), await self._log(newest) or notes.log)
 
-    async def _newest_pod(self, job: str) -> Object | None:
-        pods, _ = await self._api.list(POD, self._namespace, labels=f"{JOB_NAME}={job}")
-        return max(pods, key=lambda pod: str(pod["metadata"]["creationTimestamp"]), default=None)
+    async def _pods(self, job: str) -> list[Object]:
+        return (await self._api.list(POD, self._namespace, labels=f"{JOB_NAME}={job}"))[0]
 
-    async def _log(self, pod: Object, container: str) -> str:
-        """Return the end of a container's log (by default the first container's), or "" if it cannot be read."""
-        with suppress(BackendError):
-            container = container or pod["spec"]["containers"][0]["name"]
-            return await self._api.log(self._namespace, pod["metadata"]["name"], container=container, lines=LOG_LINES)
+    async def _log(self, pod: Object | None) -> str:
+        """Return the end of the log of the container that failed, or else of the main one. It is "" if unreadable."""
+        if pod is not None:
+            with suppress(BackendError):
+                entries = await read_log(self._api, pod, _failed_container(pod)[0] or main_container(pod), LOG_LINES)
+                return "\n".join(line for _, line in entries)
         return ""
 
 
@@ -201,12 +255,36 @@ def _stop_reason(job: Object) -> str:
     return str(annotations_of(job).get(STOPPED, ""))
 
 
-def _end_condition(job: Object) -> Object:
-    """Return the Job's Complete or Failed condition, or an empty mapping if it has not finished."""
-    for condition in (job.get("status") or {}).get("conditions") or ():
-        if condition["type"] in ("Complete", "Failed") and condition["status"] == "True":
-            return dict(condition)
-    return {}
+def _condition(job: Object, types: Iterable[str]) -> Object:
+    """Return the Job's condition of the first of these types that is true, or an empty mapping."""
+    conditions = (job.get("status") or {}).get("conditions") or ()
+    met = {condition["type"]: condition for condition in conditions if condition["status"] == "True"}
+    return next((met[kind] for kind in types if kind in met), {})
+
+
+def _newest(pods: Iterable[Object]) -> Object | None:
+    return max(pods, key=lambda pod: str(pod["metadata"]["creationTimestamp"]), default=None)
+
+
+def _is_deleted(pod: Object) -> bool:
+    return "deletionTimestamp" in pod["metadata"]
+
+
+def _is_near_deadline(job: Object) -> bool:
+    deadline_s = job["spec"].get("activeDeadlineSeconds")
+    started = job["status"].get("startTime")
+    return bool(started) and deadline_s is not None and age_s(started) >= deadline_s - KEEP_LOG_S
+
+
+def _why_never_started(job: Object, notes: _JobNotes) -> str:
+    """Return why a Job that has reached its deadline could not start, or "" unless it is known that it could not."""
+    if notes.has_run:
+        return ""
+    if notes.pod:
+        return _start_problem(notes.pod)[0]
+    status = job["status"]  # it also counts a pod that came and went between two checks
+    had_pod = any(status.get(count) for count in ("failed", "succeeded", "terminating", "uncountedTerminatedPods"))
+    return "" if had_pod else notes.problem
 
 
 def _start_problem(pod: Object) -> tuple[str, float]:
@@ -214,14 +292,13 @@ def _start_problem(pod: Object) -> tuple[str, float]:
 
     The reason is empty if nothing blocks the pod.
     """
-    for container in _container_statuses(pod):
-        waiting = container.get("state", {}).get("waiting") or {}
-        reason = waiting.get("reason", "")
-        message = waiting.get("message") or waiting.get("reason")
-        if reason in _IMAGE:
-            return f"the image {container['image']} cannot be pulled: {message}", IMAGE_S
+    for container in containers_of(pod):
+        reason = container.waiting.get("reason", "")
+        message = container.waiting.get("message") or reason
+        if reason in UNPULLED:
+            return f"the image {container.status['image']} cannot be pulled for {container.label}: {message}", IMAGE_S
         if reason in _CONTAINER:
-            return f"the container {container['name']} cannot be created: {message}", IMAGE_S
+            return f"the {container.label} cannot be created: {message}", IMAGE_S
     for condition in pod.get("status", {}).get("conditions") or ():
         if condition["type"] == "PodScheduled" and condition["status"] == "False":
             return f"the Job's pod cannot be scheduled: {condition.get('message') or condition.get('reason')}", ROOM_S
@@ -231,21 +308,16 @@ def _start_problem(pod: Object) -> tuple[str, float]:
 def _failed_container(pod: Object) -> tuple[str, str, int | None]:
     """Return the name of the container that failed, the reason and the exit code. Each may be empty or None.
 
-    Sidecars are ignored. They are killed when the other containers have ended, and never fail a pod.
+    A sidecar is killed when the other containers have ended. It counts only if it crashes before they can start.
     """
-    init_containers = pod["spec"].get("initContainers") or ()
-    sidecars = {each["name"] for each in init_containers if each.get("restartPolicy") == "Always"}
-    for container in _container_statuses(pod):
-        terminated = (
-            container.get("state", {}).get("terminated") or container.get("lastState", {}).get("terminated") or {}
-        )
-        if container["name"] not in sidecars and (code := terminated.get("exitCode")):
-            why = terminated.get("reason") or "Error"
-            return container["name"], f"exit code {code}" + (f" ({why})" if why != "Error" else ""), code
+    is_starting = pod.get("status", {}).get("phase") == "Pending"
+    for container in containers_of(pod):
+        counts = not container.is_sidecar or (is_starting and container.restarts)
+        if counts and (code := container.ended.get("exitCode")):
+            reason = container.ended.get("reason") or "Error"
+            if reason in _NOT_STARTED:  # any other message may be a part of the log, with a part of a secret
+                reason += f": {shorten(end_message(container.ended))}"
+            why = f"{container.label} ended with exit code {code}" + (f" ({reason})" if reason != "Error" else "")
+            return container.name, with_restarts(why, container.restarts), code
     status = pod.get("status", {})
     return "", ": ".join(filter(None, (status.get("reason"), status.get("message")))), None  # evicted, for instance
-
-
-def _container_statuses(pod: Object) -> Iterator[Object]:
-    for group in ("initContainerStatuses", "containerStatuses"):
-        yield from pod.get("status", {}).get(group) or ()

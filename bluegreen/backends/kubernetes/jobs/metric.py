@@ -74,7 +74,7 @@ class JobMetric(_JobQueries):
         self._api = api
         self._rollout = rollout
         self._find_run = find_run
-        self._watcher = JobWatcher(api, caches, rollout.namespace)
+        self._caches = caches
 
     async def measure(self, query: Mapping[str, JSON]) -> JSON:
         """Run the Job and return its result. Raises `PermanentBackendError` if the query is not a valid Job."""
@@ -85,11 +85,13 @@ class JobMetric(_JobQueries):
         env = {"BLUEGREEN_ROLLOUT": rollout.name, "BLUEGREEN_NAMESPACE": rollout.namespace, **image_variables(release)}
         times = {"activeDeadlineSeconds": DEADLINE_S, "ttlSecondsAfterFinished": TTL_MIN_S}
         timed = with_images({**query, "spec": {**times, **query["spec"]}}, release)
+        # A rollback must not wait for the grace period of the Job's pods.
+        watcher = JobWatcher(self._api, self._caches, rollout.namespace, fail_fast=True)
         result: JobResult | None = None
         owned = self._find_run is None
         try:
             await self._api.create(JOB, rollout.namespace, job_object(timed, name, {"rollout": rollout.name}, env))
-            while (result := await self._watcher.result(name)) is None:
+            while (result := await watcher.result(name)) is None:
                 owned = owned or await self._set_owner(name, query)
             if not owned:
                 await self._set_owner(name, query)

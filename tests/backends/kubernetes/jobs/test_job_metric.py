@@ -90,14 +90,29 @@ async def test_the_result_has_the_exit_code_and_a_failed_job_fails(api: Api, cac
         job("true"),
         job("""echo '{"exitCode": 7}'"""),
         job("""echo '{"exitCode": 0, "succeeded": true, "failed": false}'; exit 4"""),
-        job(SLEEPS, activeDeadlineSeconds=1),
+        job(SLEEPS, activeDeadlineSeconds=2),
     )
     results = await asyncio.gather(*map(JobMetric(api, caches, rollout_in(namespace)).measure, queries))
     assert [result["exitCode"] for result in results[:3]] == [0, 7, 4]
-    assert results[3]["exitCode"] != 0  # None, unless the pod is still there with the code of its signal
+    assert results[3]["exitCode"] is None
     assert [judged(result, "result.exitCode == 0")[0] for result in results[:3]] == ["Successful", "Failed", "Failed"]
     assert [judged(result, "true")[0] for result in results[:3]] == ["Successful", "Successful", "Failed"]
-    assert judged(results[3], "true")[0] is not AnalysisPhase.SUCCESSFUL
+    assert judged(results[3], "true")[0] is AnalysisPhase.FAILED
+
+
+async def test_a_job_that_runs_into_its_deadline_fails_and_keeps_its_log(
+    api: Api, caches: Informers, namespace: str
+) -> None:
+    """One pod stops at once, and the other ignores SIGTERM for longer than a measurement may take."""
+    quick = job(f"echo waiting for shop; {SLEEPS}", activeDeadlineSeconds=8)
+    slow = job("echo waiting for shop; sleep 600", activeDeadlineSeconds=8)
+    slow["spec"]["template"]["spec"]["terminationGracePeriodSeconds"] = 100
+    async with asyncio.timeout(JobMetric.takes_s(slow)):
+        results = await asyncio.gather(*map(JobMetric(api, caches, rollout_in(namespace)).measure, (quick, slow)))
+    for result in results:
+        assert judged(result, failure=JobMetric.FAILURE_CONDITION)[0] is AnalysisPhase.FAILED
+        assert result["why"] == "the Job did not finish within 8 s (activeDeadlineSeconds)"
+        assert result["log"] == "waiting for shop"
 
 
 async def test_load_is_sent_from_inside_and_judged(api: Api, caches: Informers, namespace: str) -> None:

@@ -25,10 +25,11 @@ class FinishedJob:
             "containers": [{"name": "test"}],
         }
         status = {"initContainerStatuses": self._statuses[:2], "containerStatuses": self._statuses[2:]}
-        return [{"metadata": {"name": "smoke-1", "creationTimestamp": TIME}, "spec": spec, "status": status}], ""
+        metadata = {"name": "smoke-1", "namespace": "shop", "creationTimestamp": TIME}
+        return [{"metadata": metadata, "spec": spec, "status": status}], ""
 
-    async def log(self, *_: Any, container: str, lines: int) -> str:
-        return f"log of {container}"
+    async def log(self, *_: Any, container: str, **__: Any) -> str:
+        return f"{TIME} log of {container}"
 
 
 async def result_of(api: Any) -> JobResult:
@@ -41,8 +42,8 @@ async def result_of(api: Any) -> JobResult:
     ("condition", "codes", "expected"),
     [
         ("Complete", {"setup": 0, "test": 0}, (0, "", "log of test")),
-        ("Failed", {"setup": 0, "test": 4}, (4, "exit code 4", "log of test")),
-        ("Failed", {"setup": 2}, (2, "exit code 2", "log of setup")),
+        ("Failed", {"setup": 0, "test": 4}, (4, "container test ended with exit code 4", "log of test")),
+        ("Failed", {"setup": 2}, (2, "init container setup ended with exit code 2", "log of setup")),
     ],
 )
 async def test_the_exit_of_a_sidecar_is_not_the_result_of_its_job(condition: str, codes: Any, expected: Any) -> None:

@@ -199,6 +199,16 @@ async def test_what_cannot_run_is_stopped_and_says_why(
     await until(gone)
 
 
+async def test_a_hook_that_runs_into_its_deadline_fails_with_its_log(
+    api: Api, caches: Informers, namespace: str
+) -> None:
+    jobs = Jobs(api, caches, rollout_in(namespace))
+    await jobs.start(KEY, hook("echo waiting for a lock; sleep 600", activeDeadlineSeconds=8))
+    ended = await outcome(jobs)
+    assert ended.error.endswith("within 8 s (activeDeadlineSeconds): waiting for a lock")
+    assert await outcome(jobs) == ended
+
+
 async def test_a_migration_that_fails_starts_nothing(api: Api, caches: Informers, namespace: str) -> None:
     """The whole engine: the new revision never has a replica, and the verdict has the end of the log."""
     failing = job("echo migrating; echo no such table: orders; exit 3")
