@@ -12,14 +12,6 @@ pytestmark = [pytest.mark.pods, pytest.mark.real, pytest.mark.timeout(600)]
 DEADLINE_S = 20
 
 
-@pytest.fixture
-def figures(request):
-    """Lines for the terminal summary. A property that the test itself adds would be printed twice."""
-    lines = []
-    yield lines
-    request.node.user_properties.extend(("requests", line) for line in lines)
-
-
 def test_a_job_metric_that_runs_into_its_deadline_rolls_back(shop, load, figures):
     # The pod stops at once on SIGTERM, so it is gone before the Job has failed.
     script = "trap 'exit 143' TERM; echo waiting for shop; sleep 600 & wait"
