@@ -94,6 +94,7 @@ class GateSection:
     why: str
     seconds: float = 0.0
     metrics: tuple[MetricSection, ...] = ()
+    is_waived: bool = False
 
 
 def grade_of(measurement: Measurement) -> Grade:
@@ -113,10 +114,12 @@ def gate_sections(content: ReportContent, record: Record | None) -> tuple[GateSe
         if check and check.revision != content.revision:
             continue  # a hold that an earlier job left behind, which passes every other revision
         gate = declared.get(name) or check
+        is_waived = _is_waived(record, gate, is_restriction=name in restrictions)
         if record and name in evaluated:
             section = _evaluated(content, record, evaluated[name], gate)
         else:
-            section = _never_ran(name, gate, _why_skipped(record, gate, is_restriction=name in restrictions))
+            section = _never_ran(name, gate, _why_skipped(record, gate, is_waived=is_waived))
+        section = evolve(section, is_waived=is_waived and section.grade in (Grade.SKIPPED, Grade.STOPPED))
         # The check gate's own name differs in every release, and test viewers track a test case by its name.
         sections.append(evolve(section, name=name.partition("/")[0]) if check else section)
     return tuple(sections)
@@ -136,14 +139,24 @@ def _ordered_names(declared: Mapping[str, Gate], evaluated: Mapping[str, GateVie
     return names
 
 
-def _why_skipped(record: Record | None, gate: Gate | None, *, is_restriction: bool) -> str:
+def _is_waived(record: Record | None, gate: Gate | None, *, is_restriction: bool) -> bool:
+    """Return True if the attempt has a waiver that covers this gate."""
+    waiver = record.waived() if record else None
+    if waiver is None or gate is None or gate.stage in (Stage.ON_ABORT, Stage.POST_RETIREMENT):
+        return False
+    if waiver.kind is WaiverKind.FIRST_DEPLOYMENT and gate.stage is Stage.PRE_PREVIEW:
+        return False
+    return not is_restriction or waiver.kind is WaiverKind.FAST_TRACK
+
+
+def _why_skipped(record: Record | None, gate: Gate | None, *, is_waived: bool) -> str:
     if record is None:
         return "the release has not started"
     if gate and gate.stage == Stage.ON_ABORT:
         return "runs only after an abort"
     if gate and gate.stage == Stage.POST_RETIREMENT and isinstance(record.phase, Healthy):
         return _why_not_run_after_retirement(record, gate)
-    if (waiver := record.waived()) and (not is_restriction or waiver.kind is WaiverKind.FAST_TRACK):
+    if is_waived and (waiver := record.waived()):
         return f"waived{f' by {waiver.by}' if waiver.by else ''}: {waiver.why}"
     if isinstance(record.phase, Healthy):
         return "not evaluated in this attempt"

@@ -7,11 +7,13 @@ from typing import Final
 
 from attrs import evolve, frozen
 
+from bluegreen.core.added_fields import opens_old_pickles
 from bluegreen.core.json_values import brief
-from bluegreen.core.record import Degraded, Entry, EntryKind, Record, elapsed
+from bluegreen.core.record import Degraded, Entry, EntryKind, Reason, Record, elapsed
 from bluegreen.reports.gates import GateSection, Grade, MetricSection, gate_sections, grade_of
 from bluegreen.reports.text import time_of_day, timestamp
 from bluegreen.views.history import history_rows, history_table
+from bluegreen.views.live_period import is_rolled_back, live_period
 from bluegreen.views.report_content import NOT_STARTED, ReportContent
 from bluegreen.views.rollout import LayerView, RolloutView
 from bluegreen.views.text import format_duration
@@ -28,6 +30,7 @@ class Grid:
     rows: tuple[tuple[str, ...], ...]
 
 
+@opens_old_pickles
 @frozen
 class Outline:
     """Everything that a report shows, in order. `grade` is `PASSED` only if the release succeeded."""
@@ -46,12 +49,17 @@ class Outline:
     gates: tuple[GateSection, ...]
     history: Grid
     seconds: float
+    is_rolled_back: bool = False
 
 
 def outline_of(content: ReportContent) -> Outline:
     """Return the outline of the report. A record of another revision is ignored: its gates prove nothing here."""
     record = content.record if content.record and content.record.current == content.revision else None
     status = content.status
+    gates = gate_sections(content, record)
+    waived = [gate.name for gate in gates if gate.is_waived]
+    if content.reason == "gates_waived" and not waived:  # the attempt had no gate that its waiver covers
+        content = evolve(content, reason="released")
     grade, headline = _verdict(content, record)
     seconds = elapsed(content.started_at, content.finished_at).total_seconds()
     routers = tuple(_router(status, layer) for layer in status.layers) if status else ()
@@ -64,12 +72,13 @@ def outline_of(content: ReportContent) -> Outline:
         headline=headline,
         why=content.why,
         traffic=_traffic(content),
-        facts=_facts(content, record, seconds),
+        facts=_facts(content, record, seconds, waived),
         routers=Grid(("Router", "Live traffic", "Preview"), routers),
         revisions=_revisions(content),
-        gates=gate_sections(content, record),
+        gates=gates,
         history=_history(record, status),
         seconds=seconds,
+        is_rolled_back=is_rolled_back(content),
     )
 
 
@@ -83,6 +92,10 @@ def _verdict(content: ReportContent, record: Record | None) -> tuple[Grade, str]
         return Grade.FAILED, f"release {content.reason}"
     if content.reason == NOT_STARTED:
         return Grade.FAILED if content.result == "refused" else Grade.PENDING, "release not started"
+    if is_rolled_back(content):
+        return Grade.FAILED, "release rolled back"
+    if (content.result, content.reason) == ("late", "stalled"):
+        return Grade.FAILED, "release stalled"
     degraded = record is not None and isinstance(record.phase, Degraded)
     if degraded or content.result == "refused" or content.reason == "check_failed":
         return Grade.FAILED, "release failed"
@@ -116,7 +129,34 @@ def _traffic(content: ReportContent) -> str:
     return " ".join(sentences)
 
 
-def _facts(content: ReportContent, record: Record | None, seconds: float) -> tuple[tuple[str, str], ...]:
+def _result_text(content: ReportContent) -> str:
+    """Return the result in words for people. `refused` and `late`, the values for programs, each cover several."""
+    if is_rolled_back(content):
+        return "rolled back"
+    if content.reason == NOT_STARTED:
+        return "not started"
+    if content.result == "refused":
+        return content.reason if content.reason in ("superseded", "deleted", "aborted") else "failed"
+    return "unfinished" if content.result == "late" else content.result
+
+
+def _live_fact(content: ReportContent, record: Record | None) -> tuple[str, str]:
+    """Return the label and the text for the time during which a failed or undone revision was live."""
+    period = live_period(content)
+    if period is None or record is None:
+        return "", ""
+    duration = format_duration(period.seconds)
+    if isinstance(record.phase, Degraded) and record.phase.reason is Reason.LAYER_DEADLINE:
+        duration = f"at most {duration}"  # a router did not confirm the switch
+    text = f"{duration}{'' if period.is_over else ' so far'}, from {timestamp(period.start)}"
+    if period.revision == content.revision:
+        return "Live for", text
+    return "Undone revision live for", f"{text} ({period.revision})"
+
+
+def _facts(
+    content: ReportContent, record: Record | None, seconds: float, waived: list[str]
+) -> tuple[tuple[str, str], ...]:
     revision = content.revision or "unknown"
     if content.status and content.revision:
         revision = _revision_text(content.status, content.revision).removeprefix("revision ")
@@ -125,11 +165,12 @@ def _facts(content: ReportContent, record: Record | None, seconds: float) -> tup
         ("Revision", revision),
         ("Namespace", content.namespace),
         ("Attempt", str(record.attempt) if record else ""),
-        ("Result", content.result),
+        ("Result", _result_text(content)),
         ("Reason", content.reason),
         ("Started", timestamp(content.started_at)),
         ("Duration", format_duration(round(seconds))),
-        ("Gates waived", waiver.why if waiver else ""),
+        _live_fact(content, record),
+        ("Gates waived", f"{', '.join(waived)} ({waiver.why})" if waiver and waived else ""),
     )
     return tuple((label, value) for label, value in facts if value)
 

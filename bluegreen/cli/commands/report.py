@@ -16,6 +16,7 @@ from bluegreen.core.spec import Rollout
 from bluegreen.deployment.stores.observe import read_state
 from bluegreen.errors import BackendError, BluegreenError, CommandError
 from bluegreen.reports.latest import latest_attempt
+from bluegreen.views.live_period import is_rolled_back, live_period
 
 
 @click.command("report")
@@ -73,7 +74,10 @@ async def report(
     if failures:
         raise BluegreenError("; ".join(failures))
     if screen.output is not OutputFormat.TEXT:
-        screen.data({"ok": content.ok, "result": content.result, "reason": content.reason, "files": list(formats)})
+        period = live_period(content)
+        rollback = {"rolled_back": is_rolled_back(content), "live_seconds": period.seconds if period else None}
+        result = {"ok": content.ok, "result": content.result, "reason": content.reason}
+        screen.data({**result, **rollback, "files": list(formats)})
     return Exit.OK
 
 

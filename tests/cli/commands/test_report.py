@@ -24,7 +24,8 @@ def test_it_reports_a_finished_a_waiting_and_an_aborted_release(cli: Cli, manife
     cli("abort")
     page = tmp_path / "out" / "report.html"
     printed = json.loads(cli("report", "--to", str(page), "-o", "json").stdout)
-    assert printed == {"ok": False, "result": "refused", "reason": "aborted", "files": [str(page)]}
+    never_live = {"rolled_back": False, "live_seconds": None}
+    assert printed == {"ok": False, "result": "refused", "reason": "aborted", **never_live, "files": [str(page)]}
     assert "shop: release failed" in page.read_text(encoding="utf-8")
 
     done = cli("report", "--to", str(page / "junit.xml"), "--to", str(tmp_path / "report.md"), code=6)
