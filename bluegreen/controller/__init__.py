@@ -8,7 +8,7 @@ Invariants
        based on. After a conflict, the object is read again.
     3. Each object is reconciled by one task at a time. A failure is retried with backoff and delays no other object.
     4. Only the leader writes, except for Events. Every write checks the Lease, so a stalled process writes nothing.
-    5. An invalid spec only stops gates from passing. Scaling, aborts and scale-downs continue.
+    5. An invalid spec only stops gates from passing. Scaling, aborts, scale-downs and notifications continue.
     6. Events, metrics, notifications and AnalysisRun objects never block a release.
 
 How a change to a Rollout object is processed

@@ -147,6 +147,8 @@ class Controller:
         """Called with the key and the last known UID of an object that was deleted, or is no longer reconciled here."""
         self.on_status: Callable[[ObjectKey, Object], None] = _ignore
         """Called with each version of a Rollout whose status a reconcile has written or confirmed."""
+        self.lease = ""
+        """The leader election Lease as `NAMESPACE/NAME`. Each Rollout's status names it."""
         self._dry_run = dry_run
         self.queue = WorkQueue[ObjectKey]()
         self.leads = False
@@ -209,7 +211,7 @@ class Controller:
         busy = self.queue.is_behind
         connection = Connection(self._connection.api, self._informers)
         shared = Dependencies(connection, self._informers, specs, self._clock, self._on_event, enqueue, busy=busy)
-        shared = evolve(shared, on_status=self.on_status, calendars=self._calendars)
+        shared = evolve(shared, on_status=self.on_status, calendars=self._calendars, lease=self.lease)
         self.leads = not self._dry_run
         try:
             async with asyncio.TaskGroup() as group:

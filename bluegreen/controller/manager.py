@@ -231,6 +231,7 @@ async def _lead_when_elected(
         ) as elector,
     ):
         writes.leads = elector.leads
+        controller.lease = f"{election.api.namespace}/{options.lease_name}"
         controller.argo.renews_lease = elector.argo_renews
         while True:
             await elector.elected()

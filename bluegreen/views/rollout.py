@@ -12,6 +12,7 @@ import attrs
 from attrs import field, frozen
 
 from bluegreen.core.actions import reworded, router_names
+from bluegreen.core.added_fields import opens_old_pickles
 from bluegreen.core.outages import (
     UNKNOWN_REPLICAS_NOTE,
     is_proxy_stopped,
@@ -42,6 +43,8 @@ from bluegreen.views.activity import activity_of
 from bluegreen.views.analysis import GateView, gates_in, json_value
 from bluegreen.views.text import one_line, with_indented_log, with_revision_numbers, without_log
 
+CONTROLLER = "its controller"
+"""The value of `RolloutView.driver` for a Rollout object. It does not imply that a controller is running."""
 NO_TARGET = "nothing"
 """The value of `LayerView.active` if a router sends traffic to no revision. It is part of the JSON output."""
 # With `NO_TARGET`, the values of `LayerView.active` and `preview` that are not revision IDs. JSON output has them.
@@ -100,6 +103,7 @@ class RevisionView:
     delay_s: int | None = None
 
 
+@opens_old_pickles
 @frozen
 class RolloutView:
     """The state of one rollout at one point in time, as `bluegreen get` and `Engine.status` report it.
@@ -116,6 +120,7 @@ class RolloutView:
     - `driver` identifies the process that runs the rollout, such as `bluegreen run`. It is a process ID if that process
       is on this machine, otherwise a name.
     - `policy` holds the RolloutPolicy values by field name.
+    - `not_responding` says why `bluegreen get` has found that the controller is not responding. Otherwise it is empty.
     """
 
     name: str
@@ -146,6 +151,7 @@ class RolloutView:
     """A sentence that replaces the phase in text output during a routine wait, or an empty string."""
     cause: str = field(default="", eq=False)
     """Why the rollout is Degraded, without the advice that follows it in `message`. Used for text output only."""
+    not_responding: str = ""
 
     @property
     def revision_numbers(self) -> dict[str, int]:
@@ -464,6 +470,11 @@ def outage_notice(view: RolloutView) -> str:
     """Return `Down: CAUSE`, with a remark if no supervisor can end the outage. Return "" if there is no outage."""
     cause = outage(view)
     return cause and f"Down: {cause}{'' if view.driver else '; no supervisor is running'}"
+
+
+def silence_notice(cause: str) -> str:
+    """Return the warning for a `RolloutView.not_responding` that is not empty."""
+    return f"The controller is not responding: {cause}. Releases and rollbacks wait, and the phase may be out of date"
 
 
 def available_text(revision: RevisionView) -> str:

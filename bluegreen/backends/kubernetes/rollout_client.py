@@ -184,6 +184,21 @@ def _without_empty(value: JSON) -> JSON:
     return {key: item for key, item in fields.items() if item}
 
 
+def workload_ref_in(obj: Object) -> Object:
+    """Return a Rollout's `workloadRef`. It is empty if that is not a mapping, which the CRD does not reject."""
+    ref = (obj.get("spec") or {}).get("workloadRef")
+    return ref if isinstance(ref, _MAPPING) else {}
+
+
+async def referenced_workload(api: Api, namespace: str, obj: Object) -> Object | None:
+    """Return the workload that a Rollout's `workloadRef` names, or None if there is none that can be read."""
+    ref = workload_ref_in(obj)
+    if ref.get("kind") in KINDS and ref.get("name"):
+        with suppress(NotFound, Forbidden):
+            return await api.get(KINDS[ref["kind"]], namespace, ref["name"])
+    return None
+
+
 class RolloutClient:
     """Reads, applies and watches one Rollout object in the Kubernetes API."""
 
@@ -218,7 +233,8 @@ class RolloutClient:
             )
         metadata = {**document["metadata"], "namespace": self._rollout.namespace}
         body = {**document, "metadata": metadata}
-        workload = await self._workload(body)  # first, so that a failure to read it leaves nothing applied
+        # The workload is read first, so that a failure to read it leaves nothing applied.
+        workload = await referenced_workload(self._api, self._rollout.namespace, body)
         return RolloutStatus.of(await self._api.apply(self._kind, self._rollout.namespace, name, body), workload)
 
     async def status(self) -> RolloutStatus | None:
@@ -229,15 +245,9 @@ class RolloutClient:
             raise
         except NotFound:
             return None
-        return None if obj["metadata"].get("deletionTimestamp") else RolloutStatus.of(obj, await self._workload(obj))
-
-    async def _workload(self, obj: Object) -> Object | None:
-        """Return the workload that the Rollout's `workloadRef` names, or None if there is none that can be read."""
-        ref = obj["spec"].get("workloadRef") or {}
-        if ref.get("kind") in KINDS and ref.get("name"):
-            with suppress(NotFound, Forbidden):
-                return await self._api.get(KINDS[ref["kind"]], self._rollout.namespace, ref["name"])
-        return None
+        if obj["metadata"].get("deletionTimestamp"):
+            return None
+        return RolloutStatus.of(obj, await referenced_workload(self._api, self._rollout.namespace, obj))
 
     async def abort(self, seen: RolloutStatus) -> None:
         """Request an abort, as `kubectl argo rollouts abort` does. Raises `Conflict` if the object changed since."""

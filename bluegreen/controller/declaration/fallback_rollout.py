@@ -1,26 +1,33 @@
-"""Builds a fallback spec for a Rollout that is invalid because a template is missing or a field is wrong.
+"""Builds a fallback spec for a Rollout that is invalid because an object is missing or a field is wrong.
 
-The fields that can still be read keep the rollout running, so scaling, aborts and scale-downs continue. All gates stay
-closed, so nothing new is released until the spec is fixed. For a running analysis, see `analysis_runs.definitions`.
+The stored names (`object_names`) and the fields that can still be read keep the rollout running, so scaling, aborts,
+scale-downs and notifications continue. All gates stay closed, so nothing new is released until the spec is fixed. For a
+running analysis, see `analysis_runs.definitions`.
 """
 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from datetime import datetime
 from typing import Any, ClassVar, Final
 
 from attrs import evolve, field, frozen
 
 from bluegreen.backends.kubernetes.client.api import Api
-from bluegreen.backends.kubernetes.client.kinds import REPLICA_SET, ROLLOUT_LABEL, Object
+from bluegreen.backends.kubernetes.client.errors import Forbidden, NotFound
+from bluegreen.backends.kubernetes.client.kinds import REPLICA_SET, ROLLOUT_LABEL, Object, labels_of
+from bluegreen.backends.kubernetes.rollout_client import workload_ref_in
 from bluegreen.backends.kubernetes.workloads.revisions import read_revisions
+from bluegreen.backends.kubernetes.workloads.workload_ref import KINDS, revision_id
+from bluegreen.controller.declaration.object_names import ObjectNames, stored_names
 from bluegreen.controller.declaration.spec_reader import SpecReader, policy_specs
 from bluegreen.core.gate_names import AFTER_GATE_PREFIX, WINDOW_GATE
 from bluegreen.core.gates import CannotSay, OnDeadline, Release, Stage
 from bluegreen.core.python_gates import StandInGate
 from bluegreen.core.record import Record
-from bluegreen.core.spec import JSON, Rollout, Window, WindowKind
+from bluegreen.core.spec import JSON, NotifyRule, Rollout, Window, WindowKind
+from bluegreen.core.spec.notify import RULES_MAX
 from bluegreen.errors import SpecError, nearest
 from bluegreen.manifests.calendars import calendar_of
 
@@ -30,7 +37,6 @@ SPEC_FIELDS: Final = (
     "progressDeadlineSeconds",
     "revisionHistoryLimit",
     "paused",
-    "workloadRef",
     "analysis",
 )
 STRATEGY_FIELDS: Final = (
@@ -119,16 +125,27 @@ async def fallback_rollout(api: Api, specs: SpecReader, declared: Object, record
     Raises `SpecError` if too little of the Rollout object is valid to build one.
     """
     spec: Mapping[str, Any] = declared["spec"]
+    names = stored_names(declared)
     valid_fields = {key: spec[key] for key in SPEC_FIELDS if key in spec}
     template = await current_template(api, declared, record)
-    if "workloadRef" not in valid_fields:
-        valid_fields |= {"template": template or spec.get("template"), "selector": spec.get("selector")}
+    if workload := await _workload_ref(api, declared, record, names):
+        valid_fields["workloadRef"] = workload
+    else:
+        selector = {"matchLabels": labels_of(template)} if template and labels_of(template) else spec.get("selector")
+        valid_fields |= {"template": template or spec.get("template"), "selector": selector}
     strategy = (spec.get("strategy") or {}).get("blueGreen") or {}
-    valid_fields["strategy"] = {"blueGreen": {key: strategy[key] for key in STRATEGY_FIELDS if key in strategy}}
-    rollout = await _read_valid_part(api, specs, declared, valid_fields)
+    blue_green = {key: strategy[key] for key in STRATEGY_FIELDS if key in strategy}
+    if names.strategy:
+        blue_green |= {"previewService": None, **names.strategy}
+    valid_fields["strategy"] = {"blueGreen": blue_green}
+    routers = [{"name": name, "service": options} for name, options in names.routers.items()]
+    rollout = await _read_valid_part(api, specs, declared, valid_fields, routers)
+    policies = await policy_specs(api, declared)
+    notify = await _readable_notify(api, specs, {**declared, "spec": valid_fields}, routers, policies)
+    # With a `workloadRef`, this template replaces the workload's, which may be newer or gone.
+    rollout = evolve(rollout, template=template or rollout.template, policy=evolve(rollout.policy, notify=notify))
     passed_stages = {Stage.PRE_PREVIEW} if template else set[Stage]()
     gates = [ClosedGate(stage) for stage in Stage if stage not in passed_stages]
-    policies = await policy_specs(api, declared)
     if has_had_dependencies(record) or any(policy.get("after") for policy in policies):
         gates.append(ClosedAfterGate(Stage.PRE_PROMOTION))
     return with_windows(evolve(rollout, gates=tuple(gates)), record, policies)
@@ -141,7 +158,40 @@ async def current_template(api: Api, declared: Object, record: Record) -> Mappin
     return next((revision.template for revision in read_revisions(replica_sets) if revision.id == record.current), None)
 
 
-async def _read_valid_part(api: Api, specs: SpecReader, declared: Object, valid_fields: dict[str, Any]) -> Rollout:
+async def _workload_ref(api: Api, declared: Object, record: Record, names: ObjectNames) -> JSON:
+    """Return the `workloadRef` to use, or None.
+
+    A client that may only write the status must not get a workload paused or scaled down. So a stored one that the spec
+    does not name counts only if its pods are a revision in the record.
+    """
+    named = workload_ref_in(declared)
+    stored = names.workload
+    if not names.strategy:  # nothing is stored yet
+        return dict(named)
+    if all(named.get(key) == stored.get(key) for key in ("kind", "name")):
+        return dict(stored)
+    with suppress(KeyError, NotFound, Forbidden):
+        workload = await api.get(KINDS[stored["kind"]], declared["metadata"]["namespace"], stored["name"])
+        if revision_id(workload) in (record.stable, record.previous, *(old.revision for old in record.retained)):
+            return dict(stored)
+    return None
+
+
+async def _readable_notify(
+    api: Api, specs: SpecReader, valid: Object, routers: Sequence[JSON], policies: Sequence[Object]
+) -> tuple[NotifyRule, ...]:
+    """Return the valid entries of the policy's `notify`. `valid` is a Rollout object that parses with `routers`."""
+    entries = [entry for policy in policies if isinstance(policy.get("notify"), list) for entry in policy["notify"]]
+    rules = tuple[NotifyRule, ...]()
+    for entry in entries[:RULES_MAX]:
+        with suppress(SpecError):
+            rules += (await specs.read_without_analysis(api, valid, routers, [entry])).policy.notify
+    return rules
+
+
+async def _read_valid_part(
+    api: Api, specs: SpecReader, declared: Object, valid_fields: dict[str, Any], routers: Sequence[JSON]
+) -> Rollout:
     """Parse the valid part of a Rollout's spec, by removing invalid fields from `valid_fields` until it parses.
 
     An invalid `replicas` is never removed, and raises `SpecError`. Its default is 1, so removing it would scale the
@@ -150,7 +200,8 @@ async def _read_valid_part(api: Api, specs: SpecReader, declared: Object, valid_
     policy = declared["spec"].get("policy")
     while True:
         try:
-            return await specs.read_without_analysis(api, {**declared, "spec": {**valid_fields, "policy": policy}})
+            candidate = {**declared, "spec": {**valid_fields, "policy": policy}}
+            return await specs.read_without_analysis(api, candidate, routers)
         except SpecError as error:
             invalid_paths = [problem.path for problem in error.problems if problem.path != ("spec", "replicas")]
             if not any(_remove({"spec": valid_fields}, path) for path in invalid_paths):

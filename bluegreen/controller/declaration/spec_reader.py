@@ -69,24 +69,27 @@ class SpecReader:
             return format_problems(error.problems)
         return ""
 
-    async def read_without_analysis(self, api: Api, declared: Object, routers: Sequence[JSON] = ()) -> Rollout:
+    async def read_without_analysis(
+        self, api: Api, declared: Object, routers: Sequence[JSON] = (), notify: Sequence[JSON] = ()
+    ) -> Rollout:
         """Parse a Rollout object, ignoring its analysis templates and everything in its policy except the routes.
 
         The policy's `routers` and `closePreview` are kept. This works even if the ignored parts are missing or invalid.
-        If `routers` is not empty, it replaces the policy's routers.
+        If `routers` is not empty, it replaces the policy's routers. `notify` becomes the policy's `notify` list.
 
         Raises `SpecError` if the rest is invalid, or `BackendError` if `api` fails.
         """
         spec = {key: value for key, value in declared["spec"].items() if key != "policy"}
         policies = await policy_specs(api, declared)
         routers = routers or next((source["routers"] for source in policies if source.get("routers")), ())
-        policy = {"rolloutRef": {"name": declared["metadata"]["name"]}, "routers": list(routers)}
+        fields = {key: value for key, value in (("routers", routers), ("notify", notify)) if value}
+        policy = {"rolloutRef": {"name": declared["metadata"]["name"]}, **fields}
         head = {
             "apiVersion": ROLLOUT_POLICY.version,
             "kind": "RolloutPolicy",
             "metadata": _as_authored(declared)["metadata"],
         }
-        policy_objects = [{**head, "spec": policy}] if routers else []
+        policy_objects = [{**head, "spec": policy}] if fields else []
         rollout = self._parse([_as_authored({**declared, "spec": spec}), *policy_objects]).rollouts[0]
         closes = any(source.get("closePreview") is True for source in policies)
         return evolve(rollout, policy=evolve(rollout.policy, close_preview=True)) if closes else rollout

@@ -17,6 +17,7 @@ from bluegreen.backends.kubernetes.client.kinds import (
     annotations_of,
     labels_of,
 )
+from bluegreen.backends.kubernetes.rollout_client import workload_ref_in
 from bluegreen.backends.kubernetes.workloads.revisions import ARGO_REVISION, read_revisions
 from bluegreen.backends.kubernetes.workloads.workload_ref import KINDS
 from bluegreen.controller.status import RECORD
@@ -63,7 +64,7 @@ async def template_values(informers: Informers, kind: Kind, body: Object) -> dic
 
 def _with_workload(informers: Informers, namespace: str, spec: Object) -> Object:
     """Return a Rollout's spec with the pod template and the selector of its `workloadRef`, as Argo shows it."""
-    reference = spec.get("workloadRef") or {}
+    reference = workload_ref_in({"spec": spec})
     informer = informers.synced(KINDS[reference["kind"]], namespace) if reference.get("kind") in KINDS else None
     if not informer or not (workload := informer.get(namespace, reference.get("name", ""))):
         return spec

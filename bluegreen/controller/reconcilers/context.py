@@ -54,6 +54,8 @@ class Dependencies:
     listing: SharedListing = field(factory=SharedListing)
     on_status: Callable[[ObjectKey, Object], None] = lambda _key, _body: None
     """Called with each version of a Rollout whose status a reconcile has written or confirmed."""
+    lease: str = ""
+    """The controller's Lease as `NAMESPACE/NAME`, or empty without leader election."""
 
     def approvals_of(self, owner: Object, cache: CachedClient) -> RolloutApprovals:
         """Return the reader for the approvals of the Rollout object `owner`."""

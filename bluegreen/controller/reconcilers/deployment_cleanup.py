@@ -15,7 +15,9 @@ from bluegreen.backends.kubernetes.cache.informer import Informers
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import NotFound
 from bluegreen.backends.kubernetes.client.kinds import DEPLOYMENT, HASH_LABEL, ROLLOUTS, SERVICE, Object, annotations_of
+from bluegreen.backends.kubernetes.rollout_client import workload_ref_in
 from bluegreen.backends.kubernetes.workloads.workload_ref import PAUSED_UID, paused_by, resume, revision_id
+from bluegreen.controller.declaration.object_names import stored_names
 from bluegreen.controller.reconcilers.cleanup import AGAIN_S, SOON_S, CleanupReconciler
 from bluegreen.errors import BackendError, Conflict
 
@@ -76,8 +78,8 @@ class DeploymentCleanup(CleanupReconciler):
         return None
 
     def _is_used_by(self, rollout: Object) -> bool:
-        ref = (rollout.get("spec") or {}).get("workloadRef") or {}
-        refers = (ref.get("kind"), ref.get("name")) == (DEPLOYMENT.name, self._key.name)
+        refs = (workload_ref_in(rollout), stored_names(rollout).workload)
+        refers = any((ref.get("kind"), ref.get("name")) == (DEPLOYMENT.name, self._key.name) for ref in refs)
         return refers and "deletionTimestamp" not in rollout["metadata"]
 
     async def _is_selected(self, deployment: Object) -> bool:

@@ -12,6 +12,8 @@ Invariants
     3. The cleanup stops waiting for that scale-down once the Service's own revision is scaled to 0 or deleted.
     4. A Service that may have been restored from a backup keeps its revision while that revision wants replicas, and
        for `RESTORE_S` seconds in any case. The selector may be the only record of which revision was live.
+    5. A Service stays as it is while its Rollout's status names it, unless another Rollout takes it over. The spec may
+       have lost the name by mistake, and an abort still needs the Service.
 """
 
 from __future__ import annotations
@@ -37,6 +39,7 @@ from bluegreen.backends.kubernetes.routers.revision_labels import RevisionLabels
 from bluegreen.backends.kubernetes.routers.service_selector import MANAGED_BY, released
 from bluegreen.backends.kubernetes.workloads.restore_evidence import is_original
 from bluegreen.controller.argo.canary import is_canary
+from bluegreen.controller.declaration.object_names import stored_names
 from bluegreen.controller.declaration.spec_reader import rollout_name
 from bluegreen.controller.reconcilers.cleanup import AGAIN_S, SOON_S, CleanupReconciler
 from bluegreen.controller.reconcilers.context import Dependencies, ObjectKey
@@ -79,17 +82,19 @@ class ServiceCleanup(CleanupReconciler):
         service = self._shared.informers.of(SERVICE).get(self._key.namespace, self._key.name)
         if service is None or (owner := annotations_of(service).get(MANAGED_BY)) is None:
             return None
+        is_needed = False
         for kind in ROLLOUTS:
             with suppress(NotFound):
                 declared = await cache.get(kind, self._key.namespace, owner)
                 self._live = _live_revisions(declared) or self._live
+                is_needed = is_needed or self._key.name in stored_names(declared).services
                 if uses_service(declared, service, ()) or uses_service(declared, service, await self._policies(cache)):
                     await self._add_labels(service, declared)
                     return None
         if await self._is_used_by_owner(owner, lambda rollout, policies: uses_service(rollout, service, policies)):
             return None
         try:
-            return await self._clean_up()
+            return await self._clean_up(is_needed=is_needed)
         except (Conflict, NotFound):
             return SOON_S
 
@@ -110,11 +115,12 @@ class ServiceCleanup(CleanupReconciler):
                 change = {"metadata": metadata, "spec": {"selector": labels}}
                 await self._api.patch(SERVICE, self._key.namespace, self._key.name, change)
 
-    async def _clean_up(self) -> float | None:
+    async def _clean_up(self, *, is_needed: bool) -> float | None:
         """Re-read the Service and the Rollouts without the cache. Clean up if its owner no longer uses the Service.
 
-        If another Rollout uses the Service, that Rollout becomes its owner. Return the seconds until the next check, or
-        None to wait for a change.
+        If another Rollout uses the Service, that Rollout becomes its owner. Otherwise nothing changes if the owner's
+        status still names the Service (`is_needed`). Return the seconds until the next check, or None to wait for a
+        change.
         """
         namespace = self._key.namespace
         name = self._key.name
@@ -127,7 +133,7 @@ class ServiceCleanup(CleanupReconciler):
             for rollout in rollouts
             if uses_service(rollout, service, declared.policies)
         }
-        if owner is None or owner in users or await self._has_configmap_record(owner):
+        if owner is None or owner in users or (is_needed and not users) or await self._has_configmap_record(owner):
             return None
         change = released(service)
         successor = min(users, default=None)

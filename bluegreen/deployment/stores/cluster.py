@@ -28,6 +28,7 @@ from bluegreen.backends.kubernetes.client.kinds import (
     Object,
     labels_of,
 )
+from bluegreen.backends.kubernetes.name_check import active_services, check_names
 from bluegreen.backends.kubernetes.preflight import object_warnings
 from bluegreen.backends.kubernetes.rollout_client import RolloutClient, is_written_by_argo, record_text
 from bluegreen.backends.kubernetes.services import creatable_fields, create_service, service_names
@@ -44,6 +45,7 @@ from bluegreen.engine.job.state import RolloutState
 from bluegreen.errors import BackendError, CommandError, SpecError
 from bluegreen.manifests import Check, CheckAround
 from bluegreen.ports import Backend, Records, Stored
+from bluegreen.views.rollout import CONTROLLER
 
 DEFAULT = "default"
 
@@ -116,7 +118,8 @@ class ClusterRolloutStore(RolloutStore):
     ) -> None:
         """Create the manifest's Services that the cluster lacks, and lint the cluster's active and preview Services.
 
-        A warning that was already printed for the manifest itself is not repeated.
+        A warning that was already printed for the manifest itself is not repeated. Raises `SpecError` if the manifest
+        would replace the stored rollout's active Service or workload with one that does not exist.
         """
         objects = list(objects)
         opened = await self.connection()
@@ -136,6 +139,9 @@ class ClusterRolloutStore(RolloutStore):
                         else:
                             await api.create(SERVICE, rollout.namespace, _new_service(document, rollout, stable))
                         report(f"Created Service {name}")
+        with suppress(Forbidden):  # a pipeline that hands releases to the controller needs no ConfigMaps
+            if stored := (await records.load()).rollout:  # an abort would fail once a misspelled name is stored
+                await check_names(api, rollout, active_services(stored))
         declared = next((document for document in objects if _is_declaration(document, rollout)), None)
         reported = {warning.problem for warning in object_warnings(rollout, declared, objects)}
         for name in service_names(rollout):
@@ -344,7 +350,7 @@ class ControlledRollout(ClusterRollout):
         self.kind = kind
 
     async def driver(self) -> str:
-        return "its controller"
+        return CONTROLLER
 
     @property
     def has_plugin(self) -> bool:

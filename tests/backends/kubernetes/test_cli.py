@@ -136,3 +136,19 @@ def test_serve_supervises_a_rollout_that_is_declared_later(
             serve.terminate()
             serve.communicate(timeout=100)
     assert serve.returncode == 0
+
+
+@pytest.mark.nightly
+def test_a_misspelled_active_service_is_refused_so_that_an_abort_still_works(
+    cluster: Cluster, namespace: str, shop: Callable[..., str]
+) -> None:
+    def run(*words: str, code: int = 0) -> str:
+        return bluegreen(cluster.kubeconfig, namespace, *words, code=code)
+
+    for image in ("shop:v1", "shop:v2"):
+        run("run", "-f", shop(image, scaleDownDelaySeconds=600), "--until", "healthy")
+    previous = json.loads(run("get", "shop", "-o", "json"))["previous"]
+    misspelled = shop("shop:v2", scaleDownDelaySeconds=600, activeService="shpo")
+    assert "shpo" in run("run", "-f", misspelled, "--timeout", "5", code=2)
+    run("abort", "shop")
+    assert json.loads(run("get", "shop", "-o", "json"))["layers"][0]["active"] == previous

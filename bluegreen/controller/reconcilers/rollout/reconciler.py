@@ -66,7 +66,7 @@ class Reconciler:
         self._cache = CachedClient(shared.informers)
         self._defaults = AttemptDefaults(shared.informers, shared.specs, key.namespace, key.name, api.namespace)
         rules = partial(attempt_rules, api, shared.informers, self._cache.marks)
-        self._resolver = SpecResolver(self._cache, shared.specs, self._defaults, self._clock, rules)
+        self._resolver = SpecResolver(api, self._cache, shared.specs, self._defaults, self._clock, rules, shared.lease)
         self._store = StatusStore(api, key.kind, self._clock.now, shared.missing_fields, shared.statuses)
         self._records = StepRecords(self._store, self._defaults)
         self._restarts = PodRestarts(api, self._store, self._clock)
@@ -261,13 +261,14 @@ class Reconciler:
         return _soonest(wait_s, runs_s, status_s)
 
     async def _update_stale_status(self, body: Object, spec: ResolvedSpec, step: Step) -> float | None:
-        """Update the Rollout's status if it lags behind the record that the controller holds in memory.
+        """Update the Rollout's status if it lags behind the spec, or behind the record in memory.
 
-        This happens because minor record changes are not written at once. If the engine's latest `step` changed the
-        record again, the update is postponed. Returns the seconds until the next try, or None if the status is up to
-        date.
+        This happens because minor record changes are not written at once, and because a rollout that cannot be observed
+        from the cache never reaches `_settle`. If the engine's latest `step` changed the record again, the update is
+        postponed. Returns the seconds until the next try, or None if the status is up to date.
         """
-        if not self._store.status_is_stale:
+        has_saved = self._store.version != body["metadata"]["resourceVersion"]
+        if not self._store.status_is_stale and (is_cached(spec.rollout) or has_saved):
             return None
         record = step.decision.record
         if record is not step.look.stored.record:

@@ -9,13 +9,16 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable
 from typing import Final
 
-from attrs import evolve, frozen
+from attrs import evolve, field, frozen
 
+from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.kinds import Object
+from bluegreen.backends.kubernetes.name_check import check_names
 from bluegreen.controller.analysis_runs.definitions import StartedAnalysis
 from bluegreen.controller.approvals.rules import AttemptRules
 from bluegreen.controller.argo.canary import is_canary, rollout_for_handoff
 from bluegreen.controller.declaration.fallback_rollout import fallback_rollout
+from bluegreen.controller.declaration.object_names import ObjectNames, stored_names
 from bluegreen.controller.declaration.policy_defaults import AttemptDefaults, Defaults
 from bluegreen.controller.declaration.rollout_warnings import RolloutWarnings
 from bluegreen.controller.declaration.spec_reader import SpecReader, format_problems
@@ -23,7 +26,7 @@ from bluegreen.controller.runtime.cached_client import CachedClient
 from bluegreen.core.record import Record
 from bluegreen.core.spec import Rollout
 from bluegreen.engine.clock import Clock
-from bluegreen.errors import SpecError
+from bluegreen.errors import BackendError, SpecError
 
 GRACE_S: Final = 1.0
 """Seconds before an invalid spec is reported. A template that is applied with its Rollout may arrive slightly later."""
@@ -42,10 +45,12 @@ class ResolvedSpec:
     """The default policies that the current attempt uses."""
     approvals: AttemptRules
     """The approval rules of the current attempt, which `rollout` includes."""
+    names: ObjectNames = field(factory=ObjectNames)
+    """The names to store in the status: those of the last usable spec."""
 
 
 class SpecResolver:
-    """Chooses the spec to reconcile one Rollout object with. All reads come from the informer cache.
+    """Chooses the spec to reconcile one Rollout object with. Reads come from the informer cache if it has synced.
 
     Normally that is the object's own spec. A substitute spec is used while the object's spec is invalid, or while a
     Rollout that was changed to the canary strategy is handed over to another controller. The substitute is not linted,
@@ -54,10 +59,12 @@ class SpecResolver:
 
     __slots__ = (
         "_analysis",
+        "_api",
         "_cache",
         "_clock",
         "_defaults",
         "_invalid_since_s",
+        "_lease",
         "_linter",
         "_problems",
         "_read_rules",
@@ -67,12 +74,16 @@ class SpecResolver:
 
     def __init__(
         self,
+        api: Api,
         cache: CachedClient,
         specs: SpecReader,
         defaults: AttemptDefaults,
         clock: Clock,
         read_rules: Callable[[Object, Rollout | None, Record | None], Awaitable[AttemptRules]],
+        lease: str,
     ) -> None:
+        self._api = api
+        self._lease = lease
         self._read_rules = read_rules
         self._cache = cache
         self._specs = specs
@@ -95,8 +106,11 @@ class SpecResolver:
         """
         rollout = await self._read_rollout(body, record, surge=surge)
         rollout = await self._analysis.apply(self._cache, rollout, record, is_fallback=bool(self._problems))
-        rules = await self._read_rules(body, None if self._problems or is_canary(body) else rollout, record)
-        return ResolvedSpec(rules.applied_to(rollout), self._problems, self._warnings, self._defaults.current, rules)
+        is_substitute = self._problems or is_canary(body)
+        rules = await self._read_rules(body, None if is_substitute else rollout, record)
+        names = evolve(stored_names(body) if is_substitute else ObjectNames.of(rollout), lease=self._lease)
+        defaults = self._defaults.current
+        return ResolvedSpec(rules.applied_to(rollout), self._problems, self._warnings, defaults, rules, names)
 
     def in_grace_period(self) -> bool:
         """Return True if the spec became invalid less than `GRACE_S` seconds ago, too recently to report it.
@@ -108,11 +122,20 @@ class SpecResolver:
             self._invalid_since_s = uptime_s
         return uptime_s < self._invalid_since_s + GRACE_S
 
+    async def _check_names(self, body: Object, rollout: Rollout) -> None:
+        known = stored_names(body).services
+        try:
+            await check_names(self._cache, rollout, known)
+        except BackendError:  # the watch of a workload's kind starts only at the first read
+            await check_names(self._api, rollout, known)
+
     async def _read_rollout(self, body: Object, record: Record | None, *, surge: bool) -> Rollout:
         if is_canary(body) and record:
             return await rollout_for_handoff(self._cache, self._specs, body, record)
         try:
             loaded = await self._defaults.read(self._cache, body, record)
+            if record is not None:
+                await self._check_names(body, loaded.rollouts[0])
         except SpecError as error:
             if record is None or self.in_grace_period():
                 raise

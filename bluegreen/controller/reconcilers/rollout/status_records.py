@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
 from datetime import UTC, datetime
+from functools import partial
 
 from attrs import frozen
 
@@ -77,14 +78,12 @@ class StatusRecords:
 
 
 def read_only_records(api: Api, kind: Kind, namespace: str, name: str) -> Records:
-    """Return a read-only `Records` store that loads the spec and the record from a Rollout object.
+    """Return a read-only `Records` store that loads the spec and the record from a Rollout object."""
+    return StatusRecords(api, kind, namespace, name, partial(declared_spec, api), lambda: datetime.now(UTC))
 
-    The spec is parsed with the default policies that the current attempt started with, and has its approval rules.
-    """
 
-    async def read_spec(body: Object) -> Rollout:
-        record = record_in(body)
-        defaults = remembered_defaults(body, record).policies if record else ()
-        return remembered_rules(body, record).applied_to((await SpecReader().read(api, body, defaults)).rollouts[0])
-
-    return StatusRecords(api, kind, namespace, name, read_spec, lambda: datetime.now(UTC))
+async def declared_spec(api: Api, body: Object) -> Rollout:
+    """Parse a Rollout object with the default policies and the approval rules of its current attempt."""
+    record = record_in(body)
+    defaults = remembered_defaults(body, record).policies if record else ()
+    return remembered_rules(body, record).applied_to((await SpecReader().read(api, body, defaults)).rollouts[0])

@@ -16,6 +16,7 @@ from bluegreen.backends.kubernetes.client.errors import NotFound, Refused
 from bluegreen.backends.kubernetes.client.kinds import Kind, Object
 from bluegreen.controller.approvals.rules import APPROVALS
 from bluegreen.controller.argo.canary import was_aborted_for_canary
+from bluegreen.controller.declaration.object_names import NAMES
 from bluegreen.controller.declaration.policy_defaults import DEFAULTS
 from bluegreen.controller.reconcilers.rollout.spec_resolver import ResolvedSpec
 from bluegreen.controller.status import RECORD, WARNINGS, invalid, status_of
@@ -147,6 +148,7 @@ class StatusStore:
         status = status_of(body, spec.rollout, record, snapshot, now, wrong=spec.problems, warnings=spec.warnings)
         status["conditions"] = spec.defaults.update_conditions(status["conditions"], record, now)
         status["conditions"] = spec.approvals.update_conditions(status["conditions"], record, now)
+        status["conditions"] = spec.names.update_conditions(status["conditions"], now)
         if (self._kind, DURATION) in self._missing_fields:
             status.pop(DURATION, None)
         return status_for_kind(self._kind, body, status, now)
@@ -181,7 +183,7 @@ class StatusStore:
         """
         record = self.stored_record(body)
         self.track(body)
-        own = (WARNINGS, DEFAULTS, APPROVALS)
+        own = (WARNINGS, DEFAULTS, APPROVALS, NAMES)
         conditions = [condition for condition in conditions_in(body) if condition["type"] not in own]
         status = {**body["status"], "conditions": conditions}
         if record and was_aborted_for_canary(record):
