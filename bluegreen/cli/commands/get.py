@@ -6,6 +6,8 @@ Scripts call these commands repeatedly, so they import `render`, and with it ric
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from typing import TYPE_CHECKING
 
 import click
 from attrs import evolve
@@ -29,8 +31,11 @@ from bluegreen.engine.job.signals import StopSignal
 from bluegreen.engine.job.state import RolloutState
 from bluegreen.errors import BluegreenError
 from bluegreen.views.history import history_rows, history_table
-from bluegreen.views.rollout import RolloutView, has_unknown_replicas, live_revision, outage
+from bluegreen.views.rollout import CONTROLLER, RolloutView, has_unknown_replicas, live_revision, outage, silence_notice
 from bluegreen.views.text import one_line
+
+if TYPE_CHECKING:
+    from bluegreen.cli.inspection import InspectedRollout
 
 name_argument = click.argument("name", required=False)
 UNSUPERVISED_S = 0.5
@@ -65,7 +70,7 @@ async def get(
     screen.no_supervisor = copy_notice(common, handle) or screen.no_supervisor
     if watch:
         return await _watch(handle, screen)
-    view = (await read_state(handle)).view()
+    view = await _read_view(handle, _inspected(handle))
     if screen.output is not OutputFormat.TEXT:
         screen.result(view)
         return Exit.OK
@@ -79,13 +84,34 @@ async def get(
     return Exit.OK
 
 
+def _inspected(handle: RolloutHandle) -> InspectedRollout | None:
+    if not handle.is_controlled:
+        return None
+    from bluegreen.cli.inspection import InspectedRollout  # slow to import
+
+    return InspectedRollout(handle)
+
+
+async def _read_view(handle: RolloutHandle, inspected: InspectedRollout | None) -> RolloutView:
+    """Observe the rollout once. Before that, give its controller a moment to answer."""
+    if inspected is None:
+        return (await read_state(handle)).view()
+    await inspected.check_controller(wait=True)
+    return inspected.completed((await read_state(inspected)).view())
+
+
 async def _watch(handle: RolloutHandle, screen: Screen) -> Exit:
+    inspected = _inspected(handle)
+    handle = inspected or handle
     rollout = await handle.declared()
     shown: RolloutView | None = None
 
     async def show(state: RolloutState) -> None:
         nonlocal shown
         view = state.view()
+        if inspected:
+            await inspected.check_controller(wait=False)
+            view = inspected.completed(view)
         if screen.output is OutputFormat.TEXT:
             screen.show(view)
         elif shown is None or evolve(view, at=shown.at) != shown:
@@ -113,7 +139,11 @@ async def list_(common: CommonOptions, screen: Screen) -> Exit:
     handles, incomplete = await all_rollouts(common)
     if incomplete:
         echo(incomplete, err=True)
-    rows = [await _row(handle) for handle in handles]
+    inspections = [_inspected(handle) for handle in handles]
+    for inspected in filter(None, inspections):  # start all waits for a controller now, so that they overlap
+        with suppress(BluegreenError):  # `_row` reports it
+            await inspected.check_controller(wait=False)
+    rows = [await _row(handle, inspected) for handle, inspected in zip(handles, inspections, strict=True)]
     if screen.output is not OutputFormat.TEXT:
         screen.data(rows)
     elif not rows:
@@ -140,8 +170,10 @@ def _print_row_notices(common: CommonOptions, handles: Sequence[RolloutHandle], 
         elif row["down"]:
             echo(f"{row['name']} is down: {row['outage']}", err=True)
             needs_supervisor = needs_supervisor or row["driver"] is None
-        elif row["phase"] == "Healthy" and row["message"]:
+        elif row["message"] and (row["phase"] == "Healthy" or row["reason"] == "InvalidSpec"):
             echo(f"{row['name']}: {one_line(row['message'])}", err=True)
+    for cause in dict.fromkeys(row["not_responding"] for row in rows if row["not_responding"]):
+        echo(silence_notice(cause), err=True)
     if needs_supervisor:
         echo(no_supervisor_notice(common.flags, local=common.backend == LOCAL), err=True)
 
@@ -149,18 +181,20 @@ def _print_row_notices(common: CommonOptions, handles: Sequence[RolloutHandle], 
 def _cells(row: Mapping[str, JSON]) -> list[str]:
     phase = "Down" if row["down"] else row["phase"]
     available = None if row["available"] is None else f"{row['available']}/{row['wanted']}"
-    cells = (row["name"], phase, row["current"], row["stable"], row["live_image"], row["driver"] or "none", available)
+    driver = "" if row["driver"] == CONTROLLER else row["driver"] or "none"
+    supervisor = "not responding" if row["not_responding"] else driver
+    cells = (row["name"], phase, row["current"], row["stable"], row["live_image"], supervisor, available)
     return [one_line(str(cell or "-")) for cell in cells]
 
 
-async def _row(handle: RolloutHandle) -> dict[str, JSON]:
+async def _row(handle: RolloutHandle, inspected: InspectedRollout | None) -> dict[str, JSON]:
     """Return the `list` row for a rollout. If the rollout cannot be read, its phase is `Unknown`."""
     row: dict[str, JSON] = {"name": handle.name, "driver": await handle.driver()}
     try:
-        view = (await read_state(handle)).view()
+        view = await _read_view(handle, inspected)
     except BluegreenError as error:
         unknown = {"phase": "Unknown", "current": None, "stable": None, "image": None, "message": str(error)}
-        return {**row, **unknown, **_availability(None)}
+        return {**row, **unknown, "reason": "", "not_responding": "", **_availability(None)}
     images = next((" ".join(revision.images) for revision in view.revisions if revision.id == view.current), None)
     return {
         **row,
@@ -169,6 +203,8 @@ async def _row(handle: RolloutHandle) -> dict[str, JSON]:
         "stable": view.stable,
         "image": images,
         "message": view.message,
+        "reason": view.reason,
+        "not_responding": view.not_responding,
         **_availability(view),
     }
 

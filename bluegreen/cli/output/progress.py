@@ -7,7 +7,15 @@ from datetime import datetime, timedelta
 
 from bluegreen.core.gate_names import WINDOW_GATE
 from bluegreen.views.analysis import new_measurements
-from bluegreen.views.rollout import NO_TARGET, RevisionView, RolloutView, available_text, images_text, outage_notice
+from bluegreen.views.rollout import (
+    NO_TARGET,
+    RevisionView,
+    RolloutView,
+    available_text,
+    images_text,
+    outage_notice,
+    silence_notice,
+)
 from bluegreen.views.text import WINDOW_HINT
 
 UNREADY_DELAY = timedelta(seconds=3)
@@ -136,6 +144,8 @@ def _revision_changes(old: RevisionView | None, new: RevisionView, *, first: boo
 
 
 def _error_changes(before: RolloutView | None, after: RolloutView) -> Iterator[str]:
+    if after.not_responding != (before.not_responding if before else ""):
+        yield silence_notice(after.not_responding) if after.not_responding else "The controller responds again"
     if after.workloads_error and (before is None or before.workloads_error != after.workloads_error):
         yield f"Cannot observe the workloads: {after.workloads_error}"
     for failure in after.troubles:

@@ -15,7 +15,17 @@ from bluegreen.errors import driver_words
 from bluegreen.views.analysis import MEASUREMENTS_SHOWN, GateView, measurement_counts, with_final_phases
 from bluegreen.views.hooks import hook_name
 from bluegreen.views.policy import policy_lines
-from bluegreen.views.rollout import NO_TARGET, LayerView, RevisionView, RolloutView, available_text, images_text, outage
+from bluegreen.views.rollout import (
+    CONTROLLER,
+    NO_TARGET,
+    LayerView,
+    RevisionView,
+    RolloutView,
+    available_text,
+    images_text,
+    outage,
+    silence_notice,
+)
 from bluegreen.views.text import format_duration, terminal_safe
 
 _PHASE_STYLES = {"Healthy": "bold green", "Degraded": "bold red", "Paused": "bold yellow"}
@@ -106,8 +116,10 @@ def _with_phase(title: Text, view: RolloutView, now: datetime) -> Text:
 
 
 def _notices(view: RolloutView, no_supervisor: str) -> list[Text]:
-    supervisor = f"Supervised by {driver_words(view.driver)}" if view.driver else no_supervisor
-    notices = [Text(supervisor, style="dim" if view.driver else "yellow")]
+    notices = [Text(silence_notice(view.not_responding), style="red")] if view.not_responding else []
+    if view.driver != CONTROLLER:
+        supervisor = f"Supervised by {driver_words(view.driver)}" if view.driver else no_supervisor
+        notices.append(Text(supervisor, style="dim" if view.driver else "yellow"))
     if view.paused and view.reason != "ManuallyPaused":
         notices.append(Text(PAUSED_NOTICE, style="yellow"))
     if view.declared and view.declared != view.current:

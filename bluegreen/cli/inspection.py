@@ -1,0 +1,127 @@
+"""Shows a Rollout object in an incident: also while its spec is invalid, and if its controller is not responding."""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import suppress
+from datetime import UTC, datetime
+from typing import Final
+
+from attrs import evolve
+
+from bluegreen.backends.kubernetes.client.api import Api
+from bluegreen.backends.kubernetes.client.kinds import LEASE, Object
+from bluegreen.backends.kubernetes.name_check import check_names
+from bluegreen.backends.kubernetes.rollout_client import (
+    INVALID_SPEC,
+    RolloutStatus,
+    is_written_by_argo,
+    reason_in,
+    record_in,
+    referenced_workload,
+)
+from bluegreen.controller.declaration.fallback_rollout import fallback_rollout
+from bluegreen.controller.declaration.object_names import stored_names
+from bluegreen.controller.declaration.spec_reader import SpecReader, format_problems
+from bluegreen.controller.reconcilers.rollout.status_records import StatusRecords, declared_spec
+from bluegreen.controller.status.client_requests import carry_out_requests
+from bluegreen.core.record import Degraded, Record
+from bluegreen.core.retirement import unfinished_hooks
+from bluegreen.core.spec import HookPoint, Rollout
+from bluegreen.deployment.controlled.follow import NOTICE_S
+from bluegreen.deployment.stores.base import RolloutHandle
+from bluegreen.deployment.stores.cluster import ControlledRollout
+from bluegreen.engine.follow import Countdown
+from bluegreen.errors import BackendError, SpecError
+from bluegreen.ports import Records
+from bluegreen.views.rollout import RolloutView
+
+POLL_S: Final = 0.25
+"""Seconds between reads while the controller still has time to answer."""
+
+
+class InspectedRollout(ControlledRollout):
+    """A controller's rollout for display only. An invalid spec is replaced by the fallback that the controller uses."""
+
+    def __init__(self, handle: RolloutHandle) -> None:
+        assert isinstance(handle, ControlledRollout)
+        super().__init__(handle._cluster, handle.kind, handle.plain, handle.namespace)
+        self._problems = ""
+        self._silence = ""
+        self._answer: Countdown | None = None
+
+    async def check_controller(self, *, wait: bool) -> None:
+        """Find out if the controller is not responding. With `wait`, give it the time that it has to answer."""
+        api = await self.api()
+        while True:
+            body = await api.get(self.kind, self.namespace, self.plain)
+            lease_problem, has_expired = await _lease_problem(api, stored_names(body).lease)
+            problem = lease_problem or await _unanswered(api, body)
+            self._answer = (self._answer or Countdown(NOTICE_S)) if problem else None
+            is_certain = has_expired or self._answer is None or self._answer.is_over
+            self._silence = problem if is_certain else ""
+            if is_certain or not wait:
+                return
+            await asyncio.sleep(POLL_S)
+
+    def completed(self, view: RolloutView) -> RolloutView:
+        """Return the view with the result of `check_controller`, and with the errors of the spec that was last read."""
+        view = evolve(view, not_responding=self._silence)
+        if not self._problems:
+            return view
+        message = "; ".join(filter(None, (self._problems, view.message)))
+        view = evolve(view, phase=Degraded.__name__, reason=INVALID_SPEC, message=message, activity="", until=None)
+        return evolve(view, declared=None, policy={})  # the fallback's values are not what the user declared
+
+    async def _records(self) -> Records:
+        api = await self.api()
+        return StatusRecords(api, self.kind, self.namespace, self.plain, self._read_spec, lambda: datetime.now(UTC))
+
+    async def _read_spec(self, body: Object) -> Rollout:
+        api = await self.api()
+        try:
+            rollout = await declared_spec(api, body)
+            await check_names(api, rollout, stored_names(body).services)
+        except SpecError as error:
+            if (record := record_in(body)) is not None:
+                self._problems = format_problems(error.problems)
+                with suppress(SpecError):
+                    return await fallback_rollout(api, SpecReader(), body, record)
+            raise
+        self._problems = ""
+        return rollout
+
+
+async def _lease_problem(api: Api, lease: str) -> tuple[str, bool]:
+    """Return why the Lease shows that no controller leads, or "". Also return True if it has expired.
+
+    A Lease without a holder proves less, because it is also released when another process is about to take over.
+    """
+    namespace, _, name = lease.partition("/")
+    with suppress(BackendError):  # few users may read the controller's namespace
+        spec = (await api.get(LEASE, namespace, name)).get("spec") if name else None
+        if spec and not (spec.get("holderIdentity") and spec.get("renewTime")):
+            return f"no process holds its Lease {lease}", False
+        if spec:
+            now_s = api.server_time_s() or datetime.now(UTC).timestamp()  # a workstation's clock may be far off
+            if now_s - datetime.fromisoformat(spec["renewTime"]).timestamp() > spec.get("leaseDurationSeconds", 0):
+                return f"its Lease {lease} has expired", True
+    return "", False
+
+
+async def _unanswered(api: Api, body: Object) -> str:
+    """Return what a controller should have answered, or ""."""
+    record = None if is_written_by_argo(body) else record_in(body)
+    if record and carry_out_requests(body, record, datetime.now(UTC))[1]:
+        return "it has not recorded a request, such as an abort"
+    namespace = body["metadata"]["namespace"]
+    workload = None if reason_in(body) == INVALID_SPEC else await referenced_workload(api, namespace, body)
+    if RolloutStatus.of(body, workload).seen or (record and _holds_next_attempt(record)):
+        return ""
+    return "it has not acted on the latest spec"
+
+
+def _holds_next_attempt(record: Record) -> bool:
+    """Return True if a hook must finish first. A working controller does not report a new template before that."""
+    on_abort = (memory for memory in record.gates if memory.gate.startswith(f"{HookPoint.ON_ABORT}/"))
+    return bool(unfinished_hooks(record)) or any(not memory.answer for memory in on_abort)
