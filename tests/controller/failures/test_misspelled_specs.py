@@ -105,7 +105,8 @@ async def test_a_new_controller_aborts_a_migration_to_the_pods_of_the_stored_wor
     await running_deployment(world, 1)
     with controller(access, namespace):
         strategy = {**KEPT, "autoPromotionEnabled": False}
-        shop = await world.declare(None, strategy=strategy, workloadRef=reference(), policy=notify(receiver))
+        kind = OWN_ROLLOUT if mistake["workloadRef"] == "web" else ROLLOUT  # Argo's CRD rejects text there
+        shop = await world.declare(None, kind=kind, strategy=strategy, workloadRef=reference(), policy=notify(receiver))
         await shop.becomes("Paused")
         old = await active(shop)
         await shop.promote()
