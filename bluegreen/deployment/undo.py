@@ -12,7 +12,7 @@ from attrs import evolve, field, frozen
 
 from bluegreen.core import commands
 from bluegreen.core.commands import UndoChoice
-from bluegreen.core.record import Healthy, Record, has_failed, is_given_up
+from bluegreen.core.record import Record, has_failed, is_given_up
 from bluegreen.core.retirement import unfit_reason
 from bluegreen.core.snapshot import WorkloadsState
 from bluegreen.core.spec import JSON, RevisionId, Rollout
@@ -75,7 +75,7 @@ async def plan_undo(
 
     `flags` is appended to the commands that the texts suggest.
     """
-    source = await _read(handle, needs_latest_record=to_revision is None)
+    source = await _read(handle, flags, needs_latest_record=to_revision is None)
     record = source.record
     choice = commands.choose_undo(record, source.workloads, to_revision)
     target = choice.revision.id
@@ -120,10 +120,14 @@ async def must_not_be_returning(handle: RolloutHandle, flags: str) -> None:
     if handle.is_controlled:  # elsewhere, an abort waits until the declared revision is the current one
         with suppress(BluegreenError, TimeoutError):  # an abort must work with the smallest role, and an invalid spec
             async with asyncio.timeout(READ_S):
-                workloads = (await _read(handle, needs_latest_record=False)).workloads
+                source = await _read(handle, flags, needs_latest_record=False)
+                record = source.record
+                workloads = source.workloads
     declared = workloads.template
-    has_ended = isinstance(record.phase, Healthy) or (is_given_up(record) and not record.request)
-    if is_return(record, workloads) and not (has_ended and declared == record.current):
+    if declared == record.current and record.is_return:
+        commands.abort(record, declared, user(), Clock().now())  # this refuses a return that has completed
+    has_ended = declared == record.current and is_given_up(record) and not record.request
+    if is_return(record, workloads) and not has_ended:
         name = shlex.quote(handle.name)
         raise IllegalCommand(
             f"cannot abort: {handle.name} is already rolling back to revision {declared}. To follow that: bluegreen "
@@ -132,11 +136,11 @@ async def must_not_be_returning(handle: RolloutHandle, flags: str) -> None:
         )
 
 
-async def _read(handle: RolloutHandle, *, needs_latest_record: bool) -> StoredSource | ObjectSource:
+async def _read(handle: RolloutHandle, flags: str, *, needs_latest_record: bool) -> StoredSource | ObjectSource:
     if handle.is_controlled:
         from bluegreen.deployment.controlled.undo import ObjectSource  # slow to import
 
-        return await ObjectSource.read(handle, needs_latest_record=needs_latest_record)
+        return await ObjectSource.read(handle, flags, needs_latest_record=needs_latest_record)
     stored = await handle.stored()
     if stored.rollout is None or stored.record is None:
         raise IllegalCommand(f"cannot undo: {handle.name} has not been released yet")

@@ -159,7 +159,8 @@ async def test_a_misspelled_name_is_refused_and_names_abort(world, cli, field):
     else:
         await shop.declare(workloadRef={"apiVersion": "apps/v1", "kind": "Deployment", "name": "shpo"})
     before = await shop.becomes("Degraded", "InvalidSpec")
-    assert "bluegreen abort " in await cli("undo", "shop", code=2)
+    refusal = await cli("undo", "shop", code=2)
+    assert re.search(f"bluegreen abort .* --namespace {world.namespace}$", refusal)
     assert (await shop.get())["spec"] == before["spec"]
 
 
@@ -191,11 +192,23 @@ async def test_without_an_answer_from_the_controller_undo_never_goes_further_bac
     await shop.release("v3")
     assert "Waiting. No controller" in await cli("undo", "shop", "--timeout", "1", code=5)
     await cli("undo", "shop", code=2)
-    await cli("abort", "shop", code=2)
+    await cli("abort", "shop", "--timeout", "1", code=2)
     await mark(shop, labels={INSTANCE: world.instance})
     await shop.becomes("Healthy")
     await cli("undo", "shop", code=2)
     assert await shop.traffic() == ["v1", "v2"]
+
+
+async def test_an_aborted_return_is_started_again_by_naming_its_revision(world, cli):
+    shop = await released(world, "good", "bad")
+    await shop.declare(paused=True, template=template("good"))
+    await shop.becomes("Paused")
+    await shop.abort()
+    await shop.becomes("Degraded")
+    await shop.declare(paused=False)
+    await cli("undo", "shop", code=2)
+    await cli("undo", "shop", "--to-revision", "1")
+    assert await shop.traffic() == ["good", "bad", "good"]
 
 
 async def test_a_conflict_is_decided_again_and_a_newer_template_is_kept(world, cluster, monkeypatch):

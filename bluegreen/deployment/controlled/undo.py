@@ -50,7 +50,7 @@ class ObjectSource:
     workloads: WorkloadsState
 
     @staticmethod
-    async def read(handle: RolloutHandle, *, needs_latest_record: bool) -> ObjectSource:
+    async def read(handle: RolloutHandle, flags: str, *, needs_latest_record: bool) -> ObjectSource:
         """Read the object. With `needs_latest_record`, refuse if an outdated record could lead past the stable one."""
         catch_up = Countdown(CATCH_UP_S)
 
@@ -58,7 +58,7 @@ class ObjectSource:
             try:
                 edited = await EditedObject.holding_template(current)
             except NotEditable as error:
-                raise _refusal(handle, current.record, None, str(error), "") from error
+                raise _refusal(handle, current.record, None, str(error), flags) from error
             source = ObjectSource(handle, edited, _record_of(edited), await edited.workloads(handle))
             is_seen = RolloutStatus.of(current.body, edited.body if edited.is_workload else None).seen
             is_settled = source.workloads.template == source.record.stable == source.record.current
