@@ -152,7 +152,7 @@ async def test_while_the_rest_of_the_spec_is_invalid_the_refusal_names_an_abort_
 
 
 @pytest.mark.parametrize("field", ["activeService", "workloadRef"])
-async def test_a_misspelled_name_is_refused_and_names_abort(world, cli, field):
+async def test_a_misspelled_name_is_refused_and_names_an_abort_that_works(world, cli, field):
     shop = await released(world, "good", "bad")
     if field == "activeService":
         await shop.strategy(activeService="shpo")
@@ -160,8 +160,21 @@ async def test_a_misspelled_name_is_refused_and_names_abort(world, cli, field):
         await shop.declare(workloadRef={"apiVersion": "apps/v1", "kind": "Deployment", "name": "shpo"})
     before = await shop.becomes("Degraded", "InvalidSpec")
     refusal = await cli("undo", "shop", code=2)
-    assert re.search(f"bluegreen abort .* --namespace {world.namespace}$", refusal)
     assert (await shop.get())["spec"] == before["spec"]
+    await cli.hint(refusal, "abort")
+    assert await shop.live() == "good"
+
+
+async def test_a_template_that_came_with_an_invalid_spec_is_withdrawn(world, cli):
+    shop = await released(world, "v1", "v2")
+    await shop.strategy(prePromotionAnalysis={"templates": [{"templateName": "missing"}]})
+    await shop.becomes("Degraded", "InvalidSpec")
+    await shop.release("v3")
+    await cli("undo", "shop", code=3)
+    await cli("undo", "shop", code=2)
+    await shop.strategy(prePromotionAnalysis=None)
+    await shop.becomes("Healthy")
+    assert await shop.traffic() == ["v1", "v2"]
 
 
 async def test_a_promoter_is_told_to_abort(world, cli, cluster, tmp_path):
