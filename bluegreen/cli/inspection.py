@@ -11,7 +11,6 @@ from attrs import evolve
 
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.kinds import LEASE, Object
-from bluegreen.backends.kubernetes.name_check import check_names
 from bluegreen.backends.kubernetes.rollout_client import (
     INVALID_SPEC,
     RolloutStatus,
@@ -20,10 +19,8 @@ from bluegreen.backends.kubernetes.rollout_client import (
     record_in,
     referenced_workload,
 )
-from bluegreen.controller.declaration.fallback_rollout import fallback_rollout
 from bluegreen.controller.declaration.object_names import stored_names
-from bluegreen.controller.declaration.spec_reader import SpecReader, format_problems
-from bluegreen.controller.reconcilers.rollout.status_records import StatusRecords, declared_spec
+from bluegreen.controller.reconcilers.rollout.status_records import StatusRecords, spec_in_effect
 from bluegreen.controller.status.client_requests import carry_out_requests
 from bluegreen.core.record import Degraded, Record
 from bluegreen.core.retirement import unfinished_hooks
@@ -32,7 +29,7 @@ from bluegreen.deployment.controlled.follow import NOTICE_S
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.deployment.stores.cluster import ControlledRollout
 from bluegreen.engine.follow import Countdown
-from bluegreen.errors import BackendError, SpecError
+from bluegreen.errors import BackendError
 from bluegreen.ports import Records
 from bluegreen.views.rollout import RolloutView
 
@@ -78,17 +75,7 @@ class InspectedRollout(ControlledRollout):
         return StatusRecords(api, self.kind, self.namespace, self.plain, self._read_spec, lambda: datetime.now(UTC))
 
     async def _read_spec(self, body: Object) -> Rollout:
-        api = await self.api()
-        try:
-            rollout = await declared_spec(api, body)
-            await check_names(api, rollout, stored_names(body).services)
-        except SpecError as error:
-            if (record := record_in(body)) is not None:
-                self._problems = format_problems(error.problems)
-                with suppress(SpecError):
-                    return await fallback_rollout(api, SpecReader(), body, record)
-            raise
-        self._problems = ""
+        rollout, self._problems = await spec_in_effect(await self.api(), body)
         return rollout
 
 

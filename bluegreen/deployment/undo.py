@@ -12,6 +12,8 @@ from attrs import evolve, field, frozen
 
 from bluegreen.core import commands
 from bluegreen.core.commands import UndoChoice
+from bluegreen.core.decide import Waits, predict_waits
+from bluegreen.core.gate_names import APPROVAL_GATE_PREFIX
 from bluegreen.core.record import Record, has_failed, is_given_up
 from bluegreen.core.retirement import unfit_reason
 from bluegreen.core.snapshot import WorkloadsState
@@ -21,11 +23,10 @@ from bluegreen.deployment.commands import record_of, send_command
 from bluegreen.deployment.operator_command import user
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.deployment.stores.observe import RolloutReader
-from bluegreen.deployment.undo_forecast import forecast
 from bluegreen.engine.clock import Clock
 from bluegreen.engine.engine import Engine
 from bluegreen.engine.observation import Observation
-from bluegreen.errors import BluegreenError, IllegalCommand, PermanentBackendError, StaleCommand
+from bluegreen.errors import BluegreenError, IllegalCommand, StaleCommand
 
 if TYPE_CHECKING:
     from bluegreen.deployment.controlled.receipt import Receipt
@@ -85,19 +86,29 @@ async def plan_undo(
     if is_retry:
         record = commands.retry(record, target, user(), now)
     observation, warnings = await source.try_out(undone, target, flags)
-    waits, has_gates = forecast(observation, record, now, shlex.quote(handle.name), flags)
-    revision = described(choice.revision)
-    if has_gates:  # a missing secret must not block a rollback that does not use it
-        try:
-            await handle.check_secrets(observation.rollout)
-        except PermanentBackendError as error:
-            raise IllegalCommand(f"cannot roll back to {revision}, which must pass its gates: {error}") from error
+    waits = predict_waits(observation.rollout, record, observation.snapshot, now)
+    if waits.has_gates:  # a missing secret must not block a rollback that does not use it
+        await handle.check_secrets(observation.rollout)
     if reason := unfit_reason(record, target):
         warnings.insert(0, reason)
-    headline = f"Rolling back to {revision}: {choice.why}"
-    if waits:
-        headline = f"The rollback to {revision} must wait for {', and for '.join(waits)}"
+    headline = _headline(choice, waits, shlex.quote(handle.name), flags)
     return UndoPlan(choice, headline, tuple(warnings), undone, source, to_revision, is_retry)
+
+
+def _headline(choice: UndoChoice, waits: Waits, name: str, flags: str) -> str:
+    """Name the revision, and each wait with the command that ends it. `name` and `flags` select the rollout there."""
+    clauses = [f"the end of the pause (to end it: bluegreen resume {name}{flags})"] if waits.is_paused else []
+    if waits.has_gates:
+        command = f"bluegreen promote {name} --full --revision {choice.revision.id}{flags}"
+        clauses.append(f"its gates (to skip them: {command})")
+    for gate, revision in waits.unskipped:
+        options = f"--gate {shlex.quote(gate.removeprefix(APPROVAL_GATE_PREFIX))} --revision {revision}{flags}"
+        clauses.append(f"gate {gate} (to pass it: bluegreen approve {name} {options})")
+    if waits.missing_replicas:
+        clauses.append(f"{waits.missing_replicas} of its replicas to start")
+    if clauses:
+        return f"The rollback to {described(choice.revision)} must wait for {', and for '.join(clauses)}"
+    return f"Rolling back to {described(choice.revision)}: {choice.why}"
 
 
 async def send_undo(handle: RolloutHandle, plan: UndoPlan) -> Receipt | None:

@@ -9,6 +9,7 @@ from attrs import evolve
 from bluegreen import Healthy, Promoting
 from bluegreen.backends.memory import NEVER
 from bluegreen.core import commands
+from bluegreen.core.decide import Waits, predict_waits
 from bluegreen.core.gates import No, Stage, Yes
 from bluegreen.core.history import note_declaration
 from bluegreen.core.record import HISTORY_LIMIT, Reason, WaiverKind, waiver_kind
@@ -16,7 +17,7 @@ from bluegreen.core.record.stable_order import stable_before
 from bluegreen.core.spec import OnFailure
 from bluegreen.core.undo import outcome
 from bluegreen.errors import CommandError, IllegalCommand
-from tests.support.worlds import V1, V2, V3, V4, Play, Says, at_once, healthy, released, rev
+from tests.support.worlds import V1, V2, V3, V4, Does, Play, Says, at_once, healthy, hooking, released, rev
 
 V2_FAILS = Says("verify", lambda release, _: No("errors") if release.revision == V2 else Yes(""), Stage.POST_PROMOTION)
 
@@ -268,3 +269,60 @@ def test_a_record_of_schema_1_without_history_knows_only_the_previous_revision()
     old = evolve(play.memory, schema=1, history=())
     assert old.stable_order == (V2, V3)
     assert stable_before(evolve(old, previous=None).stable_order) is None
+
+
+def waits(play: Play) -> Waits:
+    return predict_waits(play.rollout, play.memory, play.look(), play.now)
+
+
+@pytest.mark.parametrize(
+    ("wait_s", "fields", "expected"),
+    [
+        (1, {"auto_promotion_enabled": False}, Waits()),
+        (1, {"paused": True}, Waits(is_paused=True)),
+        (100, {}, Waits(2)),
+        (100, {"auto_promotion_enabled": False}, Waits(2, has_gates=True)),
+    ],
+)
+def test_the_forecast_says_what_an_undo_then_waits_for(wait_s, fields, expected):
+    play = after("v2", wait_s=wait_s)
+    play.apply(**fields)
+    undo(play)
+    assert waits(play) == expected
+    play.go(5)
+    assert play.live() == {"edge": V2 if expected.is_paused or expected.has_gates else V1}
+    assert waits(play) == evolve(expected, missing_replicas=0)
+
+
+def test_the_forecast_knows_of_a_hold_that_no_engine_has_seen():
+    play = released()
+    play.seconds += 100
+    play.world.fail(V2)
+    play.apply("v1", auto_promotion_enabled=False)
+    assert waits(play) == Waits()
+
+
+def test_a_return_to_the_stable_revision_waits_only_for_its_replicas():
+    play = after("v2", gates=(Says("verify", stage=Stage.POST_PROMOTION),))
+    play.world.fail(V1, 1)
+    play.apply("v1", paused=True)
+    assert waits(play) == Waits(1)
+
+
+def test_a_promotion_that_has_started_waits_for_nothing():
+    play = released()
+    play.world.layers["edge"].converge_after_s = 30
+    undo(play)
+    play.go(1)
+    play.apply(paused=True)
+    assert waits(play) == Waits()
+
+
+def test_the_forecast_names_a_hook_of_the_last_attempt():
+    play = released(gates=(Does("migrate", hooking, Stage.ON_ABORT),))
+    play.apply("v3", auto_promotion_enabled=False)
+    play.go(5)
+    play.command(commands.abort)
+    play.go(1)
+    undo(play, to_revision=1)
+    assert waits(play) == Waits(unskipped=(("migrate", V3),))

@@ -18,7 +18,7 @@ from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import Forbidden, NotFound
 from bluegreen.backends.kubernetes.client.kinds import REPLICA_SET, ROLLOUT_LABEL, Object, labels_of
 from bluegreen.backends.kubernetes.rollout_client import workload_ref_in
-from bluegreen.backends.kubernetes.workloads.revisions import read_revisions
+from bluegreen.backends.kubernetes.workloads.revisions import ReplicaSetRevision, read_revisions
 from bluegreen.backends.kubernetes.workloads.workload_ref import KINDS, revision_id
 from bluegreen.controller.declaration.object_names import ObjectNames, stored_names
 from bluegreen.controller.declaration.spec_reader import SpecReader, policy_specs
@@ -26,7 +26,7 @@ from bluegreen.core.gate_names import AFTER_GATE_PREFIX, WINDOW_GATE
 from bluegreen.core.gates import CannotSay, OnDeadline, Release, Stage
 from bluegreen.core.python_gates import StandInGate
 from bluegreen.core.record import Record
-from bluegreen.core.spec import JSON, NotifyRule, Rollout, Window, WindowKind
+from bluegreen.core.spec import JSON, NotifyRule, RevisionId, Rollout, Window, WindowKind
 from bluegreen.core.spec.notify import RULES_MAX
 from bluegreen.errors import SpecError, nearest
 from bluegreen.manifests.calendars import calendar_of
@@ -127,7 +127,8 @@ async def fallback_rollout(api: Api, specs: SpecReader, declared: Object, record
     spec: Mapping[str, Any] = declared["spec"]
     names = stored_names(declared)
     valid_fields = {key: spec[key] for key in SPEC_FIELDS if key in spec}
-    template = await current_template(api, declared, record)
+    revisions = await _own_revisions(api, declared)
+    template = revisions[record.current].template if record.current in revisions else None
     if workload := await _workload_ref(api, declared, record, names):
         valid_fields["workloadRef"] = workload
     else:
@@ -139,7 +140,8 @@ async def fallback_rollout(api: Api, specs: SpecReader, declared: Object, record
         blue_green |= {"previewService": None, **names.strategy}
     valid_fields["strategy"] = {"blueGreen": blue_green}
     routers = [{"name": name, "service": options} for name, options in names.routers.items()]
-    rollout = await _read_valid_part(api, specs, declared, valid_fields, routers)
+    running = revisions[record.stable].body["spec"].get("replicas") if record.stable in revisions else None
+    rollout = await _read_valid_part(api, specs, declared, valid_fields, routers, running)
     policies = await policy_specs(api, declared)
     notify = await _readable_notify(api, specs, {**declared, "spec": valid_fields}, routers, policies)
     # With a `workloadRef`, this template replaces the workload's, which may be newer or gone.
@@ -153,9 +155,14 @@ async def fallback_rollout(api: Api, specs: SpecReader, declared: Object, record
 
 async def current_template(api: Api, declared: Object, record: Record) -> Mapping[str, JSON] | None:
     """Return the current revision's pod template from its ReplicaSet. The spec may already have a different one."""
+    revision = (await _own_revisions(api, declared)).get(record.current)
+    return revision.template if revision else None
+
+
+async def _own_revisions(api: Api, declared: Object) -> dict[RevisionId | None, ReplicaSetRevision]:
     metadata = declared["metadata"]
     replica_sets, _ = await api.list(REPLICA_SET, metadata["namespace"], labels=f"{ROLLOUT_LABEL}={metadata['name']}")
-    return next((revision.template for revision in read_revisions(replica_sets) if revision.id == record.current), None)
+    return {revision.id: revision for revision in read_revisions(replica_sets)}
 
 
 async def _workload_ref(api: Api, declared: Object, record: Record, names: ObjectNames) -> JSON:
@@ -190,12 +197,12 @@ async def _readable_notify(
 
 
 async def _read_valid_part(
-    api: Api, specs: SpecReader, declared: Object, valid_fields: dict[str, Any], routers: Sequence[JSON]
+    api: Api, specs: SpecReader, declared: Object, valid_fields: dict[str, Any], routers: Sequence[JSON], running: JSON
 ) -> Rollout:
     """Parse the valid part of a Rollout's spec, by removing invalid fields from `valid_fields` until it parses.
 
-    An invalid `replicas` is never removed, and raises `SpecError`. Its default is 1, so removing it would scale the
-    running revision down.
+    An invalid `replicas` is replaced by `running`, the size of the stable revision. Its default is 1, so removing it
+    would scale that revision down. Raises `SpecError` if nothing is left to remove or replace.
     """
     policy = declared["spec"].get("policy")
     while True:
@@ -204,7 +211,9 @@ async def _read_valid_part(
             return await specs.read_without_analysis(api, candidate, routers)
         except SpecError as error:
             invalid_paths = [problem.path for problem in error.problems if problem.path != ("spec", "replicas")]
-            if not any(_remove({"spec": valid_fields}, path) for path in invalid_paths):
+            if len(invalid_paths) < len(error.problems) and running and valid_fields.get("replicas") != running:
+                valid_fields["replicas"] = running
+            elif not any(_remove({"spec": valid_fields}, path) for path in invalid_paths):
                 raise
 
 

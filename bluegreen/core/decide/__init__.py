@@ -101,6 +101,7 @@ Modules
     connection_draining         how long clients need a revision after traffic has left it
     timekeeping                 how elapsed time is carried from one engine to the next
     advice                      what the status message adds about traffic, outages and errors
+    forecast                    what an `undo` would have to wait for
     decision                    `Decision`, and `Plan`, which builds one
 """
 
@@ -114,6 +115,8 @@ from bluegreen.core.actions import Cancel, Ensure, Measure, RunHook
 from bluegreen.core.decide.advice import report_fast_track, report_mistakes, report_open_connections, report_outage
 from bluegreen.core.decide.capacity import retry_rejected
 from bluegreen.core.decide.decision import Decision, Plan
+from bluegreen.core.decide.forecast import Waits as Waits
+from bluegreen.core.decide.forecast import predict_waits as predict_waits
 from bluegreen.core.decide.gates import acknowledge, cancel_unwanted
 from bluegreen.core.decide.images import remember_images
 from bluegreen.core.decide.moments import clamped

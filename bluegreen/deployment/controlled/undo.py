@@ -14,8 +14,8 @@ from bluegreen.backends.kubernetes.client.errors import Forbidden
 from bluegreen.backends.kubernetes.client.kinds import annotations_of
 from bluegreen.backends.kubernetes.rollout_client import INVALID_SPEC, RolloutStatus
 from bluegreen.controller.declaration.fallback_rollout import fallback_rollout
-from bluegreen.controller.declaration.spec_reader import SpecReader, format_problems
-from bluegreen.controller.reconcilers.rollout.status_records import declared_spec
+from bluegreen.controller.declaration.spec_reader import SpecReader
+from bluegreen.controller.reconcilers.rollout.status_records import spec_in_effect
 from bluegreen.controller.status.client_requests import apply_client_requests
 from bluegreen.core import commands
 from bluegreen.core.record import Record
@@ -133,11 +133,10 @@ def _record_of(edited: EditedObject) -> Record:
 async def _resolve(edited: EditedObject, record: Record) -> tuple[Rollout, str]:
     """Return the rollout that the controller would run, and the spec's problems, if it has any."""
     current = edited.current
-    problems = ""
     try:
-        rollout = await declared_spec(current.api, current.body)
-    except (SpecError, Forbidden) as error:  # an editor may be unable to read a ClusterAnalysisTemplate
-        problems = format_problems(error.problems) if isinstance(error, SpecError) else ""
+        rollout, problems = await spec_in_effect(current.api, current.body)
+    except Forbidden:  # an editor may be unable to read a ClusterAnalysisTemplate
+        problems = ""
         rollout = await fallback_rollout(current.api, SpecReader(), current.body, record)
     return rollout if problems else rollout.with_template(edited.outline.template), problems
 

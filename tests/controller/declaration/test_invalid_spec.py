@@ -120,3 +120,19 @@ def test_a_release_given_up_for_a_canary_begins_anew_when_that_is_blue_green_aga
         assert play.team.shows(NAME) == play.status("stableRS")
 
     play(scene)
+
+
+@pytest.mark.parametrize("replicas", [-1, "two"])
+def test_invalid_replicas_keep_the_running_size_and_do_not_stop_an_abort(replicas: object) -> None:
+    async def scene(play: Play) -> None:
+        play.team.release(NAME)
+        await asyncio.sleep(10)
+        play.team.change(NAME, {"spec": {"replicas": replicas}})
+        await play.restart()
+        await asyncio.sleep(5)
+        assert (play.status("phase"), play.replicas()) == ("Degraded", [2, 2])
+        play.team.abort(NAME)
+        await asyncio.sleep(60)
+        assert play.replicas() == [2, 0]
+
+    play(scene)

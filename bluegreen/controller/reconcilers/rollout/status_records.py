@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
+from contextlib import suppress
 from datetime import UTC, datetime
 from functools import partial
 
@@ -10,16 +11,19 @@ from attrs import frozen
 
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.kinds import Kind, Object
+from bluegreen.backends.kubernetes.name_check import check_names
 from bluegreen.controller.approvals.rules import remembered_rules
 from bluegreen.controller.argo.canary import abort_for_canary
 from bluegreen.controller.argo.takeover import latest_record
+from bluegreen.controller.declaration.fallback_rollout import fallback_rollout
+from bluegreen.controller.declaration.object_names import stored_names
 from bluegreen.controller.declaration.policy_defaults import remembered_defaults
-from bluegreen.controller.declaration.spec_reader import SpecReader
+from bluegreen.controller.declaration.spec_reader import SpecReader, format_problems
 from bluegreen.controller.status.client_requests import apply_client_requests
 from bluegreen.controller.status.record_condition import record_in
 from bluegreen.core.record import Record
 from bluegreen.core.spec import Rollout
-from bluegreen.errors import PermanentBackendError, RecordConflict
+from bluegreen.errors import PermanentBackendError, RecordConflict, SpecError
 from bluegreen.ports import Records, Stored
 
 
@@ -87,3 +91,19 @@ async def declared_spec(api: Api, body: Object) -> Rollout:
     record = record_in(body)
     defaults = remembered_defaults(body, record).policies if record else ()
     return remembered_rules(body, record).applied_to((await SpecReader().read(api, body, defaults)).rollouts[0])
+
+
+async def spec_in_effect(api: Api, body: Object) -> tuple[Rollout, str]:
+    """Return the rollout that the controller runs for this object, and the problems of its spec, if it has any.
+
+    An invalid spec gives the fallback. Raises `SpecError` if there is none.
+    """
+    try:
+        rollout = await declared_spec(api, body)
+        await check_names(api, rollout, stored_names(body).services)
+    except SpecError as error:
+        if (record := record_in(body)) is not None:
+            with suppress(SpecError):
+                return await fallback_rollout(api, SpecReader(), body, record), format_problems(error.problems)
+        raise
+    return rollout, ""
