@@ -46,16 +46,20 @@ class InspectedRollout(ControlledRollout):
         self._problems = ""
         self._silence = ""
         self._answer: Countdown | None = None
+        self._renewed = ""
 
     async def check_controller(self, *, wait: bool) -> None:
         """Find out if the controller is not responding. With `wait`, give it the time that it has to answer."""
         api = await self.api()
         while True:
             body = await api.get(self.kind, self.namespace, self.plain)
-            lease_problem, has_expired = await _lease_problem(api, stored_names(body).lease)
+            lease_problem, renewed = await _lease_problem(api, stored_names(body).lease)
+            if self._renewed not in ("", renewed):  # it only looks expired, because the controller's clock is behind
+                lease_problem = ""
+            self._renewed = renewed
             problem = lease_problem or await _unanswered(api, body)
             self._answer = (self._answer or Countdown(NOTICE_S)) if problem else None
-            is_certain = has_expired or self._answer is None or self._answer.is_over
+            is_certain = self._answer is None or self._answer.is_over
             self._silence = problem if is_certain else ""
             if is_certain or not wait:
                 return
@@ -79,21 +83,18 @@ class InspectedRollout(ControlledRollout):
         return rollout
 
 
-async def _lease_problem(api: Api, lease: str) -> tuple[str, bool]:
-    """Return why the Lease shows that no controller leads, or "". Also return True if it has expired.
-
-    A Lease without a holder proves less, because it is also released when another process is about to take over.
-    """
+async def _lease_problem(api: Api, lease: str) -> tuple[str, str]:
+    """Return why the Lease shows that no controller leads, or "". Also return when it was last renewed."""
     namespace, _, name = lease.partition("/")
     with suppress(BackendError):  # few users may read the controller's namespace
         spec = (await api.get(LEASE, namespace, name)).get("spec") if name else None
         if spec and not (spec.get("holderIdentity") and spec.get("renewTime")):
-            return f"no process holds its Lease {lease}", False
+            return f"no process holds its Lease {lease} (which is normal if Argo's controller has taken over)", ""
         if spec:
             now_s = api.server_time_s() or datetime.now(UTC).timestamp()  # a workstation's clock may be far off
             if now_s - datetime.fromisoformat(spec["renewTime"]).timestamp() > spec.get("leaseDurationSeconds", 0):
-                return f"its Lease {lease} has expired", True
-    return "", False
+                return f"its Lease {lease} has expired", spec["renewTime"]
+    return "", ""
 
 
 async def _unanswered(api: Api, body: Object) -> str:

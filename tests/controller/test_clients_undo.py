@@ -263,3 +263,34 @@ async def test_a_revision_from_before_a_retirement_hook_needs_force(world, cli):
     await shop.has()
     await cli("undo", "shop", "--force")
     assert await shop.traffic() == ["v1", "v2", "v1"]
+
+
+@pytest.mark.parametrize("kind", [OWN_ROLLOUT, KINDS["Deployment"]], ids=["own", "Deployment"])
+async def test_a_server_side_apply_after_an_undo_has_no_conflict_and_leaves_nothing_of_it(world, cli, cluster, kind):
+    def apply(version):
+        pods = template(version)
+        if version == "good":
+            pods["metadata"]["labels"]["legacy"] = "yes"
+            pods["spec"]["containers"][0]["env"] = [{"name": "LEGACY", "value": "yes"}]
+        spec = {"selector": SELECTOR, "template": pods}
+        body = {"apiVersion": kind.version, "kind": kind.name, "metadata": {"name": "shop"}, "spec": spec}
+        options = ("--server-side", "--validate=false", "--field-manager=helm", "-n", world.namespace, "-f", "-")
+        cluster.kubectl(
+            "apply", *options, *(("--force-conflicts",) if version == "good" else ()), stdin=yaml.dump(body)
+        )
+
+    if kind is OWN_ROLLOUT:
+        shop = await released(world, "first", kind=kind)
+        apply("good")
+    else:
+        apply("good")
+        shop = await released(world, None, workloadRef={"apiVersion": kind.version, "kind": kind.name, "name": "shop"})
+    for version in ("good", "bad"):
+        apply(version)
+        await cli("status", "shop")
+    await cli("undo", "shop")
+    assert await shop.live() == "good"
+    apply("fix")
+    pods = (await world.api.get(kind, world.namespace, "shop"))["spec"]["template"]
+    container = pods["spec"]["containers"][0]
+    assert (container["image"], container.get("env"), pods["metadata"]["labels"]) == ("shop:fix", None, {"app": "shop"})

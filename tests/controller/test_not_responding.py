@@ -73,5 +73,15 @@ async def test_a_lease_that_is_released_or_has_expired_shows_it(
     await api.patch(LEASE, namespace, "bluegreen-controller", {"spec": crashed})
     for words in (("get", "shop"), ("list",)):
         assert "not responding" in await cli(cluster, namespace, *words)
+
+    async def renew_on_a_slow_clock() -> None:
+        for second in range(1, 60):
+            renewal = {"renewTime": f"2020-01-01T00:00:{second:02}.000000Z"}
+            await api.patch(LEASE, namespace, "bluegreen-controller", {"spec": renewal})
+            await asyncio.sleep(1)
+
+    renewing = asyncio.create_task(renew_on_a_slow_clock())
+    assert await cause(cluster, namespace) == ""
+    renewing.cancel()
     await api.delete(LEASE, namespace, "bluegreen-controller")
     assert await cause(cluster, namespace) == "", "a Lease that cannot be read shows nothing"

@@ -4,6 +4,7 @@ rollout_object   reads the object and its record
 send             leaves a request in the object's status
 approval         creates a RolloutApproval
 spec             changes one field of the spec
+ownership        keeps a changed pod template with the tool that applies it
 undo             checks and declares an earlier revision
 receipt          what was sent, and whether the controller has recorded it
 follow           follows the release afterwards

@@ -15,10 +15,11 @@ from bluegreen.backends.kubernetes.workloads.workload_ref import KINDS
 from bluegreen.core import commands
 from bluegreen.core.snapshot import WorkloadsState
 from bluegreen.core.spec import JSON, BlueGreen, RevisionId, Rollout, WorkloadRef
+from bluegreen.deployment.controlled.ownership import return_template
 from bluegreen.deployment.controlled.receipt import SpecReceipt
 from bluegreen.deployment.controlled.rollout_object import RolloutObject, server_message
 from bluegreen.deployment.stores.base import RolloutHandle
-from bluegreen.errors import Conflict, IllegalCommand
+from bluegreen.errors import BackendError, Conflict, IllegalCommand
 
 _ARGO_CD: Final = frozenset(
     {
@@ -95,10 +96,17 @@ class EditedObject:
                 self.kind, metadata["namespace"], metadata["name"], patch, dry_run=dry_run
             )
         except Forbidden as error:
-            problem = f"you may not edit {self.kind.name} {metadata['name']}, which needs a role such as rollout-editor"
-            raise NotEditable(problem) from error
+            raise NotEditable(
+                f"you may not edit {self.kind.name} {metadata['name']} ({server_message(error)})"
+            ) from error
         except Refused as error:
             raise NotEditable(f"the API server refuses the change: {server_message(error)}") from error
+        except BackendError as error:
+            if "failed calling webhook" in str(error):  # an admission webhook is down, and its policy is to refuse
+                raise NotEditable(str(error)) from error
+            raise
+        if not dry_run and fields.keys() & self.template_field({}):
+            await return_template(self.current.api, self.kind, body)
         return EditedObject(self.current if self.is_workload else evolve(self.current, body=body), self.kind, body)
 
     def template_field(self, template: Mapping[str, JSON]) -> dict[str, JSON]:
