@@ -161,7 +161,7 @@ def faults(
     who = {"who": engines}
     times = {"times": (1, 1, 2, 3)}
     crash = {**who, "back_after_s": back_after_s, "clock_s": clocks_s}
-    commands = ("promote", "abort", "abort", "retry", "retry", "promote-full", "pause", "resume")
+    commands = ("promote", "abort", "abort", "undo", "undo", "retry", "retry", "promote-full", "pause", "resume")
     build_and_gate_commands = (*(f"apply {build}" for build in BUILDS), *(f"approve {name}" for name in gates))
     parts = ("workloads", "records", "layer", *(f"layer {layer}" for layer in layers), "metrics", "hooks")
     targets = ("nothing", "everything", "foreign", *BUILDS, *BUILDS)
@@ -190,6 +190,7 @@ def faults(
         "deletions": ((DeleteElsewhere, {"build": BUILDS, "restorable": (False, True)}),),
         "quotas": ((Quota, {"replicas": tuple(max(quota, 0) for quota in quotas)}),),
         "scale_ups": ((Ask, {"what": (f"scale {replicas + 1}", f"scale {2 * replicas}")}),),
+        "rollbacks": ((Ask, {"what": ("undo", "undo", "abort")}),),
         "slow_writes": ((SlowWrites, {"write_s": (10.0, 20.0, 30.0), "for_s": (600.0, 60.0, 3600.0)}),),
         "record_losses": ((LoseRecord, {"marked": (True, False)}), (LoseRecord, RESTORE), (LoseRecord, RESTORE)),
         "commands": ((Ask, {"what": (*commands, *build_and_gate_commands, "scale 1", "scale 2", "scale 3")}),),

@@ -11,6 +11,7 @@ from attrs import define, field
 
 from bluegreen.core.snapshot import EVERYTHING, NOTHING, RevisionState, Shown, Target
 from bluegreen.core.spec import JSON, RevisionId
+from bluegreen.core.units import backoff_s
 
 NEVER = float("inf")
 """An infinite duration, for a simulated event that never happens."""
@@ -18,6 +19,10 @@ NO_CAPACITY = "exceeded quota: no capacity for more replicas"
 """The reason that a revision reports while some of its replicas are rejected."""
 NOT_ROUTED = "the readiness gate is closed until a route selects the replica"
 """The reason that a revision reports while some of its replicas wait for a route."""
+BACKOFF_S = (10.0, 300.0)
+"""The kubelet's first and longest wait before it restarts a container, in seconds. The first restart does not wait."""
+BACKOFF_RESET_S = 600.0
+"""Seconds for which a container must run before the kubelet forgets its earlier crashes."""
 
 
 def revision_of(template: Mapping[str, JSON]) -> RevisionId:
@@ -42,15 +47,32 @@ class Replica:
 
     Both are event loop times, in seconds. `ready_at` is `NEVER` for a replica that never becomes ready. A
     `gated` replica also waits until a route selects it, like a pod with a load balancer's readiness gate.
+
+    If `restart` is set, the replica is restarted after each crash, with the kubelet's back-off. It holds the seconds
+    that each run takes to become ready, and the seconds for which it then stays ready.
     """
 
     ready_at: float
     address: str
     dies_at: float = NEVER
     gated: bool = False
+    restart: tuple[float, float] | None = None
+    crashes: int = 0
+
+    def advance(self, now: float) -> None:
+        """Move `ready_at` and `dies_at` on to the first run that has not crashed by the time `now`."""
+        while self.restart and self.dies_at <= now:
+            starts_s, stays_s = self.restart
+            if starts_s + stays_s > BACKOFF_RESET_S:
+                self.crashes = 0
+            ready_at = self.dies_at + backoff_s(self.crashes, *BACKOFF_S) + starts_s
+            self.ready_at = max(self.ready_at, ready_at)  # a restart does not end an injected failure
+            self.dies_at = ready_at + stays_s
+            self.crashes += 1
 
     def ready(self, now: float, for_s: float = 0.0) -> bool:
         """Return True if, at time `now`, the replica has been ready for `for_s` seconds."""
+        self.advance(now)
         return not self.gated and self.ready_at <= now - for_s and now < self.dies_at
 
 
@@ -101,7 +123,7 @@ class MemoryRevision:
     def cannot_start(self, now: float) -> str:
         """Return why the revision cannot start, or "" if it may still become ready."""
         timed_out = self.wanted and now >= self.asked_at + self.gives_up_after_s
-        ready = any(replica.ready_at <= now for replica in self.replicas)
+        ready = any(replica.ready_at <= now or replica.crashes for replica in self.replicas)
         return "every replica exited before it became ready" if timed_out and not ready else ""
 
 

@@ -65,6 +65,8 @@ class World:
         self.marks_stable = True
         """Whether saving a record marks its stable revision (`RevisionState.marked_stable`)."""
         self.restorable: dict[RevisionId, MemoryRevision] = {}
+        self.restarting: set[RevisionId] = set()
+        """The revisions whose new replicas are restarted when they die, instead of failing permanently."""
         self._away_revisions: dict[str, MemoryRevision] = {}
         self._away_routes: dict[str, tuple[Shown, Shown]] = {}
         self._gated: dict[str, float] = {}
@@ -145,6 +147,8 @@ class World:
         times = list[float]()
         if what == "workloads":
             replicas = [replica for rev in self.revisions.values() for replica in rev.replicas]
+            for replica in replicas:
+                replica.advance(now)
             times = [at for replica in replicas for at in (replica.ready_at + self.min_ready_seconds, replica.dies_at)]
             times += [replica.ready_at for replica in replicas if replica.gated]
             times += [rev.asked_at + rev.gives_up_after_s for rev in self.revisions.values()]
@@ -159,7 +163,9 @@ class World:
         address = f"10.{number >> 16 & 255}.{number >> 8 & 255}.{number & 255}:80"
         ready_at = self.time() + revision.ready_after_s
         gated = bool(self._gated and setting_for(revision.template, self._gated, False))
-        return Replica(ready_at, address, ready_at + revision.dies_after_s, gated and not self._is_routed(revision.id))
+        gated = gated and not self._is_routed(revision.id)
+        restart = (revision.ready_after_s, revision.dies_after_s) if revision.id in self.restarting else None
+        return Replica(ready_at, address, ready_at + revision.dies_after_s, gated, restart)
 
     def _is_routed(self, revision: RevisionId) -> bool:
         return any(layer.selects(revision) for layer in self.layers.values())

@@ -51,7 +51,8 @@ def counterexample(graph: StateGraph, states: Sequence[int]) -> Counterexample:
         )
         writer.add(engines, transition)
         engines = transition.engines
-    violating = next((option for option in graph.transitions(states[-1], engines) if option.step.violation), None)
+    options = (option for option in graph.transitions(states[-1], engines) if option.step.violation)
+    violating = next((option for option in options if graph.target(states[-1], option) >= 0), None)
     notes = [_describe_start(graph.scope)]
     if violating is not None:
         writer.add(engines, violating)

@@ -93,6 +93,8 @@ class DecisionResult(NamedTuple):
       token like resourceVersion. Its flag is `FRESH` if that token matches the snapshot, and otherwise `STALE`.
     - `wake_s`: the number of seconds until the next decision is due.
     - `broken`: a description of the first invariant that the decision violates, or "".
+    - `turn`: the decision with its snapshot, for the invariants that also depend on history. It is None if no
+      previous revision runs, because only those need it.
     """
 
     record_id: int
@@ -101,6 +103,7 @@ class DecisionResult(NamedTuple):
     wake_s: float | None
     decision: Decision
     broken: str
+    turn: Turn | None
 
 
 class DecisionCache:
@@ -182,6 +185,7 @@ class DecisionCache:
             wake_s,
             decision,
             self._checker.check_decision(turn),
+            turn if decision.record.previous or (record and record.previous) else None,
         )
 
     # Converting a state into an observation.

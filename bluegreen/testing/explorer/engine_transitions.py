@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from bluegreen.testing.explorer.decisions import DecisionInput, DecisionResult
 from bluegreen.testing.explorer.record_loss import check_adoption, with_gates_tracked
 from bluegreen.testing.explorer.replica_model import scaled_down, scaled_up
-from bluegreen.testing.explorer.safety import check_landing
+from bluegreen.testing.explorer.safety import check_held, check_landing
 from bluegreen.testing.explorer.state_tables import StateSpace
 from bluegreen.testing.explorer.states import (
     CANCELLED,
@@ -24,6 +24,7 @@ from bluegreen.testing.explorer.states import (
     WorldState,
     WorldTransition,
 )
+from bluegreen.testing.invariants.hold import held_after
 
 # Transition labels are trace script lines, with `{}` in place of the engine's name. `coverage` and `counterexample`
 # match on them.
@@ -91,7 +92,8 @@ class EngineTransitions:
     def _decide(self, world: WorldState, engine: EngineState) -> Iterator[WorldTransition]:
         inputs, fresh = self._space.decision_input(world, engine)
         result = self._space.decisions.decide(inputs)
-        if broken := result.broken or check_adoption(world, result.decision.record, self._scope.revisions):
+        broken = result.broken or check_adoption(world, result.decision.record, self._scope.revisions)
+        if broken := broken or check_held(world, result.turn):
             yield self._step(SAVES, world, engine, violation=broken)
             return
         yield from self._save(world, engine, result, inputs, fresh)
@@ -109,6 +111,8 @@ class EngineTransitions:
         outstanding = self._outstanding(world, engine, result, inputs, fresh)
         after = world._replace(record_id=result.record_id, outstanding=outstanding)
         after = with_gates_tracked(after, result.decision.record, self._scope.revisions)
+        after = after._replace(held_s=held_after(world.held_s, result.turn) if result.turn else 0.0)
+        after = self._space.with_returns_tracked(world, after)
         if engine.loaded is not None:
             after = after._replace(declared=engine.loaded.declared)
         pending = tuple(action for action in result.pending if self._may_land(action, fresh))
@@ -277,7 +281,8 @@ class EngineTransitions:
 
         In the new state, the record's timestamps are that much older, and the engine's uptime is that much longer.
         """
-        after = world._replace(record_id=self._space.records.older(world.record_id, seconds))
+        record_id = self._space.records.older(world.record_id, seconds)
+        after = world._replace(record_id=record_id, held_s=max(world.held_s - seconds, 0.0))
         change = self._space.changes.intern(Change(TIME, seconds=seconds))
         older = -1
         if engine is not None:

@@ -7,8 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 
+from attrs import evolve
+
 from bluegreen.core import commands
 from bluegreen.core.record import Record
+from bluegreen.core.snapshot import Observed
 from bluegreen.errors import IllegalCommand, StaleCommand
 from bluegreen.testing.explorer.canonical_records import NOW
 from bluegreen.testing.explorer.coverage import add_phase_change
@@ -138,6 +141,30 @@ class EnvironmentTransitions:
         if "undo" in allowed and world.declared:
             label = f"apply {self._names[world.declared - 1]}"
             yield self._saved(label, world, world._replace(declared=world.declared - 1), "undo")
+        if "undo" in allowed:
+            yield from self._plain_undo(world, record)
+
+    def _plain_undo(self, world: WorldState, record: Record) -> Iterator[WorldTransition]:
+        """Run the real `undo` without a revision. Yield nothing if it refuses, or leaves the declaration as it is."""
+        inputs, _ = self._space.decision_input(world, self._space.idle)
+        _, snapshot = self._space.decisions.look(inputs)
+        if not isinstance(snapshot.workloads, Observed):
+            return
+        workloads = snapshot.workloads.value
+        states = tuple(evolve(state, template={"revision": state.id}) for state in workloads.revisions)
+        try:
+            chosen = commands.undo(self._scope.rollout, record, evolve(workloads, revisions=states)).template[
+                "revision"
+            ]
+        except IllegalCommand:
+            return
+        if chosen == workloads.template:
+            return
+        after = world._replace(declared=self._names.index(chosen))
+        if self._scope.commands.count("undo") > 1:  # only a later undo depends on this one
+            after = after._replace(returns=world.returns._replace(undone_to=chosen))
+        problem = world.returns.undo_problem(workloads.template, chosen)
+        yield self._saved("undo", world, after, "undo")._replace(violation=problem and f"invariant 15: {problem}")
 
     def _saved(self, label: str, before: WorldState, after: WorldState, cost: str) -> WorldTransition:
         return WorldTransition(

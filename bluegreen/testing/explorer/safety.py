@@ -13,6 +13,7 @@ from bluegreen.core.retirement import unfit_reason
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.testing.explorer.states import PendingAction, WorldState
 from bluegreen.testing.invariants import INVARIANTS, Broken
+from bluegreen.testing.invariants.hold import held_after, hold_problem
 from bluegreen.testing.invariants.promotion import UNPROVEN_FAST_TRACK, skipped_gates_text
 from bluegreen.testing.invariants.trace_queries import Facts
 from bluegreen.testing.invariants.traffic import BACK_AFTER_S, EARLY_ROLLBACK
@@ -113,6 +114,12 @@ def _is_excused_by_record(broken: Broken, facts: Facts) -> bool:
     return since is not None and (turn.look.at - since).total_seconds() >= BACK_AFTER_S
 
 
+def check_held(world: WorldState, turn: Turn | None) -> str:
+    """Return how the decision of `turn` violates invariant 16, given the hold that `world` has counted, or ""."""
+    problem = hold_problem(held_after(world.held_s, turn), turn) if turn else ""
+    return problem and f"invariant 16: {problem}"
+
+
 def check_landing(
     world: WorldState,
     action: PendingAction,
@@ -132,6 +139,8 @@ def check_landing(
         name = names[action.revision]
         if world.emptied >> action.revision & 1 and not (counts and counts[0]):
             return f"invariant 3: an engine pointed router {layers[action.on]} at {name}, which was scaled down"
+        if problem := world.returns.switch_problem(layers[action.on], name):
+            return f"invariant 15: {problem}"
         if world.ungated >> action.revision & 1:
             event = f"an engine pointed router {layers[action.on]} at {name} after the record was lost"
             return f"invariant 4: {event}, although that revision has not passed its gates"

@@ -11,6 +11,7 @@ from __future__ import annotations
 from typing import Generic, NamedTuple, TypeAlias, TypeVar
 
 from bluegreen.core.snapshot import DependencyState
+from bluegreen.testing.invariants.returns import ReturnLog
 
 T = TypeVar("T")
 
@@ -67,6 +68,8 @@ class WorldState(NamedTuple):
     - `restricted`: whether the release window is closed, or the approvals are missing.
     - `terminating`: a bit mask of the revisions that were scaled to zero, but whose pods have not exited yet.
     - `dependencies`: the observed states of the rollouts in `after`. None means that they are ready.
+    - `returns`: the history that invariant 15 needs. It stays empty unless the search has the command `undo`.
+    - `held_s`: the seconds of hold that are left, as invariant 16 counts them.
     """
 
     workloads: Workloads
@@ -84,6 +87,8 @@ class WorldState(NamedTuple):
     restricted: bool = False
     terminating: int = 0
     dependencies: tuple[DependencyState, ...] | None = None
+    returns: ReturnLog = ReturnLog()
+    held_s: float = 0.0
 
 
 class PendingAction(NamedTuple):

@@ -110,9 +110,10 @@ class StateGraph:
         group = state >> GROUP_SHIFT & GROUP_MASK
         budget = state & BUDGET_MASK
         successors: list[int] = []
-        for _, after, _, change, cost, _ in self._by_world.get(world) or self._expand_world(world):
+        for _, after, _, change, cost, violation in self._by_world.get(world) or self._expand_world(world):
             remaining = self._pay(budget, cost) if cost else budget
             if remaining >= 0:
+                self.violation = self.violation or violation
                 base = after << WORLD_SHIFT | remaining
                 for group_after in self._affected.get((group, change)) or self._affected_group(group, change):
                     successors.append(base | group_after << GROUP_SHIFT)

@@ -3,8 +3,8 @@
     invariants.check(trace)
 
 Invariants 1 to 8 are the safety rules in `bluegreen.core.decide`. One example is that live traffic is routed only to an
-available revision. Invariants 9 to 14 cover a lost record, limited capacity, the status, `afterRetirement` hooks and
-`closePreview`.
+available revision. Invariants 9 to 16 cover a lost record, limited capacity, the status, `afterRetirement` hooks,
+`closePreview` and rollbacks.
 
 An engine's action is checked against the snapshot that the engine saw, not against the actual state. This is because
 the engine cannot prevent pod failures or outside changes between its read and its write. The checks for races between
@@ -22,11 +22,13 @@ from typing import Final
 from bluegreen.testing.invariants.capacity import check_capacity_is_freed
 from bluegreen.testing.invariants.convergence import check_abort_rolls_back, check_rollout_finishes, check_routers_agree
 from bluegreen.testing.invariants.determinism import check_decisions_deterministic
+from bluegreen.testing.invariants.hold import check_hold
 from bluegreen.testing.invariants.lost_record import check_lost_record_skips_no_gate
 from bluegreen.testing.invariants.preview import check_preview_is_closed
 from bluegreen.testing.invariants.promotion import check_all_gates_passed
 from bluegreen.testing.invariants.replicas import check_needed_replicas_kept
 from bluegreen.testing.invariants.retirement import check_retirement_hooks
+from bluegreen.testing.invariants.returns import check_returns_are_final
 from bluegreen.testing.invariants.status import check_cause_is_named, check_status_needs_ready_replica
 from bluegreen.testing.invariants.trace_queries import Broken, Facts
 from bluegreen.testing.invariants.traffic import check_no_router_left_empty, check_traffic_needs_availability
@@ -51,6 +53,8 @@ INVARIANTS: Final[dict[int, tuple[str, Invariant]]] = {
     12: ("a rollout that waits or fails names the cause", check_cause_is_named),
     13: ("an afterRetirement hook starts only when no other revision can get traffic", check_retirement_hooks),
     14: ("with closePreview, the preview reaches nothing between releases", check_preview_is_closed),
+    15: ("only a declaration or an outage reverses a completed return", check_returns_are_final),
+    16: ("the previous revision is kept during a hold, and takes over only from a dead one", check_hold),
 }
 """The description and the check function of each invariant, by number."""
 
@@ -82,7 +86,7 @@ def check(trace: Trace) -> None:
 def _violations_with_moments(trace: Trace, *numbers: int) -> Iterator[tuple[int, str]]:
     """Yield (index of the trace entry, message) for each invariant violation in the trace.
 
-    `numbers` selects the invariants to check, from 1 to 14. By default, all are checked.
+    `numbers` selects the invariants to check, from 1 to 16. By default, all are checked.
     """
     facts = Facts.of(trace)
     for number in numbers or INVARIANTS:

@@ -67,7 +67,7 @@ def _check_scale_down(facts: Facts, landed: Landed) -> Iterator[Broken]:
         yield Broken(landed.number, f"{event} {reason}")
     if isinstance(landed.action, Forget):
         return
-    if not (stable_has_enough(turn) or _never_served(facts, landed, revision) or _makes_room(turn, landed.action)):
+    if not (stable_has_enough(turn) or _never_served(facts, landed, revision) or makes_room(turn, landed.action)):
         count = available(turn, stable)
         yield Broken(
             landed.number, f"{event} while stable revision {stable} had only {count} of {desired} replicas available"
@@ -105,7 +105,7 @@ def _never_served(facts: Facts, landed: Landed, revision: RevisionId) -> bool:
     return True
 
 
-def _makes_room(turn: Turn, action: Retire) -> bool:
+def makes_room(turn: Turn, action: Retire) -> bool:
     """Return True if the scale-down frees no more than the capacity for which the stable revision's replicas wait.
 
     The previous revision may shrink only while the stable one has at least as many available replicas.

@@ -13,10 +13,8 @@ from typing import Any, Final
 from attrs import evolve
 
 from bluegreen.backends.memory import NEVER
-from bluegreen.core import commands
 from bluegreen.core.snapshot import EVERYTHING, NOTHING, Foreign, Shown, Slot
 from bluegreen.core.spec import RevisionId
-from bluegreen.errors import IllegalCommand
 from bluegreen.testing.scripts import engine_control
 from bluegreen.testing.scripts.call_scheduler import call_named
 from bluegreen.testing.scripts.initial_scene import with_fields
@@ -42,21 +40,6 @@ def _command(name: str) -> Callable[..., Awaitable[None]]:
 async def _apply(run: ScriptRuntime, build: str) -> None:
     run.revision(build)  # registers the build's name with the transcript
     await run.declare(f"applies {build}", lambda rollout: rollout.with_template(run.template(build)))
-
-
-async def _undo(run: ScriptRuntime, build: str = "") -> None:
-    """Roll back to the previous pod template, or to the application version `build` if its revision still exists."""
-
-    async def apply_undo() -> None:
-        record = run.world.record
-        rollout = run.world.stored.rollout or run.rollout
-        if record is None:
-            raise IllegalCommand("nothing is recorded yet")
-        workloads = await run.backend().workloads.observe(rollout)
-        target = run.revision(build) if build else None
-        await run.person.apply(commands.undo(rollout, record, workloads, to_revision=target))
-
-    await run.ask("undoes it", apply_undo)
 
 
 # Metrics, hooks and pods.
@@ -208,8 +191,8 @@ COMMANDS: Final[Mapping[str, Callable[..., Awaitable[object] | None]]] = {
     "promote {build}": _command("promote"),
     "abort": _command("abort"),
     "retry": _command("retry"),
-    "undo": _undo,
-    "undo to {build}": _undo,
+    "undo": ScriptRuntime.undo,
+    "undo to {build}": lambda run, build: run.undo(run.revision(build)),
     "pause": _command("pause"),
     "resume": _command("resume"),
     "approve {gate}": _command("approve"),

@@ -226,6 +226,8 @@ class FaultInjector:
                     f"scales the rollout to {argument} replicas",
                     lambda rollout: evolve(rollout, replicas=int(argument)),
                 )
+            case "undo":
+                await self._harness.undo()
             case "approve":
                 await self._harness.command("approve", gate=argument)
             case _:

@@ -26,7 +26,7 @@ EVENTS: Final = (
     "Transition",
     "Resting",
 )
-VERBS: Final = ("promote", "promote-full", "abort", "retry", "pause", "resume", "approve", "scale", "apply")
+VERBS: Final = ("promote", "promote-full", "abort", "undo", "retry", "pause", "resume", "approve", "scale", "apply")
 _TARGETS: Final = ("nothing", "everything", "foreign")
 _LOST_ROUTES: Final = ("nothing", "everything")
 

@@ -237,8 +237,9 @@ class LoseRecord:
 class Ask:
     """A command that a human operator runs `at_s` seconds into the simulated release.
 
-    `what` is `promote`, `promote-full`, `abort`, `retry`, `approve GATE`, `pause`, `resume`, `scale N` or `apply
-    BUILD`. BUILD is the name of any application version in the simulation, including `stable`.
+    `what` is `promote`, `promote-full`, `abort`, `undo`, `retry`, `approve GATE`, `pause`, `resume`, `scale N` or
+    `apply BUILD`. BUILD is the name of any application version in the simulation, including `stable`. A command that
+    is refused is noted in the trace, and changes nothing.
     """
 
     at_s: float

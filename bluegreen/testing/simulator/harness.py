@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from attrs import evolve
 
-from bluegreen.backends.memory import World, backend_for
+from bluegreen.backends.memory import World, backend_for, revision_of
 from bluegreen.backends.memory.objects import MemoryRevision
 from bluegreen.core import commands
 from bluegreen.core.gate_names import APPROVAL_GATE_PREFIX
@@ -17,7 +17,7 @@ from bluegreen.core.record import Healthy
 from bluegreen.core.snapshot import ApprovalDecision, DependencyState
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.engine import Engine
-from bluegreen.errors import BluegreenError, RolloutDegraded, WaitTimedOut
+from bluegreen.errors import BluegreenError, IllegalCommand, RolloutDegraded, WaitTimedOut
 from bluegreen.ports import Backend, Hooks, MetricProvider
 from bluegreen.testing.assumed_dependencies import ready_dependencies
 from bluegreen.testing.simulator.engine_process import START, EngineProcess, simulated_clock
@@ -161,6 +161,22 @@ class Harness:
         method: Callable[..., Awaitable[object]] = getattr(self.person, name)
         gate = f" for gate {options['gate']}" if "gate" in options else ""
         await self.ask(f"requests {name}{gate}", lambda: method(target, by="ann", **options))
+
+    async def undo(self, to_revision: RevisionId | None = None) -> None:
+        """Run `undo` as a user would. Without `to_revision`, the command chooses the revision, or refuses."""
+
+        async def apply() -> None:
+            rollout = self.world.stored.rollout or self.rollout
+            workloads = await self.backend().workloads.observe(rollout)
+            if self.world.record is None:
+                raise IllegalCommand("nothing is recorded yet")
+            undone = commands.undo(rollout, self.world.record, workloads, to_revision=to_revision)
+            chosen = revision_of(undone.template)
+            if to_revision is None and chosen != workloads.template:
+                self.trace.undos[len(self.trace.moments)] = workloads.template, chosen
+            await self.person.apply(undone)
+
+        await self.ask("undoes it", apply)
 
     def _add_approvals(self, gate: str, revision: RevisionId) -> bool:
         """Let enough users approve a gate of the policy's `approvals`. Return False if `gate` is another gate."""

@@ -125,6 +125,8 @@ class _Simulation:
             world.set_gives_up_after(revision, build.gives_up_after_s)
             if build.needs_traffic:
                 world.set_needs_traffic(revision)
+            if build.restarts:
+                world.restarting.add(revision)
         for name, behaviour in spec.layers.items():
             layer = world.layers[name]
             layer.converge_after_s = behaviour.converge_after_s

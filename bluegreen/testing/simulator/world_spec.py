@@ -26,7 +26,9 @@ class Build:
     """A simulated application version, and how its replicas, metrics and hooks behave.
 
     - `ready_after_s`: seconds until a replica is ready. With `NEVER`, it never becomes ready.
-    - `dies_after_s`: seconds for which a replica stays ready before it fails permanently.
+    - `dies_after_s`: seconds for which a replica stays ready before it fails, permanently unless it `restarts`.
+    - `restarts`: True if a replica that died is started again, and then dies again. As with the kubelet, the first
+      restart is immediate. The second waits 10 seconds, and the wait doubles up to 5 minutes.
     - `gives_up_after_s`: seconds without a ready replica until the revision reports that it cannot start.
     - `values`: a map from metric name to simulated result, in the metric's own units, such as `{"errors": 0.05}`. A
       value is a constant, `Noise`, `Errors`, `StepChange` or `Recorded`, or a map of those for a result with several
@@ -57,6 +59,7 @@ class Build:
     values: Mapping[str, Value] = field(factory=dict[str, Value], hash=False)
     live_values: Mapping[str, Value] = field(factory=dict[str, Value], hash=False)
     bad_after_s: float | None = None
+    restarts: bool = False
 
     def __attrs_post_init__(self) -> None:
         """Raise an error if levels and real values are mixed up, or if `bad_after_s` is not a duration."""

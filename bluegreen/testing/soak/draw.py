@@ -51,10 +51,11 @@ _WORLD_FAULTS: Final = (
 )
 _CLUSTER_FAULTS: Final = ("quotas", "record_losses", "record_losses", "deletions", "slow_writes", "commands")
 _CAPACITY_FAULTS: Final = ("quotas", "quotas", "scale_ups", "scale_ups", "pod_failures", "commands")
+_INCIDENT_FAULTS: Final = ("rollbacks", "rollbacks", "rollbacks", "rollbacks", "pod_failures", "crashes", "commands")
 _ALL_FAULTS: Final = (*_ENGINE_FAULTS, *_WORLD_FAULTS, *_CLUSTER_FAULTS, "partitions", "pod_failures", "commands")
 _FAULT_MIXES: Final = (
     *(_ALL_FAULTS, _ALL_FAULTS, _ALL_FAULTS, _ENGINE_FAULTS, _WORLD_FAULTS),
-    *(_CLUSTER_FAULTS, _CAPACITY_FAULTS, ("commands",)),
+    *(_CLUSTER_FAULTS, _CAPACITY_FAULTS, _INCIDENT_FAULTS, ("commands",)),
 )
 _FAULT_GAPS_S: Final = (0.0, 0.0, 0.1, 0.5, 1.0, 2.0, 6.0, 15.0, 35.0, 70.0, 300.0)
 """The possible gaps between consecutive faults, in seconds. Many are tiny, so that faults come in bursts."""
@@ -173,6 +174,7 @@ def _build(rng: Random, name: str) -> Build:
         {"ready_after_s": NEVER},
         {"ready_after_s": NEVER, "gives_up_after_s": 1 + at_s},
         {"dies_after_s": 1 + at_s},
+        {"dies_after_s": 1 + at_s, "restarts": True},
         {"metrics": _series(rng)},
         {"live_metrics": _series(rng)},
         {"metrics": Series((Piece(0.0, rng.choice(tuple(Silence))), Piece(1 + at_s, BAD)))},

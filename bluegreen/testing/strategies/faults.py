@@ -79,7 +79,7 @@ def fault_plans(
 
 
 def commands(rollout: Rollout | None = None, *, most: int = 5, within_s: float = 600.0) -> st.SearchStrategy[Faults]:
-    """Return a Hypothesis strategy for a schedule of up to `most` user commands, such as promote, abort or retry.
+    """Return a Hypothesis strategy for a schedule of up to `most` user commands, such as promote, abort or undo.
 
     The commands come at random times within `within_s` seconds, whether or not they make sense then. The result is a
     `Faults` object that contains no other faults.

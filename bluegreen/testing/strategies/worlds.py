@@ -28,13 +28,15 @@ BADNESS: Final = (
     "crash loop",
     "hooks fail",
     "passing",
+    "restarting",
 )
 """The ways in which a simulated application version can be faulty.
 
 `passing` means a transient problem: the metrics are bad for only some seconds, so a later measurement misses it.
+`restarting` means that the replicas crash, come back and crash again. With `crash loop`, they stay down.
 """
-LASTING: Final = tuple(kind for kind in BADNESS if kind != "passing")
-"""The ways in which a simulated application version can be permanently faulty: all of `BADNESS` except `passing`."""
+LASTING: Final = tuple(kind for kind in BADNESS if kind not in ("passing", "restarting"))
+"""The ways in which a simulated version can be faulty without a break: all but `passing` and `restarting`."""
 
 
 def series(within_s: float = 60.0) -> st.SearchStrategy[Series]:
@@ -104,6 +106,7 @@ def _fields_by_kind(within_s: float) -> Mapping[str, Mapping[str, st.SearchStrat
         "crash loop": {"dies_after_s": seconds(within_s, 1.0)},
         "hooks fail": {"hooks_fail": st.just(True)},
         "passing": {"live_metrics": st.builds(spike, at_s, seconds(max(within_s, 10.0), 10.0))},
+        "restarting": {"dies_after_s": seconds(within_s, 1.0), "restarts": st.just(True)},
     }
 
 

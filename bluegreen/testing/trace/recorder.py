@@ -52,6 +52,8 @@ class Trace:
         """A note that a build's level may have been meant as a real value, or an empty string."""
         self.unknown_fault = ""
         """The reason why `turned_bad` may be incomplete, or an empty string."""
+        self.undos: dict[int, tuple[RevisionId, RevisionId]] = {}
+        """The declared revision before and after each plain `undo` that changed it, by the index of the next moment."""
         self.listeners: list[Callable[[Moment], None]] = []
         """Callbacks that receive each new trace entry. They must be fast and must not change the simulated state."""
         self._world = world

@@ -47,6 +47,10 @@ The time given by the `detect` assumption is simulated as well.
 """
 DEAD_S = 600.0
 """How long the new revision's replicas stay down in the scenarios where they all crash, in seconds."""
+CRASH_LOOP = "restarts-in-a-loop"
+"""The name of the scenario in which the new revision's replicas crash, and are restarted, over and over."""
+CRASHES_AFTER_S = 12.0
+"""How long each replica is available between two crashes in that scenario, in seconds."""
 SILENCES = (
     ("no-data", "has no data in any metric", Silence.NO_DATA),
     ("nan", "reports NaN for every metric", Silence.NAN),
@@ -330,7 +334,12 @@ class SecondFamily(_Family):
         """Yield scenarios in which all replicas of the new revision crash.
 
         They crash just after the traffic switch, during the previous revision's scale-down delay, or after that delay.
+        In one more scenario, they crash soon after each start.
         """
+        looping = self.build(dies_after_s=self.rollout.min_ready_seconds + CRASHES_AFTER_S, restarts=True)
+        yield Scenario(
+            CRASH_LOOP, f"crashes {span(CRASHES_AFTER_S)} after each time that it becomes available", looping
+        )
         healthy_s = self.good.healthy_at_s
         retired_s = self.good.retired_at_s
         moments = [("when-live", self.live_s + 5)]

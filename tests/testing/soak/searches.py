@@ -12,24 +12,31 @@ from collections.abc import Iterator
 from attrs import evolve
 
 from bluegreen.testing import invariants
-from bluegreen.testing.simulator import Ask, DeleteElsewhere, Happening, LoseRecord, Quota
-from bluegreen.testing.soak import draw_scenario
+from bluegreen.testing.simulator import Ask, DeleteElsewhere, LoseRecord, Quota
+from bluegreen.testing.soak import SoakScenario, draw_scenario
 from bluegreen.testing.trace import Trace
 
 RUNS = 30
 """The number of scenarios in a search. About one in ten shows the planted bug that the search has to find."""
 
 
-def _is_relevant(invariant: int, faults: tuple[Happening, ...]) -> bool:
+def _is_relevant(invariant: int, scenario: SoakScenario) -> bool:
+    faults = scenario.faults.happenings
     kinds = {type(fault) for fault in faults}
-    scales = any(isinstance(fault, Ask) and fault.what.startswith("scale") for fault in faults)
-    return {9: LoseRecord in kinds, 10: Quota in kinds and scales, 11: DeleteElsewhere in kinds}[invariant]
+    commands = [fault.what.partition(" ")[0] for fault in faults if isinstance(fault, Ask)]
+    return {
+        9: LoseRecord in kinds,
+        10: Quota in kinds and "scale" in commands,
+        11: DeleteElsewhere in kinds,
+        15: commands.count("undo") >= 2 and "abort" in commands,
+        16: any(release.build.restarts for release in scenario.world.releases),
+    }[invariant]
 
 
 def traces(invariant: int) -> Iterator[tuple[int, Trace]]:
     """Yield the seed and the trace of each scenario in the search for `invariant`."""
     drawn = ((seed, draw_scenario(seed)) for seed in itertools.count())
-    relevant = ((seed, scenario) for seed, scenario in drawn if _is_relevant(invariant, scenario.faults.happenings))
+    relevant = ((seed, scenario) for seed, scenario in drawn if _is_relevant(invariant, scenario))
     for seed, scenario in itertools.islice(relevant, RUNS):
         yield seed, evolve(scenario, polls_s=300.0).play()
 

@@ -11,6 +11,7 @@ from collections.abc import Iterator
 from bluegreen.core.retirement import declared_hooks
 from bluegreen.core.spec.check import POST_ANALYSIS
 from bluegreen.testing.simulator import Ask
+from bluegreen.testing.verification.families import CRASH_LOOP
 from bluegreen.testing.verification.phrases import FOREVER, listed, span, with_verb
 from bluegreen.testing.verification.report import (
     FROM_MANIFEST,
@@ -28,6 +29,7 @@ RETAINED = AnswerBuilder("Is what the way back needs retained?")
 ROUTERS = AnswerBuilder("How long can layers differ?")
 
 _REPLAY = "run the replay command below to see the cause"
+_KEEP_LONGER = "raise scaleDownDelaySeconds, for example to 600, and do not set scaleDownDelayRevisionLimit to 0"
 
 
 def check_bad_build_duration(evidence: Evidence) -> Iterator[Answer]:
@@ -62,6 +64,7 @@ def check_bad_build_duration(evidence: Evidence) -> Iterator[Answer]:
         yield from _late_failures(evidence)
     yield from _longer_than_tolerated(evidence, worst, family)
     yield from _dying_builds(evidence)
+    yield from _crash_loop(evidence)
 
 
 def _longer_than_tolerated(evidence: Evidence, worst: ScenarioResult, family: list[ScenarioResult]) -> Iterator[Answer]:
@@ -175,6 +178,18 @@ def _dying_builds(evidence: Evidence) -> Iterator[Answer]:
     yield BAD_BUILD.fine(f"{message}.", worst, describe_evidence(deaths))
 
 
+def _crash_loop(evidence: Evidence) -> Iterator[Answer]:
+    """Yield a warning if a revision in a crash loop keeps the traffic, because the previous one is scaled down."""
+    result = evidence.get(CRASH_LOOP)
+    if result is None or not result.outcome.keeps_traffic or result.outcome.retired_at_s is None:
+        return
+    message = (
+        f"A revision that {result.scenario.story} is never rolled back, because the previous revision is scaled down "
+        f"before the crashes are noticed."
+    )
+    yield BAD_BUILD.warning("crash-loop-stays-live", message, _KEEP_LONGER, result)
+
+
 def check_rollback_time(evidence: Evidence) -> Iterator[Answer]:
     """Yield findings on how long a manual rollback takes, from the command until the new revision has no traffic.
 
@@ -277,7 +292,7 @@ def _previous_build(evidence: Evidence, retained_s: float) -> Answer:
     delay = f"scaleDownDelaySeconds is {strategy.scale_down_delay_seconds}"
     if strategy.scale_down_delay_revision_limit == 0:
         delay = "scaleDownDelayRevisionLimit is 0"
-    remedy = "raise scaleDownDelaySeconds, for example to 600, and do not set scaleDownDelayRevisionLimit to 0"
+    remedy = _KEEP_LONGER
     kept = f"The previous revision is scaled down {span(retained_s)} after losing live traffic ({delay})."
     at_once = strategy.scale_down_delay_seconds == 0 or strategy.scale_down_delay_revision_limit == 0
     if undetected and retained_s <= detect_s and assumptions.guessed("detect") and not at_once:
