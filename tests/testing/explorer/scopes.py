@@ -67,6 +67,8 @@ def bad_days(engines: int = 2) -> dict[str, Scope]:
         "a freeze": scope(quick(), commands=("freeze", "promote-full"), crashes=1),
         "a freeze in an outage": scope(one_router(), commands=("freeze", "promote-full", "undo"), pod_failures=1),
         "withdrawn approvals": scope(approved, commands=("freeze", "promote-full", "abort"), given_up=1),
+        "two operators": scope(one_router(), commands=("undo", "undo", "abort"), begins="promoted"),
+        "a crash loop": scope(one_router(), commands=(), begins="promoted", pod_failures=2),
         "a first deployment in a freeze": scope(one_router(), commands=("freeze", "abort"), templates=()),
     }
 

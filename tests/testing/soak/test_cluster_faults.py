@@ -1,4 +1,4 @@
-"""Seeded searches find no violation of invariants 9 to 11, but do when the rule behind an invariant is removed."""
+"""Seeded searches find no violation of invariants 9 to 11, 15 and 16, but do when the rule behind one is removed."""
 
 from __future__ import annotations
 
@@ -25,6 +25,14 @@ def test_no_lost_record_skips_a_gate() -> None:
 
 def test_no_old_revision_starves_the_live_one() -> None:
     assert first_violation(10) == ""
+
+
+def test_no_undo_or_abort_reverses_a_completed_return() -> None:
+    assert first_violation(15) == ""
+
+
+def test_no_crash_loop_loses_the_previous_revision() -> None:
+    assert first_violation(16) == ""
 
 
 def test_no_deleted_revision_goes_unreported() -> None:

@@ -1,4 +1,4 @@
-"""The invariants hold under quotas, deletions, restores, slow writes and readiness gates."""
+"""The invariants hold under quotas, deletions, restores, slow writes, readiness gates and crash loops."""
 
 from __future__ import annotations
 
@@ -13,6 +13,7 @@ from tests.support.worlds import rollout
 pytestmark = [pytest.mark.property, pytest.mark.search, pytest.mark.timeout(600)]
 
 SHOP = rollout(preview_service="preview", auto_promotion_enabled=False, progress_deadline_seconds=60)
+AUTOMATIC = rollout(auto_promotion_enabled=True, progress_deadline_seconds=60)
 
 
 @given(
@@ -21,6 +22,14 @@ SHOP = rollout(preview_service="preview", auto_promotion_enabled=False, progress
 )
 def test_the_invariants_hold_on_a_failing_cluster(world: SimulatedWorld, faults: Faults) -> None:
     invariants.check(simulate(SHOP, world, faults))
+
+
+@given(
+    worlds(AUTOMATIC, bad=None, releases=2, kinds=["restarting"], within_s=30),
+    fault_plans(AUTOMATIC, commands=6, pod_failures=1, crashes=1, within_s=120),
+)
+def test_the_invariants_hold_in_a_crash_loop_whatever_operators_do(world: SimulatedWorld, faults: Faults) -> None:
+    invariants.check(simulate(AUTOMATIC, world, faults))
 
 
 @given(worlds(SHOP, bad=None, releases=3))

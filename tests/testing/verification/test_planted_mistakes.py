@@ -75,6 +75,7 @@ WARNINGS = {
     "cannot-pass": case(rollout_with([metric("web", "abs(result) < 0")])),
     "nothing-would-notice": case(GATED, "bad-after-30s"),
     "later-is-not-noticed": case(rollout_with([], [LONG]), "bad-after-30s", "bad-after-2m"),
+    "crash-loop-stays-live": case(rollout_with(scale_down_delay_seconds=5), "bad-after-30s", "restarts-in-a-loop"),
     "retained-too-briefly": case(GATED),
     "kept-for-good": case(rollout_with(abort_scale_down_delay_seconds=0)),
     "no-history": case(evolve(rollout_with(), revision_history_limit=0)),
@@ -113,6 +114,12 @@ def test_a_planted_risk_is_a_warning(finding):
     answers = findings(rollout, *scenarios, assumptions=assumptions)
     assert only(answers, finding).verdict is Verdict.WARNING
     assert faults(answers) == []
+
+
+@pytest.mark.search
+def test_a_crash_loop_is_rolled_back_with_the_default_delay():
+    answers = findings(rollout_with(scale_down_delay_seconds=30), "bad-after-30s", "restarts-in-a-loop")
+    assert not {"crash-loop-stays-live", "invariant-broken"} & {answer.fault for answer in answers}
 
 
 @pytest.mark.search
