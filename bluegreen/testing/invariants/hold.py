@@ -27,9 +27,12 @@ def held_after(held_s: float, turn: Turn) -> float:
 
     The result is 0 without a hold, and infinite while the stable revision lacks replicas.
     """
+    before = turn.look.record
     record = turn.decision.record
-    if not isinstance(record.phase, Healthy) or record.previous is None:
+    if record.previous is None:
         return 0.0
+    if before is None or before.stable != record.stable:  # the hold was about another revision
+        held_s = 0.0
     if turn.revisions is None or not none_cached(turn):
         return held_s
     return min(held_s, RECOVERY_S) if stable_has_enough(turn) else math.inf

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from bluegreen.core.actions import Point
 from bluegreen.core.gate_order import declared_restrictions, gates_of
 from bluegreen.core.gates import OnDeadline, Release, Stage, Yes
-from bluegreen.core.record import Healthy, Record, WaiverKind
+from bluegreen.core.record import Degraded, Healthy, Reason, Record, WaiverKind
 from bluegreen.core.snapshot import Nothing
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.testing.invariants.restrictions import broken_restrictions
@@ -148,21 +148,31 @@ def skipped_gates_text(revision: RevisionId) -> str:
     return f"skips the gates for {revision} in attempt"
 
 
+def _is_aborted_return(record: Record, order: list[RevisionId]) -> bool:
+    """Return True if an operator aborted a return. `order` has the revisions in the order of first becoming stable."""
+    is_aborted = isinstance(record.phase, Degraded) and record.phase.reason is Reason.ABORTED
+    return is_aborted and record.current in order and record.stable in order[order.index(record.current) :]
+
+
 def _check_waivers(facts: Facts) -> Iterator[Broken]:
     """Check that an attempt skips its gates only for one of three valid reasons.
 
     - It is the first deployment, so there is no stable revision yet.
-    - It returns to a revision that was stable before and has not been rolled back since (the "fast track").
+    - It returns to a revision that was promoted or adopted before, and has not failed since (the "fast track"). The
+      abort of a return is no failure of its revision.
     - A user requested `promote --full`.
     """
     proven: set[RevisionId] = set()
+    order: list[RevisionId] = []
     for turn in facts.turns:
         before = turn.look.record
         record = turn.decision.record
-        if has_failed(record) and record.phase.revision is not None:
+        if record.stable and record.stable not in order:
+            order.append(record.stable)
+        if has_failed(record) and record.phase.revision is not None and not _is_aborted_return(record, order):
             proven.discard(record.phase.revision)
-        if isinstance(record.phase, Healthy):
-            proven.add(record.phase.revision)
+        if record.stable and (isinstance(record.phase, Healthy) or before is None or before.stable is None):
+            proven.add(record.stable)
         waiver = record.waived()
         previous = before.waived() if before else None
         if waiver is None or (previous and (previous.attempt, previous.kind) == (waiver.attempt, waiver.kind)):

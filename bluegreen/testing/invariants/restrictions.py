@@ -6,8 +6,7 @@ from collections.abc import Iterator
 
 from bluegreen.core.gate_names import WINDOW_GATE
 from bluegreen.core.gate_order import window_name
-from bluegreen.core.history import last_result
-from bluegreen.core.record import EntryKind, Record, WaiverKind, waiver_kind
+from bluegreen.core.record import Record, WaiverKind, waiver_kind
 from bluegreen.core.restrictions.dependencies import dependency_gates
 from bluegreen.core.restrictions.windows import closure
 from bluegreen.core.snapshot import DependencyState, Observed, Unobserved
@@ -48,8 +47,8 @@ def _unready_dependencies(turn: Turn) -> Iterator[str]:
 
 def _is_exempt(record: Record) -> bool:
     """Return True for a rollback, and for a promotion that is repeating a switch after an outside edit."""
-    was_stable = last_result(record, record.current) in (EntryKind.ADOPTED, EntryKind.COMPLETED)
-    return record.current in record.proven or was_stable or any(layer.heals for layer in record.layers)
+    goes_back = record.is_return and record.current in set(record.stable_order) - set(record.failed)
+    return record.current in record.proven or goes_back or any(layer.heals for layer in record.layers)
 
 
 def _is_approved(turn: Turn, rule: ApprovalRule) -> bool:
