@@ -20,7 +20,7 @@ AREAS = {
     "decide": ("bluegreen/core/decide/", "bluegreen/core/gate_order.py", "bluegreen/core/preview.py"),
     "analysis": ("bluegreen/core/analysis/", "bluegreen/core/runs.py"),
     "engine": ("bluegreen/engine/",),
-    "commands": ("bluegreen/core/commands.py", "bluegreen/core/history.py"),
+    "commands": ("bluegreen/core/commands.py", "bluegreen/core/history.py", "bluegreen/core/undo.py"),
     "gates": ("bluegreen/core/gates.py", "bluegreen/core/restrictions/"),
     "record": ("bluegreen/core/record/", "bluegreen/codec.py"),
     "memory": ("bluegreen/backends/memory/",),

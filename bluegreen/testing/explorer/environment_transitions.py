@@ -161,6 +161,8 @@ class EnvironmentTransitions:
         if chosen == workloads.template:
             return
         after = world._replace(declared=self._names.index(chosen))
+        if chosen == record.current == record.stable:  # as in `engine.declaration`, because no attempt will start
+            after = after._replace(record_id=self._space.records.intern(evolve(record, is_return=True)))
         if self._scope.commands.count("undo") > 1:  # only a later undo depends on this one
             after = after._replace(returns=world.returns._replace(undone_to=chosen))
         problem = world.returns.undo_problem(workloads.template, chosen)

@@ -29,7 +29,7 @@ def held_after(held_s: float, turn: Turn) -> float:
     """
     before = turn.look.record
     record = turn.decision.record
-    if record.previous is None:
+    if record.previous is None or not turn.look.rollout.replicas:
         return 0.0
     if before is None or before.stable != record.stable:  # the hold was about another revision
         held_s = 0.0
@@ -89,8 +89,8 @@ def _dead_for_s(turns: Sequence[Turn]) -> float:
         later = turn
         if turn.revisions is None or not none_cached(turn):
             continue
-        could_take_over = available(turn, record.stable) >= turn.look.rollout.replicas
-        if turn.decision.record.attempt != record.attempt or not could_take_over:
+        was_healthy = turn.look.record is not None and isinstance(turn.look.record.phase, Healthy)
+        if not was_healthy or available(turn, record.stable) < turn.look.rollout.replicas:
             break
         if not available(turn, record.current):
             dead_s = age_s

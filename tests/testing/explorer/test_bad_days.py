@@ -4,17 +4,22 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from contextlib import nullcontext
+from functools import partial
 from typing import Any
+from unittest.mock import patch
 
 import pytest
 from attrs import evolve
 
+from bluegreen.core import commands
 from bluegreen.core.decide.decision import Plan
 from bluegreen.testing.explorer import Scope, Search
+from bluegreen.testing.explorer.environment_transitions import _COMMANDS
 from bluegreen.testing.explorer.successors import GROUP_MASK, GROUP_SHIFT, StateGraph
 from tests.support.plants import plant
 from tests.testing.explorer.__main__ import main
 from tests.testing.explorer.scopes import CALM, bad_days, quick
+from tests.testing.test_rollback_invariants import forgets_returns
 
 pytestmark = [pytest.mark.search, pytest.mark.property]
 
@@ -59,6 +64,13 @@ BUGS: dict[str, tuple[str, str, Callable[..., Any], str]] = {
         lambda original, plan: () if plan.record.waived() else original(plan),
         "lacks approvals",
     ),
+    "a second undo goes back again": (
+        "two operators",
+        "commands.choose_undo",
+        forgets_returns,
+        "a plain undo declared",
+    ),
+    "one good observation ends a hold": ("a crash loop", "rollback_window.is_held", _always(False), "lacked replicas"),
 }
 
 
@@ -77,6 +89,19 @@ def test_a_previous_revision_that_races_for_capacity_starves_the_live_one(races:
     with plant("capacity.standby_size", _always(scope.rollout.replicas)) if races else nullcontext():
         violation = Search(scope).run().violation
     assert ("holds capacity for ever" in (violation.harm if violation else "")) == races
+
+
+def test_an_abort_that_reverses_a_completed_return_is_found() -> None:
+    with patch.dict(_COMMANDS, abort=partial(forgets_returns, commands.abort)):
+        violation = Search(evolve(SCOPES["two operators"], commands=("undo", "abort"))).run(10_000).violation
+    assert violation is not None
+    assert violation.harm.startswith("invariant 15: an engine pointed router edge at v2"), violation.script()
+
+
+def test_two_undos_of_a_release_that_no_engine_has_started_go_back_only_once() -> None:
+    scope = evolve(SCOPES["two operators"], templates=("v2", "v3"), commands=("apply", "undo", "undo"))
+    violation = Search(scope).run(500).violation
+    assert violation is None, violation.script()
 
 
 def test_a_restore_that_counts_as_a_first_deployment_is_found() -> None:

@@ -11,6 +11,7 @@ from collections.abc import Iterator
 
 from attrs import evolve
 
+from bluegreen.core.spec import Rollout
 from bluegreen.testing import invariants
 from bluegreen.testing.simulator import Ask, DeleteElsewhere, LoseRecord, Quota
 from bluegreen.testing.soak import SoakScenario, draw_scenario
@@ -23,14 +24,25 @@ RUNS = 30
 def _is_relevant(invariant: int, scenario: SoakScenario) -> bool:
     faults = scenario.faults.happenings
     kinds = {type(fault) for fault in faults}
-    commands = [fault.what.partition(" ")[0] for fault in faults if isinstance(fault, Ask)]
+    commands = [fault for fault in faults if isinstance(fault, Ask)]
+    last = scenario.world.releases[-1]
+    rollbacks = [ask for ask in commands if ask.what in ("undo", "abort")]
+    available_s = last.at_s + last.build.ready_after_s + scenario.rollout.min_ready_seconds
+    has_two_operators = len(rollbacks) > 2 and rollbacks[0].at_s > available_s
     return {
         9: LoseRecord in kinds,
-        10: Quota in kinds and "scale" in commands,
+        10: Quota in kinds and any(ask.what.startswith("scale") for ask in commands),
         11: DeleteElsewhere in kinds,
-        15: commands.count("undo") >= 2 and "abort" in commands,
-        16: any(release.build.restarts for release in scenario.world.releases),
+        15: has_two_operators and _completes_soon(scenario.rollout) and not last.build.bad,
+        16: last.build.restarts and _completes_soon(scenario.rollout),
     }[invariant]
+
+
+def _completes_soon(rollout: Rollout) -> bool:
+    """Return True if a release has no gates, and the previous revision is kept for a while after it."""
+    strategy = rollout.strategy
+    has_gates = not strategy.auto_promotion_enabled or strategy.analyses or rollout.gates
+    return not has_gates and strategy.scale_down_delay_seconds >= 30
 
 
 def traces(invariant: int) -> Iterator[tuple[int, Trace]]:

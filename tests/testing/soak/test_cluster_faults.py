@@ -64,6 +64,9 @@ def _observes_outage(turn: Turn) -> bool:
         ("a-restore-is-taken-for-a-first-deployment", 9),
         ("old-revisions-wait-for-a-live-one-that-they-starve", 10),
         ("a-deleted-live-revision-goes-unnoticed", 11),
+        ("a-second-undo-releases-the-bad-build-again", 15),
+        ("an-abort-after-an-undo-releases-the-bad-build-again", 15),
+        ("a-crash-loop-is-taken-for-a-recovery", 16),
     ],
 )
 def test_the_search_finds_the_planted_bug(name: str, invariant: int) -> None:

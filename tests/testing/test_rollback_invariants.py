@@ -1,0 +1,125 @@
+"""Invariants 15 and 16 report the bugs that are planted for them, and accept each legitimate way back."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+import pytest
+from attrs import evolve
+
+from bluegreen.core.record import Record
+from bluegreen.testing import invariants
+from bluegreen.testing.simulator import Ask, Build, Crash, Faults, Happening, PodsFail, SimulatedWorld, simulate
+from bluegreen.testing.trace import Trace
+from tests.support.plants import plant
+from tests.support.worlds import rollout
+from tests.testing.test_cluster_invariants import Bug, Scenario, replaced, returns
+
+SHOP = rollout(replicas=2, auto_promotion_enabled=True)
+
+
+def release(*faults: Happening, **build: Any) -> Trace:
+    return simulate(SHOP, SimulatedWorld.of(SHOP, Build("v2", **build)), Faults(faults), for_s=200)
+
+
+def undo_twice() -> Trace:
+    return release(Ask(10, "undo"), Ask(15, "undo"))
+
+
+def undo_twice_without_an_engine() -> Trace:
+    return release(Crash(9, back_after_s=10), Ask(10, "undo"), Ask(15, "undo"))
+
+
+def undo_and_abort() -> Trace:
+    return release(Ask(10, "undo"), Ask(15, "abort"))
+
+
+def abort_and_undo_twice() -> Trace:
+    return release(Ask(10, "abort"), Ask(15, "undo"), Ask(20, "undo"))
+
+
+def undo_and_declare_again() -> Trace:
+    return release(Ask(10, "undo"), Ask(15, "apply v2"))
+
+
+def undo_and_an_outage() -> Trace:
+    return release(Ask(10, "undo"), PodsFail(15, "stable", 2, 100))
+
+
+def crash_loop() -> Trace:
+    return release(dies_after_s=12, restarts=True)
+
+
+def one_restart() -> Trace:
+    return release(PodsFail(10, "v2", 2, 5))
+
+
+def half_of_the_replicas_fail() -> Trace:
+    return release(PodsFail(10, "v2", 1, 100))
+
+
+def old_replicas_recover_first() -> Trace:
+    return release(PodsFail(10, "v2", 2, 60), PodsFail(11, "stable", 2, 40))
+
+
+@pytest.mark.parametrize(
+    ("scenario", "live"),
+    [
+        (undo_twice, "stable"),
+        (undo_twice_without_an_engine, "stable"),
+        (undo_and_abort, "stable"),
+        (abort_and_undo_twice, "stable"),
+        (undo_and_declare_again, "v2"),
+        (undo_and_an_outage, "v2"),
+        (crash_loop, "stable"),
+        (one_restart, "v2"),
+        (half_of_the_replicas_fail, "v2"),
+        (old_replicas_recover_first, "v2"),
+    ],
+)
+def test_the_scenario_ends_on_the_right_revision_and_breaks_no_invariant(scenario: Scenario, live: str) -> None:
+    trace = scenario()
+    invariants.check(trace)
+    assert trace.names[trace.moments[-1].truth.shows("edge")] == live
+
+
+def forgets_returns(original: Callable[..., Any], record: Record, *args: Any, **options: Any) -> Any:
+    return original(evolve(record, is_return=False), *args, **options)
+
+
+def _never_a_return() -> Any:
+    return replaced("bluegreen.core.undo.is_return", lambda *_: False)()
+
+
+def _only_remembers_the_first_outage() -> Any:
+    def watch(_: Any, plan: Any, live: Any, previous: Any) -> bool:
+        is_down = not plan.available(live)
+        plan.remember(dead_since=(plan.record.dead_since or plan.now) if is_down else None)
+        return is_down and plan.passed(plan.record.dead_since, 30) and plan.is_fully_available(previous)
+
+    return plant("rollback_window.watch_for_death", watch)
+
+
+def _any_shortage_is_death() -> Any:
+    return plant("rollback_window.watch_for_death", lambda _, plan, *__: plan.record.hold is not None)
+
+
+ROLLBACK_BUGS: list[tuple[int, Scenario, Bug, str]] = [
+    (15, undo_twice, _never_a_return, "a completed return had left"),
+    (15, undo_twice_without_an_engine, _never_a_return, "the last one had just declared"),
+    (15, undo_and_abort, lambda: plant("commands.abort", forgets_returns), "pointed router edge"),
+    (16, crash_loop, returns("rollback_window.is_held", value=False), "scaled the previous revision"),
+    (16, one_restart, replaced("bluegreen.core.decide.rollback_window.RECOVERY_S", 50), "replicas 50 s before"),
+    (16, one_restart, replaced("bluegreen.core.decide.rollback_window.DEAD_AFTER_S", 3), "only 3 s after"),
+    (16, old_replicas_recover_first, _only_remembers_the_first_outage, "only 0 s after"),
+    (16, half_of_the_replicas_fail, _any_shortage_is_death, "had 1 and 2 replicas available"),
+]
+"""The invariant, a scenario, the bug, and a part of the violation's message."""
+
+
+@pytest.mark.parametrize(("number", "scenario", "bug", "text"), ROLLBACK_BUGS)
+def test_the_invariant_reports_the_planted_bug(number: int, scenario: Scenario, bug: Bug, text: str) -> None:
+    with bug():
+        violations = list(invariants.violations(scenario(), number))
+    assert any(text in violation for violation in violations), violations
