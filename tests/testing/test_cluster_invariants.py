@@ -107,8 +107,10 @@ def shrinks_by_one_too_many() -> AbstractContextManager[Any]:
     return plant("capacity.rejected", lambda original, plan: original(plan) and original(plan) + 1)
 
 
+_any_number_is_enough = returns("rollback_window.has_enough_replicas", value=True)
+
 CLUSTER_BUGS: list[tuple[int, Scenario, Bug, str]] = [
-    (3, half_of_the_live_replicas_fail, returns("capacity.may_go", value=True), "had only 2 of 4"),
+    (3, half_of_the_live_replicas_fail, _any_number_is_enough, "had only 2 of 4"),
     (3, scale_up_under_a_quota, shrinks_by_one_too_many, "had only 4 of 6"),
     (9, restore_during_a_pause, first_deployment_after_a_restore, "as a first deployment"),
     (9, restore_during_a_pause, template_is_adopted, "as stable without its gates"),

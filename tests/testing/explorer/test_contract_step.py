@@ -38,6 +38,7 @@ def test_the_hook_starts_only_when_no_other_revision_can_get_traffic(bounds: dic
 
 def _as_newest(original: Callable[[Plan], None], plan: Plan) -> None:
     revisions = {plan.record.current: plan.revisions[plan.record.current]}
+    plan.remember(is_return=False)
     with patch.object(plan, "revisions", revisions):
         original(plan)
 

@@ -30,12 +30,12 @@ def test_the_verdict_comes_first_then_the_findings_by_severity_and_a_fault_exits
     lines = done.stdout.splitlines()
     assert lines[0].startswith("shop: 1 fault, ")
     headings = [line for line in lines if line.startswith(("FAULT", "WARNING", "ok"))]
-    assert headings == ["FAULT    no-way-back", "WARNING  nothing-would-notice"]
+    assert headings == ["FAULT    no-way-back", "WARNING  nothing-would-notice", "WARNING  crash-loop-stays-live"]
     (replay,) = (line.strip() for line in lines if "replay:" in line)
     options = "--assume ready=20s --bad errors=0.08"
     assert replay == f"replay: bluegreen verify -f {WRONG} {options} --scenario bad-after-30s"
     assert "  errors: good 0.005 (assumed), bad 0.08 (given)" in lines
-    assert len(lines) < 20
+    assert len(lines) < 25
 
 
 @pytest.fixture(scope="module")
