@@ -1,4 +1,4 @@
-"""Seeded searches find no violation of invariants 9 to 11, but do when the rule behind an invariant is removed."""
+"""Seeded searches find no violation of invariants 9 to 11, 15 and 16, but do when the rule behind one is removed."""
 
 from __future__ import annotations
 
@@ -25,6 +25,14 @@ def test_no_lost_record_skips_a_gate() -> None:
 
 def test_no_old_revision_starves_the_live_one() -> None:
     assert first_violation(10) == ""
+
+
+def test_no_undo_or_abort_reverses_a_completed_return() -> None:
+    assert first_violation(15) == ""
+
+
+def test_no_crash_loop_loses_the_previous_revision() -> None:
+    assert first_violation(16) == ""
 
 
 def test_no_deleted_revision_goes_unreported() -> None:
@@ -56,6 +64,9 @@ def _observes_outage(turn: Turn) -> bool:
         ("a-restore-is-taken-for-a-first-deployment", 9),
         ("old-revisions-wait-for-a-live-one-that-they-starve", 10),
         ("a-deleted-live-revision-goes-unnoticed", 11),
+        ("a-second-undo-releases-the-bad-build-again", 15),
+        ("an-abort-after-an-undo-releases-the-bad-build-again", 15),
+        ("a-crash-loop-is-taken-for-a-recovery", 16),
     ],
 )
 def test_the_search_finds_the_planted_bug(name: str, invariant: int) -> None:
