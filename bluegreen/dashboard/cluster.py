@@ -11,6 +11,7 @@ import time
 from collections import defaultdict
 from collections.abc import AsyncGenerator, Mapping
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, Final
 
@@ -38,7 +39,7 @@ from bluegreen.core.gate_names import APPROVAL_GATE_PREFIX, WINDOW_GATE
 from bluegreen.core.record import Promoting, Record, is_frozen
 from bluegreen.core.units import plural
 from bluegreen.dashboard.buttons import Button
-from bluegreen.dashboard.rows import RolloutRow, RowGroup, row_of_record, unreadable_row
+from bluegreen.dashboard.rows import OutageTimes, RolloutRow, RowGroup, outage_saved_at, row_of_record, unreadable_row
 from bluegreen.dashboard.source import READ_TIMEOUT_S, RolloutListing, RolloutSource, hold_lines
 from bluegreen.dashboard.watch import KindWatch
 from bluegreen.deployment.stores.base import RolloutHandle
@@ -61,7 +62,9 @@ class _WatchedRollout:
     """A rollout as its object describes it. The row's `images` are still the IDs of its stable and current revision."""
 
     row: RolloutRow
-    stable: str = ""
+    live: str = ""
+    down_at: datetime | None = None
+    """When the controller reported the current outage, if there is one."""
 
 
 @frozen
@@ -108,6 +111,7 @@ class ClusterSource(RolloutSource):
         self._api = api
         self._cluster = cluster
         self._permissions = Permissions(api)
+        self.outages = OutageTimes()
         scope = {"namespace": namespace or "", "fallback": namespace or api.namespace}
         # If two of these have a rollout with the same name, the first one counts, as in `bluegreen get`.
         self._rollouts = (
@@ -130,7 +134,8 @@ class ClusterSource(RolloutSource):
         return min(watch.namespace for watch in self._rollouts)
 
     async def listing(self) -> RolloutListing:
-        rows = self._latest_rows()
+        now = datetime.now(UTC)
+        rows = tuple(self.outages.dated(row, now) for row in self._latest_rows())
         causes = [watch.problem for watch in self.watches if watch.problem]
         problems = [f"Cannot follow the cluster, so this list may be out of date: {cause}" for cause in causes[:1]]
         notes = list[str]()
@@ -232,15 +237,17 @@ class Permissions:
 
 
 def _with_revisions(item: _WatchedRollout, revisions: Mapping[str, _WatchedRevision]) -> RolloutRow:
-    """Return the row with images in place of revision IDs, and with any shortage of the stable revision's replicas."""
+    """Return the row with images in place of revision IDs, and with any shortage of the live revision's replicas."""
     row = evolve(item.row, images=tuple(revisions[id_].images if id_ in revisions else id_ for id_ in item.row.images))
-    stable = revisions.get(item.stable)
-    if stable is None or stable.available >= stable.replicas:
+    live = revisions.get(item.live)
+    if item.live and item.down_at and not (live and live.replicas):  # deleted, or scaled down from outside
+        return row.down("", row.message, item.down_at)
+    if live is None or live.available >= live.replicas:
         return row
-    shortage = f"the stable revision has {stable.available} of {plural(stable.replicas, 'replica')} available"
-    if row.group is RowGroup.HEALTHY and stable.available:
+    shortage = f"the live revision has {live.available} of {plural(live.replicas, 'replica')} available"
+    if row.group is RowGroup.HEALTHY and live.available:
         return row.observed_as("Progressing", shortage)
-    return row if stable.available else row.down(shortage, row.brief or row.message)
+    return row if live.available else row.down(shortage, row.brief or row.message, item.down_at)
 
 
 def _of_rollout_object(body: Object) -> _WatchedRollout:
@@ -262,7 +269,7 @@ def _of_rollout_object(body: Object) -> _WatchedRollout:
             row = row.observed_as(phase, message)
         elif is_healthy and str(status.get("observedGeneration")) != str(body["metadata"]["generation"]):
             row = row.observed_as("Progressing", "the controller has not processed the latest change yet")
-        return _WatchedRollout(row, _serving(record))
+        return _WatchedRollout(row, _serving(record), outage_saved_at(record))
     except Exception as error:  # one rollout must not hide the others
         return _WatchedRollout(unreadable_row(namespace, name, error))
 
@@ -281,9 +288,12 @@ def _of_configmap(body: Object) -> _WatchedRollout:
 
 
 def _serving(record: Record) -> str:
-    """Return the stable revision if it should have all live traffic, or else an empty string."""
-    has_moved = isinstance(record.phase, Promoting) or is_frozen(record)
-    return "" if has_moved else record.stable or ""
+    """Return the revision that should have the live traffic, or an empty string during a switch."""
+    if isinstance(record.phase, Promoting):
+        return (record.current or "") if record.phase.gate else ""
+    if len(record.may_show) == 1:  # a rollback can be blocked, so this is not always the stable revision
+        return record.may_show[0]
+    return (record.current if is_frozen(record) else record.stable) or ""
 
 
 def _of_calendar(body: Object) -> DeclaredCalendar | str:

@@ -110,7 +110,7 @@ function applyFilter() {
     group.hidden = !count;
   }
   byId("no-match").hidden = !filter.value.trim() || all(".group").some((group) => !group.hidden);
-  const waiting = byId("group-action").children.length;
+  const waiting = all("#group-down li, #group-action li").length;
   document.title = waiting ? `(${waiting}) ${title}` : title;
 }
 

@@ -8,7 +8,7 @@ from typing import Final
 
 from bluegreen.backends.local.state.calendars import CalendarFiles
 from bluegreen.backends.local.state.state_dir import place
-from bluegreen.dashboard.rows import RolloutRow, error_message, row_of_view, unreadable_row
+from bluegreen.dashboard.rows import OutageTimes, RolloutRow, error_message, row_of_view, unreadable_row
 from bluegreen.dashboard.source import READ_TIMEOUT_S, RolloutListing, RolloutSource, hold_lines
 from bluegreen.deployment.stores.base import RolloutHandle, RolloutStore
 from bluegreen.deployment.stores.observe import read_state
@@ -23,6 +23,7 @@ class LocalSource(RolloutSource):
         self._store = store
         self._calendars = CalendarFiles(place(state_dir, "any").state_dir)
         self._slots = asyncio.Semaphore(_CONCURRENT_READS)
+        self.outages = OutageTimes()
 
     @property
     def where(self) -> str:
@@ -50,6 +51,6 @@ class LocalSource(RolloutSource):
         try:
             async with self._slots, asyncio.timeout(READ_TIMEOUT_S):
                 state = await read_state(handle)
-            return row_of_view(state.view(), state.observation.stored.record)
+            return self.outages.dated(row_of_view(state.view(), state.observation.stored.record), state.at)
         except Exception as error:  # one rollout must not hide the others
             return unreadable_row(handle.namespace, handle.plain, error)

@@ -1,4 +1,4 @@
-"""The dashboard's first page: all rollouts, with those that need action at the top."""
+"""The dashboard's first page: all rollouts, with those that are down or need action at the top."""
 
 from __future__ import annotations
 
@@ -10,8 +10,8 @@ from bluegreen.dashboard.page import (
     Fragment,
     Layout,
     add_buttons,
+    add_since,
     add_status,
-    add_time,
     digest_of,
     hold_notices,
     new_frame,
@@ -91,8 +91,7 @@ class Overview:
         add(name, "span", row.namespace, "sub")
         status = add(item, "div", css="status")
         add_status(status, row)
-        if row.since:
-            add_time(status, row.since).set("class", "sub")
+        add_since(status, row, "sub")
         detail = add(item, "div", css="detail")
         add(detail, "span", " → ".join(row.images), "images")
         message = sentence(cleaned((row.brief or row.message).partition("\n")[0], _MESSAGE_MAX))
@@ -100,9 +99,10 @@ class Overview:
             set_prose(add(detail, "span", css="sub message"), message)
         if row.lacks_supervisor:
             add(detail, "span", "No supervisor is running", "sub unsupervised")
-        if row.group is RowGroup.ACTION and PROMOTE in row.buttons:
+        is_urgent = row.group in (RowGroup.DOWN, RowGroup.ACTION)
+        if is_urgent and PROMOTE in row.buttons:
             add_buttons(item, row, [PROMOTE], self._base)
-        elif row.group is RowGroup.ACTION:
+        elif is_urgent:
             add(add(item, "div", css="review"), "a", "Review", "button", href=path, aria_label=f"Review {row.name}")
         return Fragment(item)
 

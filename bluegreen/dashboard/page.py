@@ -40,6 +40,7 @@ _ICON: Final = "data:image/svg+xml," + quote(
     '<circle cx="16" cy="12" r="7" fill="#22a861" fill-opacity=".85"/></svg>'
 )
 _LOOKS: Final = {
+    RowGroup.DOWN: ("bad", Grade.FAILED),
     RowGroup.ACTION: ("warn", Grade.IGNORED),
     RowGroup.DEGRADED: ("bad", Grade.FAILED),
     RowGroup.UNKNOWN: ("quiet", Grade.INCONCLUSIVE),
@@ -134,7 +135,7 @@ def path_of(base: str, namespace: str, name: str) -> str:
 
 def tone_of_row(row: RolloutRow) -> str:
     """Return the CSS class that gives a row its colour."""
-    return "bad" if row.status == "Down" else _LOOKS[row.group][0]
+    return _LOOKS[row.group][0]
 
 
 def add_status(parent: Element, row: RolloutRow) -> None:
@@ -146,6 +147,12 @@ def add_time(parent: Element, at: datetime) -> Element:
     """Append a time, which the script shows relative to the present, and return the element."""
     exact = at.astimezone(UTC).isoformat(timespec="seconds")
     return add(parent, "time", timestamp(at), datetime=exact, title=timestamp(at))
+
+
+def add_since(parent: Element, row: RolloutRow, css: str) -> None:
+    """Append the time at which the row's status began. An outage may have begun before any process saw it."""
+    if row.since:
+        add_time(add(parent, "span", "since at least " if row.group is RowGroup.DOWN else "", css), row.since)
 
 
 def add_buttons(parent: Element, row: RolloutRow, buttons: Iterable[Button], base: str) -> None:

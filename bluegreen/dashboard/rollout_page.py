@@ -14,6 +14,7 @@ from bluegreen.dashboard.page import (
     Fragment,
     Layout,
     add_buttons,
+    add_since,
     add_status,
     add_time,
     digest_of,
@@ -104,7 +105,7 @@ class RolloutPage:
             outline = evolve(outline, history=evolve(history, rows=history.rows[::-1]))
         sections = Element("div", id="sections")
         add_sections(sections, outline)
-        row = row_of_view(view, record)
+        row = self._source.outages.dated(row_of_view(view, record), view.at)
         buttons = [evolve(button, refusal=await self._source.refusal(handle, button)) for button in row.buttons]
         return [*notices, self._summary(evolve(row, buttons=tuple(buttons)), view, outline.traffic), Fragment(sections)]
 
@@ -129,7 +130,7 @@ class RolloutPage:
         )
         if row.since:
             note.text = f"{note.text} · "
-            add_time(note, row.since)
+            add_since(note, row, "")
         if row.revision:
             card.set("data-release", f"{row.revision}/{row.attempt}")
         if row.buttons:  # above all text that changes during a release, so that they stay in place

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from datetime import datetime
+from datetime import datetime, timedelta
 from enum import StrEnum
 from typing import Final
 
@@ -11,6 +11,7 @@ from attrs import evolve, frozen
 
 from bluegreen.core.gate_names import AFTER_GATE_PREFIX, APPROVAL_GATE_PREFIX, WINDOW_GATE
 from bluegreen.core.gates import PROMOTION
+from bluegreen.core.outages import reports_outage
 from bluegreen.core.record import Degraded, Paused, PauseReason, Promoting, Record, Rollback
 from bluegreen.core.retirement import failed_hook
 from bluegreen.core.standing import AT_GATE, COMPLETED, FAILED, Standing, standing_of
@@ -22,6 +23,7 @@ from bluegreen.views.rollout import RolloutView, outage_notice
 class RowGroup(StrEnum):
     """The sections of the overview, most urgent first. The values are their headings."""
 
+    DOWN = "Down"
     ACTION = "Needs action"
     DEGRADED = "Degraded"
     UNKNOWN = "Unknown"
@@ -30,6 +32,8 @@ class RowGroup(StrEnum):
 
 
 _GROUPS: Final = {"Healthy": RowGroup.HEALTHY, "Degraded": RowGroup.DEGRADED, "Unknown": RowGroup.UNKNOWN}
+_OUTAGE_GAP: Final = timedelta(minutes=1)
+"""How long an outage may go unobserved and still count as the same one."""
 _SAVED: Final = {PROMOTION: "Promotion saved", WINDOW_GATE: "Override saved"}
 
 
@@ -64,11 +68,32 @@ class RolloutRow:
         group = _GROUPS.get(phase, RowGroup.PROGRESS)
         return evolve(self, group=group, status=phase, message=message, brief="", since=None)
 
-    def down(self, outage: str, cause: str) -> RolloutRow:
-        """Return the row of a rollout whose live traffic reaches no replica. A wait for a user keeps it at the top."""
-        group = RowGroup.ACTION if self.group is RowGroup.ACTION else RowGroup.DEGRADED
+    def down(self, outage: str, cause: str, since: datetime | None) -> RolloutRow:
+        """Return the row of a rollout whose live traffic has reached no replica since `since`, if that is known."""
         message = "; ".join(filter(None, (outage, cause)))
-        return evolve(self, group=group, status="Down", message=message, brief="", since=None)
+        return evolve(self, group=RowGroup.DOWN, status="Down", message=message, brief="", since=since)
+
+
+class OutageTimes:
+    """Remembers the earliest and the latest time at which each current outage was seen. No record has its start."""
+
+    def __init__(self) -> None:
+        self._seen: dict[tuple[str, str], tuple[datetime, datetime]] = {}
+
+    def dated(self, row: RolloutRow, now: datetime) -> RolloutRow:
+        """Note an observed row. If it is down, return it with the earliest known time of its outage."""
+        key = (row.namespace, row.name)
+        first, last = self._seen.pop(key, (now, now))
+        if row.group is not RowGroup.DOWN:
+            return row
+        since = min(row.since or now, first if now - last <= _OUTAGE_GAP else now)
+        self._seen[key] = (since, now)
+        return evolve(row, since=since)
+
+
+def outage_saved_at(record: Record | None) -> datetime | None:
+    """Return when a supervisor saved the record with an outage. If it has exited, that outage may be an earlier one."""
+    return record.saved_at if record and reports_outage(record) else None
 
 
 def row_of_record(namespace: str, name: str, record: Record | None, images: Mapping[str, str]) -> RolloutRow:
@@ -97,7 +122,7 @@ def row_of_view(view: RolloutView, record: Record | None) -> RolloutRow:
     if view.driver is None and view.gate.startswith(AFTER_GATE_PREFIX):  # no process would notice that it passes
         row = evolve(row, group=RowGroup.ACTION)
     if notice := outage_notice(view):
-        return row.down(notice.removeprefix("Down: "), view.cause)
+        return row.down(notice.removeprefix("Down: "), view.cause, outage_saved_at(record) if view.driver else None)
     if record is not None and view.phase != type(record.phase).__name__:
         return row.observed_as(view.phase, row.message)
     return row

@@ -9,7 +9,7 @@ from attrs import frozen
 
 from bluegreen.core.record import Record
 from bluegreen.dashboard.buttons import Button
-from bluegreen.dashboard.rows import RolloutRow
+from bluegreen.dashboard.rows import OutageTimes, RolloutRow
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.deployment.stores.calendars import hold_line
 from bluegreen.manifests.kinds.windows import DeclaredCalendar
@@ -35,6 +35,8 @@ class RolloutListing:
 
 class RolloutSource(Protocol):
     """The rollouts of a state directory or a cluster."""
+
+    outages: OutageTimes
 
     @property
     def where(self) -> str:
