@@ -40,6 +40,8 @@ class Button:
 
 
 PROMOTE: Final = Button("promote", "Promote", "promote", "primary")
+UNDO_PREFIX: Final = "undo:"
+"""The start of the value that the confirmation of an undo submits as its button. The target's ID follows."""
 _MEASURE: Final = Button("measure", "Measure again", "promote")
 _RETRY: Final = Button("retry", "Retry", "retry", "primary")
 
@@ -51,31 +53,22 @@ def buttons_for(record: Record | None, view: RolloutView | None = None) -> tuple
     phase = record.phase
     standing = standing_of(record)
     if standing in COMPLETED:
-        retry = (_RETRY,) if failed_hook(record) and not record.request else ()
-        return (_rollback(record, record.previous, view),) if record.previous else retry
+        if record.previous and not record.is_return:
+            question = f"Live traffic returns to {_described(record.previous, view)}."
+            return (Button("rollback", "Roll back", "abort", "danger", "", question),)
+        return (_RETRY,) if failed_hook(record) and not record.request else ()
     question = "The release ends. There is no stable revision to take the traffic."
     if record.stable is not None:
         question = f"The release ends, and live traffic stays on or returns to {_described(record.stable, view)}."
-    abort = Button("abort", "Abort", "abort", "danger", "", question)
+    # Aborting a return would leave the traffic on the revision that is being undone.
+    abort = () if record.is_return else (Button("abort", "Abort", "abort", "danger", "", question),)
     if standing in GIVEN_UP:
         return (_RETRY,)
     if standing is Standing.STALLED:
-        return (_RETRY, abort)
+        return (_RETRY, *abort)
     if isinstance(phase, Paused | Promoting) and not record.approved(phase.gate):
-        return (*_gate_buttons(phase.gate, phase.reason), abort)
-    return (abort,)
-
-
-def _rollback(record: Record, previous: str, view: RolloutView | None) -> Button:
-    numbers = view.revision_numbers if view else {}
-    warning = ""
-    if previous not in record.proven:  # it was undone, or it is an older revision that was adopted
-        if previous not in numbers or record.stable not in numbers:
-            warning = "That revision may have been undone. Check the history first."
-        elif numbers[previous] > numbers[record.stable]:
-            warning = "That revision was just undone. Rolling back makes it live again."
-    question = f"Live traffic returns to {_described(previous, view)}."
-    return Button("rollback", "Roll back", "abort", "danger", "", question, warning)
+        return (*_gate_buttons(phase.gate, phase.reason), *abort)
+    return abort
 
 
 def _described(revision_id: str, view: RolloutView | None) -> str:

@@ -9,12 +9,14 @@ from typing import TYPE_CHECKING, Final
 from attrs import evolve, frozen
 
 from bluegreen.core.spec import RevisionId
-from bluegreen.dashboard.buttons import buttons_for
+from bluegreen.dashboard.buttons import UNDO_PREFIX, buttons_for
+from bluegreen.dashboard.page import sentence
 from bluegreen.dashboard.rows import error_message
 from bluegreen.dashboard.source import READ_TIMEOUT_S, RolloutSource
 from bluegreen.dashboard.supervisor import FallbackSupervisor
 from bluegreen.deployment.commands import record_of, send_command
 from bluegreen.deployment.stores.base import RolloutHandle
+from bluegreen.deployment.undo import UndoPlan, plan_undo, send_undo
 from bluegreen.engine.follow import Countdown, PolledSource, follow
 from bluegreen.engine.job.end_condition import Goal
 from bluegreen.errors import BackendError, CommandError, StaleCommand
@@ -40,7 +42,7 @@ _SENT: Final = {
 """The confirmation for each button, by name."""
 _HELD: Final = (
     "During a freeze or a closed window, the promotion stays saved. It goes live by itself when that ends, if a "
-    "supervisor or the controller is running. To cancel it, use Abort on the rollout's page."
+    "supervisor or the controller is running."
 )
 
 
@@ -70,10 +72,7 @@ async def press(
     `TimeoutError`.
     """
     async with asyncio.timeout(2 * READ_TIMEOUT_S):
-        handle = await source.find(namespace, name)
-        row = source.watched_row(handle) if handle else None
-        if handle is None or (row and row.is_foreign):
-            raise StaleCommand(f"rollout {namespace}/{name} does not exist, or bluegreen does not manage it.")
+        handle = await _find(source, namespace, name)
         record = await record_of(handle)
         if record is not None and (record.current, record.attempt) != (revision, attempt):
             raise StaleCommand(
@@ -91,8 +90,48 @@ async def press(
         receipt = await send_command(handle, button.command, revision, attempt=attempt, gate=button.gate, reason=reason)
     result = await _carry_out(supervisor, handle, goal, receipt, _SENT[button.name])
     if button.name == "promote" and source.holds(namespace):
-        return evolve(result, text=f"{result.text} {_HELD}")
+        cancel = "" if record and record.is_return else " To cancel it, use Abort on the rollout's page."
+        return evolve(result, text=f"{result.text} {_HELD}{cancel}")
     return result
+
+
+async def plan_of(source: RolloutSource, namespace: str, name: str, number: int, flags: str) -> UndoPlan:
+    """Plan the rollback to the revision with this number. Raises `StaleCommand` if it is declared already."""
+    async with asyncio.timeout(2 * READ_TIMEOUT_S):
+        plan = await plan_undo(await _find(source, namespace, name), number, flags=flags)
+    if plan.choice.revision.id == plan.source.workloads.template:  # an undo would retry it if it fails meanwhile
+        raise StaleCommand(f"revision {number} of {name} is declared already.")
+    return plan
+
+
+async def press_undo(
+    source: RolloutSource,
+    supervisor: FallbackSupervisor,
+    namespace: str,
+    name: str,
+    button_id: str,
+    declared: RevisionId,
+    attempt: int,
+    flags: str,
+) -> PressResult:
+    """Send a confirmed undo. Raises `StaleCommand` unless the declared revision and the attempt are still the same."""
+    target = RevisionId(button_id.removeprefix(UNDO_PREFIX))
+    async with asyncio.timeout(2 * READ_TIMEOUT_S):
+        handle = await _find(source, namespace, name)
+        plan = await plan_undo(handle, target, flags=flags)
+        if (plan.source.workloads.template, plan.source.record.attempt) != (declared, attempt):
+            raise StaleCommand(f"another release or rollback of {name} has started since the page was shown.")
+        receipt = await send_undo(handle, plan)
+    sent = " ".join(f"{sentence(text)}." for text in (plan.headline, *plan.warnings))
+    return await _carry_out(supervisor, handle, Goal(revision=target), receipt, sent)
+
+
+async def _find(source: RolloutSource, namespace: str, name: str) -> RolloutHandle:
+    handle = await source.find(namespace, name)
+    row = source.watched_row(handle) if handle else None
+    if handle is None or (row and row.is_foreign):
+        raise StaleCommand(f"rollout {namespace}/{name} does not exist, or bluegreen does not manage it.")
+    return handle
 
 
 async def _carry_out(

@@ -6,6 +6,7 @@ A page consists of fragments. A live update sends only the fragments that have c
 from __future__ import annotations
 
 import hashlib
+import shlex
 from collections.abc import Iterable, Mapping, Sequence
 from datetime import UTC, datetime
 from functools import cached_property
@@ -99,15 +100,17 @@ def new_frame(title: str, base: str, where: str, *, events: str = "", digest: st
     return root, main
 
 
-def message_page(heading: str, message: str, base: str, where: str, link: tuple[str, str]) -> Element:
-    """Return a page with one message and one link, which is given as its text and its path."""
+def message_page(heading: str, message: str, base: str, where: str, path: str, command: str = "") -> Element:
+    """Return a page with one message, a link to the rollout's page at `path`, and any command to copy."""
     root, main = new_frame(heading, base, where)
     card = add(main, "section", css="card verdict bad")
     title = add(card, "h1")
     add_icon(title, Grade.ERROR)
     add(title, "span", heading)
     add(card, "p", sentence(message), "why", role="alert")
-    add(add(card, "div", css="buttons"), "a", link[0], "button primary", href=link[1])
+    if command:
+        add(add(card, "p", "The same request on the command line: ", "why"), "code", command, "command")
+    add(add(card, "div", css="buttons"), "a", "Show the current state", "button primary", href=path)
     return root
 
 
@@ -174,9 +177,8 @@ def add_buttons(parent: Element, row: RolloutRow, buttons: Iterable[Button], bas
             add(forms, "button", button.label, "button", type="button", disabled="", title=sentence(button.refusal))
             refused.setdefault(button.refusal, []).append(button.label)
             continue
-        form = add(forms, "form", id=f"{rollout}/{release}/{quote(button.id)}", method="post", action=path)
-        for field, value in (("button", button.id), ("revision", row.revision), ("attempt", row.attempt)):
-            add(form, "input", type="hidden", name=field, value=value)
+        form = add_form(forms, path, button.id, row.revision, row.attempt)
+        form.set("id", f"{rollout}/{release}/{quote(button.id)}")
         target = f"revision {row.revision} of {row.name}"
         if button.question:
             _confirmation(form, button, target)
@@ -186,6 +188,19 @@ def add_buttons(parent: Element, row: RolloutRow, buttons: Iterable[Button], bas
             add(submit, "span", f" of {row.name}", "unseen")
     for refusal, labels in refused.items():
         add(box, "p", f"{', '.join(labels)}: {refusal}.", "sub refusal")
+
+
+def add_form(parent: Element, path: str, button_id: str, revision: str, attempt: int) -> Element:
+    """Append a form that submits a button for this revision and attempt, and return it."""
+    form = add(parent, "form", method="post", action=path)
+    for field, value in (("button", button_id), ("revision", revision), ("attempt", attempt)):
+        add(form, "input", type="hidden", name=field, value=value)
+    return form
+
+
+def undo_command(namespace: str, name: str, number: int, flags: str) -> str:
+    """Return the command that rolls back to the revision with this number."""
+    return f"bluegreen undo {shlex.quote(f'{namespace}/{name}')} --to-revision {number}{flags}"
 
 
 def _confirmation(form: Element, button: Button, target: str) -> None:

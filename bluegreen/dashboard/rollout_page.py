@@ -1,15 +1,19 @@
-"""The page of one rollout: a summary with buttons, followed by the sections of the HTML report."""
+"""The page of one rollout: a summary with buttons, the revisions to roll back to, and the sections of the HTML report."""
 
 from __future__ import annotations
 
 import asyncio
 import shlex
+from contextlib import suppress
 from xml.etree.ElementTree import Element
 
 from attrs import evolve
 
+from bluegreen.core.commands import choose_undo
 from bluegreen.core.gate_names import WINDOW_GATE
 from bluegreen.core.record import Healthy, PauseReason, Record
+from bluegreen.core.snapshot import Observed, WorkloadsState
+from bluegreen.core.undo import outcome
 from bluegreen.dashboard.page import (
     Fragment,
     Layout,
@@ -24,18 +28,19 @@ from bluegreen.dashboard.page import (
     path_of,
     sentence,
     tone_of_row,
+    undo_command,
 )
 from bluegreen.dashboard.rows import RolloutRow, error_message, row_of_view, unreadable_row
 from bluegreen.dashboard.source import READ_TIMEOUT_S, RolloutSource
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.deployment.stores.observe import read_state
-from bluegreen.errors import BackendError
+from bluegreen.errors import BackendError, IllegalCommand
 from bluegreen.reports.gates import NOT_REACHED, GateSection, Grade
 from bluegreen.reports.html import add_message, add_sections, page_text
 from bluegreen.reports.latest import latest_attempt
 from bluegreen.reports.markup import add
 from bluegreen.reports.outline import history_grid, outline_of
-from bluegreen.views.rollout import RevisionView, RolloutView, available_text
+from bluegreen.views.rollout import RevisionView, RolloutView, available_text, images_of
 from bluegreen.views.text import PENDING_PROMOTION
 
 
@@ -107,7 +112,32 @@ class RolloutPage:
         add_sections(sections, outline)
         row = self._source.outages.dated(row_of_view(view, record), view.at)
         buttons = [evolve(button, refusal=await self._source.refusal(handle, button)) for button in row.buttons]
-        return [*notices, self._summary(evolve(row, buttons=tuple(buttons)), view, outline.traffic), Fragment(sections)]
+        summary = self._summary(evolve(row, buttons=tuple(buttons)), view, outline.traffic)
+        workloads = state.observation.snapshot.workloads
+        kept = self._kept_revisions(record, workloads.value) if record and isinstance(workloads, Observed) else []
+        return [*notices, summary, *kept, Fragment(sections)]
+
+    def _kept_revisions(self, record: Record, workloads: WorkloadsState) -> list[Fragment]:
+        """List the revisions other than the declared one, newest first. Each links to the confirmation of an undo."""
+        default = None
+        with suppress(IllegalCommand):
+            default = choose_undo(record, workloads).revision.id
+        section = Element("section", id="kept")
+        add(section, "h2", "Roll back to another revision")
+        listing = add(section, "ul", css="card kept")
+        path = path_of(self._base, self._namespace, self._name)
+        for state in sorted(workloads.revisions, key=lambda state: -state.ordinal):
+            if state.id == workloads.template:
+                continue
+            item = add(listing, "li", id=f"kept/{state.id}")
+            text = add(item, "div")
+            add(text, "strong", f"Revision {state.ordinal} · {' '.join(images_of(state.template)) or state.id}")
+            choice = " · the choice of bluegreen undo" if state.id == default else ""
+            add(text, "span", sentence(outcome(record, state.id)) + choice, "sub")
+            add(text, "code", undo_command(self._namespace, self._name, state.ordinal, self._flags), "command")
+            css = "button danger" if state.id == default else "button"
+            add(item, "a", f"Roll back to revision {state.ordinal}…", css, href=f"{path}/undo/{state.ordinal}")
+        return [Fragment(section)] if len(listing) else []
 
     def _no_supervisor(self, handle: RolloutHandle, record: Record | None) -> Fragment:
         is_idle = record is not None and isinstance(record.phase, Healthy)
@@ -155,7 +185,8 @@ class RolloutPage:
                 "why paused",
             )
         elif view.gate == WINDOW_GATE:
-            add(card, "p", f"{PENDING_PROMOTION} To cancel it, use Abort.", "why pending")
+            cancel = " To cancel it, use Abort." if any(button.name == "abort" for button in row.buttons) else ""
+            add(card, "p", PENDING_PROMOTION + cancel, "why pending")
         if view.waived and view.phase != "Healthy":
             add(card, "p", f"Gates are waived, except approvals, dependencies and windows: {view.waived}", "why waived")
         pair = add(card, "div", css="pair")

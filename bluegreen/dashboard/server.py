@@ -18,19 +18,32 @@ import secrets
 import socket
 from collections.abc import AsyncGenerator, Awaitable, Callable
 from contextlib import asynccontextmanager, suppress
+from functools import partial
 from typing import Final
 
 from aiohttp import web
 from aiohttp.typedefs import Handler
 
 from bluegreen.core.spec import RevisionId
-from bluegreen.dashboard.commands import press
+from bluegreen.dashboard.buttons import UNDO_PREFIX
+from bluegreen.dashboard.commands import plan_of, press, press_undo
 from bluegreen.dashboard.overview import Overview
-from bluegreen.dashboard.page import POLICY, REASON_MAX, Fragment, Layout, digest_of, message_page, notice, path_of
+from bluegreen.dashboard.page import (
+    POLICY,
+    REASON_MAX,
+    Fragment,
+    Layout,
+    digest_of,
+    message_page,
+    notice,
+    path_of,
+    undo_command,
+)
 from bluegreen.dashboard.rollout_page import RolloutPage
 from bluegreen.dashboard.rows import error_message
 from bluegreen.dashboard.source import RolloutSource
 from bluegreen.dashboard.supervisor import FallbackSupervisor
+from bluegreen.dashboard.undo_page import undo_page
 from bluegreen.errors import CommandError, PermanentBackendError, StaleCommand
 from bluegreen.reports.html import page_text
 from bluegreen.views.text import one_line
@@ -101,6 +114,7 @@ class _DashboardServer:
                 web.get("/{key}/events", self._stream_overview, allow_head=False),
                 web.get(rollout, self._show_rollout),
                 web.get(f"{rollout}/events", self._stream_rollout, allow_head=False),
+                web.get(rollout + "/undo/{number:[0-9]{1,18}}", self._confirm_undo),
                 web.post(rollout, self._press_button),
             ]
         )
@@ -144,23 +158,38 @@ class _DashboardServer:
         names = request.match_info
         return RolloutPage(self._source, names["namespace"], names["name"], self.base, self._flags)
 
+    async def _confirm_undo(self, request: web.Request) -> web.Response:
+        namespace = request.match_info["namespace"]
+        name = request.match_info["name"]
+        number = int(request.match_info["number"])
+        path = path_of(self.base, namespace, name)
+        try:
+            plan = await plan_of(self._source, namespace, name, number, self._flags)
+        except Exception as error:
+            status = 409 if isinstance(error, CommandError) else 502
+            command = undo_command(namespace, name, number, self._flags)
+            return self._refusal(path, status, "Nothing was changed", error_message(error), command)
+        return _html(page_text(undo_page(plan, path, self.base, self._source.where)))
+
+    def _refusal(self, path: str, status: int, heading: str, message: str, command: str = "") -> web.Response:
+        return _html(page_text(message_page(heading, message, self.base, self._source.where, path, command)), status)
+
     async def _press_button(self, request: web.Request) -> web.Response:
         namespace = request.match_info["namespace"]
         name = request.match_info["name"]
         path = path_of(self.base, namespace, name)
-
-        def refusal(status: int, heading: str, message: str) -> web.Response:
-            page = message_page(heading, message, self.base, self._source.where, ("Show the current state", path))
-            return _html(page_text(page), status)
-
+        refusal = partial(self._refusal, path)
         try:
             form = {field: value for field, value in (await request.post()).items() if isinstance(value, str)}
             target = (form["button"], RevisionId(form["revision"]), int(form["attempt"]))
         except (LookupError, ValueError):
             return refusal(400, "Nothing was changed", "the request needs a button, a revision and an attempt")
         reason = one_line(form.get("reason", "")).strip()[:REASON_MAX]
-        # A command must not be interrupted because the user has closed the tab.
-        sending = asyncio.ensure_future(press(self._source, self.supervisor, namespace, name, *target, reason))
+        if target[0].startswith(UNDO_PREFIX):
+            command = press_undo(self._source, self.supervisor, namespace, name, *target, self._flags)
+        else:
+            command = press(self._source, self.supervisor, namespace, name, *target, reason)
+        sending = asyncio.ensure_future(command)  # it must not be interrupted because the user has closed the tab
         try:
             result = await asyncio.shield(sending)
         except StaleCommand as error:

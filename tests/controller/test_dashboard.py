@@ -17,7 +17,7 @@ from bluegreen.controller.manager import ManagerOptions, run_manager
 from bluegreen.dashboard.buttons import Button
 from bluegreen.dashboard.cluster import Permissions
 from tests.backends.kubernetes.test_cli import bluegreen
-from tests.cli.dashboard.support import form_of, get, page_with, post, text_of
+from tests.cli.dashboard.support import form_of, get, page_with, post, text_of, undo_form_of
 from tests.cli.support import Cli, Manifest, read_until
 from tests.controller.approvals.people import cluster_with_users, install, logged_in
 from tests.controller.installed import Kubectl
@@ -113,6 +113,33 @@ async def roll_back_without_a_controller(kubectl: Kubectl, admin: str) -> None:
     assert "stocktaking" not in await get(f"{admin}rollouts/shop/shop")
 
 
+async def undo_under_the_controller(shop: Shop, admin: str, approver: str) -> None:
+    """Undo the release of v3, which waits for an approval, and then follow an outage."""
+    url = f"{admin}rollouts/shop/shop"
+    form = undo_form_of(await get(f"{url}/undo/2"))
+    command = "bluegreen undo shop/shop --to-revision 2 --backend kubernetes"
+    assert command in text_of(await get(f"{approver}rollouts/shop/shop"))
+    refusal = await get(f"{approver}rollouts/shop/shop/undo/2")
+    assert (command in text_of(refusal), "<form" in refusal) == (True, False)
+    generation = (await shop.get())["metadata"]["generation"]
+    assert (await post(f"{approver}rollouts/shop/shop", form))[0] == 409
+    assert [(await post(url, form))[0] for _ in range(2)] == [200, 409]
+    await shop.becomes("Healthy")
+    assert (await shop.live(), (await shop.get())["metadata"]["generation"]) == ("v2", generation + 1)
+    await shop.befall("v2", "never-ready")
+    await page_with(admin, "Down 1 shop shop Down since at least")
+    await shop.befall("v2", None)
+
+
+async def undo_without_a_controller(admin: str) -> None:
+    """Declare revision 1 again, which has the traffic since the abort."""
+    url = f"{admin}rollouts/other/shop"
+    form = undo_form_of(await get(f"{url}/undo/1"))
+    assert [(await post(url, form))[0] for _ in range(2)] == [200, 409]
+    await page_with(url, "shop Healthy", "Live · revision 1", "Roll back to revision 2")
+    assert "must wait" in text_of(await get(f"{url}/undo/2"))
+
+
 async def check_permissions(kubectl: Kubectl) -> None:
     buttons = [Button("any", "Any", "approve", gate=gate) for gate in ("", "approval/business", "window")]
     for user, needed in (
@@ -147,8 +174,10 @@ async def test_it_follows_the_cluster_and_acts_with_the_permissions_of_its_user(
                     promote_and_approve(World(api, "shop", "test"), admin, approver),
                     release_without_a_controller(kubectl, manifest),
                 )
+                await undo_under_the_controller(shop, admin, approver)
             await check_permissions(kubectl)
             await roll_back_without_a_controller(kubectl, admin)
+            await undo_without_a_controller(admin)
             metadata = {"name": "bluegreen-broken", "labels": {RECORD_LABEL: "broken"}}
             await api.create(CONFIG_MAP, "other", {"metadata": metadata, "data": {"record": json.dumps([])}})
             await api.create(ROLLOUT, "other", {"metadata": {"name": "argos"}, "spec": (await shop.get())["spec"]})

@@ -62,7 +62,8 @@ async def test_another_host_name_is_refused_even_with_the_key(url: URL) -> None:
 
 async def test_no_path_answers_without_the_key(url: URL) -> None:
     key = url.parts[1]
-    for path in ("/", "/events", f"/{key[:-1]}/", f"/{key}x/events", "/é/", f"/x/{key}/", "/x/rollouts/default/shop"):
+    rollout = "/x/rollouts/default/shop"
+    for path in ("/", "/events", f"/{key[:-1]}/", f"/{key}x/events", "/é/", f"/x/{key}/", rollout, f"{rollout}/undo/1"):
         for method in ("GET", "POST"):
             response = await request(method, url.with_path(path), Origin=str(url.origin()))
             assert (response.status, key in await response.text()) == (404, False)
@@ -74,8 +75,12 @@ async def test_a_command_needs_the_origin_of_the_page(url: URL) -> None:
     for origin in ("null", "http://127.0.0.1:1", f"https://127.0.0.1:{url.port}", "http://example.com"):
         assert (await request("POST", target, FORM, Origin=origin)).status == 403
         assert (await request("GET", url / "events", Origin=origin)).status == 403
+        assert (await request("GET", target / "undo/1", Origin=origin)).status == 403
+        assert (await request("POST", target, {**FORM, "button": "undo:abc"}, Origin=origin)).status == 403
     own = str(url.origin())
     assert (await request("POST", target, FORM, Origin=own)).status == 409, "it passes, and finds no such rollout"
+    assert (await request("GET", target / "undo/1")).status == 409
+    assert (await request("GET", target / "undo" / ("9" * 5000))).status == 404
     assert (await request("POST", target, {**FORM, "attempt": ""}, Origin=own)).status == 400
     assert (await request("POST", target, {"button": "promote"}, Origin=own)).status == 400
     assert (await request("POST", target, {**FORM, "reason": "x" * 20_000}, Origin=own)).status == 413

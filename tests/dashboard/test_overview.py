@@ -10,7 +10,6 @@ from bluegreen.core import commands
 from bluegreen.core.snapshot import Unobserved
 from bluegreen.core.spec import Dependency, OnFailure, Window, WindowKind
 from bluegreen.core.spec.windows import Calendar
-from bluegreen.dashboard.buttons import buttons_for
 from bluegreen.dashboard.overview import Overview
 from bluegreen.dashboard.rollout_page import RolloutPage
 from bluegreen.dashboard.rows import RolloutRow, row_of_view, unreadable_row
@@ -101,14 +100,21 @@ def test_the_buttons_precede_the_text_that_changes_during_a_release() -> None:
     assert f'data-release="{V2}/2"' in card_of(play).partition(">")[0]
 
 
-def test_a_rollback_names_its_target_and_warns_if_that_was_just_undone() -> None:
+def test_a_rollback_names_its_target_and_is_not_offered_after_a_return() -> None:
     play = Release().release("v2")
     assert f"Live traffic returns to revision 1 ({V1}), v1. Reason" in summary_of(play)
     assert "Roll back from " in summary_of(play)
-    assert not buttons_for(play.record)[0].warning
     play.release("v1")
-    assert f"Live traffic returns to revision 2 ({V2}), v2. That revision was just undone." in summary_of(play)
-    assert "may have been undone" in buttons_for(play.record)[0].warning, "the overview has no revision numbers"
+    assert (play.memory.previous, shown(play)) == (V2, ("Healthy", "Healthy", []))
+
+
+def test_a_return_that_waits_has_no_abort_button() -> None:
+    play = Release().release("v2")
+    play.go(600)
+    play.restrict("window")
+    assert shown(play.release("v1")) == ("Needs action", "Window closed", ["override:window"])
+    assert "Abort" not in summary_of(play)
+    assert shown(play.release("v3")) == ("Needs action", "Window closed", ["override:window", "abort"])
 
 
 def test_the_stable_revision_is_shown_while_its_router_cannot_be_observed() -> None:

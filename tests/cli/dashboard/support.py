@@ -28,6 +28,11 @@ def form_of(page: str, button: str) -> dict[str, str]:
     raise AssertionError(f"the page has no button {button}: {text_of(page)}")
 
 
+def undo_form_of(page: str) -> dict[str, str]:
+    """Return the fields that the confirmation of an undo submits."""
+    return form_of(page, "".join(re.findall(r'value="(undo:[^"]*)"', page)) or "undo")
+
+
 def text_of(page: str) -> str:
     """Return the text of a page's main element."""
     return " ".join(html.unescape(re.sub(r"<[^>]*>", " ", page.partition("<main>")[2].partition("</main>")[0])).split())
