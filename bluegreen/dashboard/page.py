@@ -21,7 +21,7 @@ from bluegreen.core.history import WHY_MAX
 from bluegreen.dashboard.buttons import Button
 from bluegreen.dashboard.rows import RolloutRow, RowGroup
 from bluegreen.reports.gates import Grade
-from bluegreen.reports.html import add_icon, hash_source, new_document
+from bluegreen.reports.html import add_icon, add_message, hash_source, new_document
 from bluegreen.reports.markup import add
 from bluegreen.reports.style import STYLE
 from bluegreen.reports.text import timestamp
@@ -107,7 +107,7 @@ def message_page(heading: str, message: str, base: str, where: str, path: str, c
     title = add(card, "h1")
     add_icon(title, Grade.ERROR)
     add(title, "span", heading)
-    add(card, "p", sentence(message), "why", role="alert")
+    add_message(add(card, "div", role="alert"), sentence(message))
     if command:
         add(add(card, "p", "The same request on the command line: ", "why"), "code", command, "command")
     add(add(card, "div", css="buttons"), "a", "Show the current state", "button primary", href=path)

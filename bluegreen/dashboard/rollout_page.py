@@ -1,4 +1,4 @@
-"""The page of one rollout: a summary with buttons, the revisions to roll back to, and the sections of the HTML report."""
+"""The page of one rollout: a summary with buttons, the revisions to roll back to, and the HTML report's sections."""
 
 from __future__ import annotations
 
@@ -9,11 +9,12 @@ from xml.etree.ElementTree import Element
 
 from attrs import evolve
 
-from bluegreen.core.commands import choose_undo
+from bluegreen.core import commands
 from bluegreen.core.gate_names import WINDOW_GATE
 from bluegreen.core.record import Healthy, PauseReason, Record
 from bluegreen.core.snapshot import Observed, WorkloadsState
-from bluegreen.core.undo import outcome
+from bluegreen.core.spec import Rollout
+from bluegreen.core.undo import choose_undo, outcome
 from bluegreen.dashboard.page import (
     Fragment,
     Layout,
@@ -113,14 +114,16 @@ class RolloutPage:
         row = self._source.outages.dated(row_of_view(view, record), view.at)
         buttons = [evolve(button, refusal=await self._source.refusal(handle, button)) for button in row.buttons]
         summary = self._summary(evolve(row, buttons=tuple(buttons)), view, outline.traffic)
-        workloads = state.observation.snapshot.workloads
-        kept = self._kept_revisions(record, workloads.value) if record and isinstance(workloads, Observed) else []
+        kept = list[Fragment]()
+        if record is not None and isinstance(workloads := state.observation.snapshot.workloads, Observed):
+            kept = self._kept_revisions(state.observation.rollout, record, workloads.value)
         return [*notices, summary, *kept, Fragment(sections)]
 
-    def _kept_revisions(self, record: Record, workloads: WorkloadsState) -> list[Fragment]:
+    def _kept_revisions(self, rollout: Rollout, record: Record, workloads: WorkloadsState) -> list[Fragment]:
         """List the revisions other than the declared one, newest first. Each links to the confirmation of an undo."""
         default = None
         with suppress(IllegalCommand):
+            commands.undo(rollout, record, workloads)  # it has refusals of its own
             default = choose_undo(record, workloads).revision.id
         section = Element("section", id="kept")
         add(section, "h2", "Roll back to another revision")
