@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
@@ -10,16 +11,16 @@ from attrs import evolve, frozen
 
 from bluegreen.core.spec import RevisionId
 from bluegreen.dashboard.buttons import UNDO_PREFIX, buttons_for
-from bluegreen.dashboard.page import sentence
 from bluegreen.dashboard.rows import error_message
 from bluegreen.dashboard.source import READ_TIMEOUT_S, RolloutSource
 from bluegreen.dashboard.supervisor import FallbackSupervisor
 from bluegreen.deployment.commands import record_of, send_command
+from bluegreen.deployment.dependents import report_dependents
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.deployment.undo import UndoPlan, plan_undo, send_undo
 from bluegreen.engine.follow import Countdown, PolledSource, follow
 from bluegreen.engine.job.end_condition import Goal
-from bluegreen.errors import BackendError, CommandError, StaleCommand
+from bluegreen.errors import BackendError, BluegreenError, CommandError, StaleCommand
 
 if TYPE_CHECKING:
     from bluegreen.deployment.controlled.receipt import Receipt
@@ -28,6 +29,8 @@ CONFIRM_S: Final = 5.0
 """Seconds to wait for a controller to record a request."""
 START_S: Final = 1.0
 """Seconds to wait for an error after the dashboard has started to run a rollout itself."""
+DEPENDENTS_S: Final = 3.0
+"""Seconds for which the search for dependent rollouts may delay the confirmation of an undo."""
 _SENT: Final = {
     "promote": "Promotion requested.",
     "measure": "A new analysis run was requested.",
@@ -98,10 +101,17 @@ async def press(
 async def plan_of(source: RolloutSource, namespace: str, name: str, number: int, flags: str) -> UndoPlan:
     """Plan the rollback to the revision with this number. Raises `StaleCommand` if it is declared already."""
     async with asyncio.timeout(2 * READ_TIMEOUT_S):
-        plan = await plan_undo(await _find(source, namespace, name), number, flags=flags)
+        handle = await _find(source, namespace, name)
+        plan = await plan_undo(handle, number, flags=flags)
     if plan.choice.revision.id == plan.source.workloads.template:  # an undo would retry it if it fails meanwhile
         raise StaleCommand(f"revision {number} of {name} is declared already.")
-    return plan
+    warnings = list(plan.warnings)
+    with suppress(BluegreenError, OSError):
+        async with asyncio.timeout(DEPENDENTS_S):
+            rows = [row for row in (await source.listing()).rows if row.has_dependencies]
+            others = [await source.find(row.namespace, row.name) for row in rows]
+            await report_dependents(filter(None, others), handle, plan.choice.revision.id, warnings.append)
+    return evolve(plan, warnings=tuple(warnings))
 
 
 async def press_undo(
@@ -122,7 +132,7 @@ async def press_undo(
         if (plan.source.workloads.template, plan.source.record.attempt) != (declared, attempt):
             raise StaleCommand(f"another release or rollback of {name} has started since the page was shown.")
         receipt = await send_undo(handle, plan)
-    sent = " ".join(f"{sentence(text)}." for text in (plan.headline, *plan.warnings))
+    sent = " Warning: ".join(f"{text}." for text in (plan.headline, *plan.warnings))
     return await _carry_out(supervisor, handle, Goal(revision=target), receipt, sent)
 
 

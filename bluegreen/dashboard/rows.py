@@ -62,6 +62,7 @@ class RolloutRow:
     """The text that the overview shows in place of a `message` that ends with advice."""
     window_opens: bool = False
     """True if the release waits for a window with a known opening."""
+    has_dependencies: bool = False
 
     def observed_as(self, phase: str, message: str) -> RolloutRow:
         """Return the row with an observed phase in place of the recorded one."""
@@ -107,6 +108,7 @@ def row_of_record(namespace: str, name: str, record: Record | None, images: Mapp
     shown = tuple(images.get(revision) or revision for revision in revisions)
     revision = record.current or ""
     row = RolloutRow(namespace, name, group, status, message, phase.since, revision, record.attempt, shown)
+    row = evolve(row, has_dependencies=bool(record.needs))
     return evolve(
         row, buttons=buttons_for(record), brief=_failure_text(record), window_opens=record.findings.window_opens
     )

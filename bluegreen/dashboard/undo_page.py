@@ -6,7 +6,7 @@ from xml.etree.ElementTree import Element
 
 from bluegreen.core.undo import outcome
 from bluegreen.dashboard.buttons import UNDO_PREFIX
-from bluegreen.dashboard.page import add_form, new_frame, notice, sentence
+from bluegreen.dashboard.page import add_form, new_frame, notice
 from bluegreen.deployment.undo import UndoPlan
 from bluegreen.reports.html import add_facts, add_message
 from bluegreen.reports.markup import add
@@ -30,7 +30,7 @@ def undo_page(plan: UndoPlan, path: str, base: str, where: str) -> Element:
     }
     add_facts(card, facts.items())
     card.extend(
-        notice(f"warning-{number}", "warn", sentence(text)).element for number, text in enumerate(plan.warnings)
+        notice(f"warning-{number}", "warn", f"Warning: {text}").element for number, text in enumerate(plan.warnings)
     )
     buttons = add(card, "div", css="buttons")
     form = add_form(buttons, path, UNDO_PREFIX + target.id, plan.source.workloads.template, record.attempt)

@@ -111,10 +111,9 @@ def test_a_rollback_names_its_target_and_is_not_offered_after_a_return() -> None
 def test_a_return_that_waits_has_no_abort_button() -> None:
     play = Release().release("v2")
     play.go(600)
-    play.restrict("window")
-    assert shown(play.release("v1")) == ("Needs action", "Window closed", ["override:window"])
-    assert "Abort" not in summary_of(play)
-    assert shown(play.release("v3")) == ("Needs action", "Window closed", ["override:window", "abort"])
+    play.apply(auto_promotion_enabled=False)
+    assert shown(play.release("v1")) == ("Needs action", "Ready to promote", ["promote"])
+    assert shown(play.release("v3")) == ("Needs action", "Ready to promote", ["promote", "abort"])
 
 
 def test_the_stable_revision_is_shown_while_its_router_cannot_be_observed() -> None:

@@ -4,18 +4,13 @@ from __future__ import annotations
 
 import asyncio
 from contextlib import suppress
-from datetime import UTC, datetime
 from typing import Final
-
-from attrs import evolve
 
 from bluegreen.cli.lookup import all_rollouts
 from bluegreen.cli.options import CommonOptions
 from bluegreen.cli.output.plain import echo
-from bluegreen.core.record import Healthy
-from bluegreen.core.restrictions.dependencies import dependency_state, older_dependencies
-from bluegreen.core.snapshot import DependencyState, Snapshot, Unobserved
 from bluegreen.core.spec import RevisionId
+from bluegreen.deployment.dependents import report_dependents
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.errors import BluegreenError
 
@@ -32,31 +27,9 @@ async def warn_of_dependents(
     """
     with suppress(BluegreenError, OSError):
         async with asyncio.timeout(SEARCH_S):
-            others = [other for other in (await all_rollouts(common))[0] if other.name != handle.name]
-            missing = DependencyState(handle.plain, handle.namespace, "was deleted", is_missing=True)
-            if others and (state := missing if is_deleted else await _state_at(handle, target)):
-                await asyncio.gather(*(_warn_if_dependent(other, state) for other in others))
+            rollouts, _ = await all_rollouts(common)
+            await report_dependents(rollouts, handle, target, _warn, is_deleted=is_deleted)
 
 
-async def _state_at(handle: RolloutHandle, target: RevisionId | None) -> DependencyState | None:
-    """Return the state that the rollout has once only `target` has live traffic."""
-    stored = await handle.stored()
-    record = stored.record
-    if record is None or stored.rollout is None:
-        return None
-    target = target or (record.previous if isinstance(record.phase, Healthy) else record.stable)
-    async with handle.connect(stored.rollout) as backend:
-        workloads = await backend.workloads.observe(stored.rollout)
-    return dependency_state(handle.plain, handle.namespace, evolve(record, stable=target, current=target), workloads)
-
-
-async def _warn_if_dependent(other: RolloutHandle, state: DependencyState) -> None:
-    with suppress(BluegreenError, OSError):
-        stored = await other.stored()
-        if stored.record is None or stored.rollout is None:
-            return
-        now = datetime.now(UTC)
-        snapshot = Snapshot(Unobserved(now, "not needed"), (), now, dependencies=(state,))
-        for warning in older_dependencies(stored.rollout, stored.record, snapshot).values():
-            effect = "It may fail after this deletion" if state.is_missing else f"After this rollback, its {warning}"
-            echo(f"warning: {other.name} depends on {state.name}. {effect}.", err=True)
+def _warn(text: str) -> None:
+    echo(f"warning: {text}.", err=True)

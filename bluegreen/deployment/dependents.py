@@ -1,0 +1,56 @@
+"""Finds the rollouts that depend on one that is rolled back or deleted."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Iterable
+from contextlib import suppress
+from datetime import UTC, datetime
+
+from attrs import evolve
+
+from bluegreen.core.record import Healthy
+from bluegreen.core.restrictions.dependencies import dependency_state, older_dependencies
+from bluegreen.core.snapshot import DependencyState, Snapshot, Unobserved
+from bluegreen.core.spec import RevisionId
+from bluegreen.deployment.stores.base import RolloutHandle
+from bluegreen.errors import BluegreenError
+
+
+async def report_dependents(
+    rollouts: Iterable[RolloutHandle],
+    handle: RolloutHandle,
+    target: RevisionId | None,
+    warn: Callable[[str], None],
+    *,
+    is_deleted: bool = False,
+) -> None:
+    """Call `warn` for each of `rollouts` that needs a later revision than `target`, or any if `is_deleted`."""
+    others = [other for other in rollouts if other.name != handle.name]
+    missing = DependencyState(handle.plain, handle.namespace, "was deleted", is_missing=True)
+    if others and (state := missing if is_deleted else await _state_at(handle, target)):
+        await asyncio.gather(*(_warn_if_dependent(other, state, warn) for other in others))
+
+
+async def _state_at(handle: RolloutHandle, target: RevisionId | None) -> DependencyState | None:
+    """Return the state that the rollout has once only `target` has live traffic."""
+    stored = await handle.stored()
+    record = stored.record
+    if record is None or stored.rollout is None:
+        return None
+    target = target or (record.previous if isinstance(record.phase, Healthy) else record.stable)
+    async with handle.connect(stored.rollout) as backend:
+        workloads = await backend.workloads.observe(stored.rollout)
+    return dependency_state(handle.plain, handle.namespace, evolve(record, stable=target, current=target), workloads)
+
+
+async def _warn_if_dependent(other: RolloutHandle, state: DependencyState, warn: Callable[[str], None]) -> None:
+    with suppress(BluegreenError, OSError):
+        stored = await other.stored()
+        if stored.record is None or stored.rollout is None:
+            return
+        now = datetime.now(UTC)
+        snapshot = Snapshot(Unobserved(now, "not needed"), (), now, dependencies=(state,))
+        for warning in older_dependencies(stored.rollout, stored.record, snapshot).values():
+            effect = "It may fail after this deletion" if state.is_missing else f"After this rollback, its {warning}"
+            warn(f"{other.name} depends on {state.name}. {effect}")
