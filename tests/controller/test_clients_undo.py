@@ -79,7 +79,8 @@ async def test_the_commands_change_only_their_field_and_a_second_rollback_is_ref
     await cli("pause", "shop")
     line = (await cli("undo", "shop", code=4)).partition("\n")[0]
     refusal = await cli("abort", "shop", code=2)
-    await cli.hint(refusal, "undo", code=4)
+    await cli.hint(refusal, "status", code=4)
+    await cli("undo", "shop", code=4)
     assert await shop.live() == "bad"
     await cli.hint(line, "resume")
     for second in ("undo", "abort"):
@@ -94,7 +95,7 @@ async def test_an_abort_in_the_status_after_a_revert_is_ignored_with_an_event(wo
     shop = await released(world, "good", "bad", "good")
     await cli("abort", "shop", code=2)
     await shop.abort()
-    await shop.tells("RequestIgnored")
+    await shop.tells("RolloutRequestIgnored")
     assert not (await shop.becomes("Healthy"))["status"].get("abort")
     assert await shop.traffic() == ["good", "bad", "good"]
 
@@ -111,7 +112,7 @@ async def test_with_a_workload_ref_the_workloads_template_is_changed(world, cli,
     assert await shop.live() == "bad"
     assert f"Flux manages {kind} shop" in await cli("undo", "shop")
     await cli("undo", "shop", code=2)
-    assert (await shop.traffic(), len(await shop.versions())) == (["good", "bad", "good"], 2)
+    assert (await shop.traffic(), len((await shop.versions()).keys() - {""})) == (["good", "bad", "good"], 2)
     assert (await shop.get())["spec"] == spec
 
 
@@ -140,17 +141,40 @@ async def test_an_invalid_template_is_withdrawn_once(world, cli):
     assert ((await shop.status())["phase"], await shop.traffic()) == ("Healthy", ["v1", "v2"])
 
 
-@pytest.mark.parametrize(
-    "wrong", [{"prePromotionAnalysis": {"templates": [{"templateName": "missing"}]}}], ids=["analysis"]
-)
-async def test_while_the_rest_of_the_spec_is_invalid_the_refusal_names_an_abort_that_works(world, cli, wrong):
+async def test_while_the_rest_of_the_spec_is_invalid_the_refusal_names_an_abort_that_works(world, cli):
     shop = await released(world, "good", "bad")
-    await shop.strategy(**wrong)
+    await shop.strategy(prePromotionAnalysis={"templates": [{"templateName": "missing"}]})
     before = await shop.becomes("Degraded", "InvalidSpec")
     refusal = await cli("undo", "shop", code=2)
     assert (await shop.get())["spec"] == before["spec"]
     await cli.hint(refusal, "abort")
     assert await shop.live() == "good"
+
+
+@pytest.mark.parametrize("field", ["activeService", "workloadRef"])
+async def test_a_misspelled_name_is_refused_and_names_an_abort_that_works(world, cli, field):
+    shop = await released(world, "good", "bad")
+    if field == "activeService":
+        await shop.strategy(activeService="shpo")
+    else:
+        await shop.declare(workloadRef={"apiVersion": "apps/v1", "kind": "Deployment", "name": "shpo"})
+    before = await shop.becomes("Degraded", "InvalidSpec")
+    refusal = await cli("undo", "shop", code=2)
+    assert (await shop.get())["spec"] == before["spec"]
+    await cli.hint(refusal, "abort")
+    assert await shop.live() == "good"
+
+
+async def test_a_template_that_came_with_an_invalid_spec_is_withdrawn(world, cli):
+    shop = await released(world, "v1", "v2")
+    await shop.strategy(prePromotionAnalysis={"templates": [{"templateName": "missing"}]})
+    await shop.becomes("Degraded", "InvalidSpec")
+    await shop.release("v3")
+    await cli("undo", "shop", code=3)
+    await cli("undo", "shop", code=2)
+    await shop.strategy(prePromotionAnalysis=None)
+    await shop.becomes("Healthy")
+    assert await shop.traffic() == ["v1", "v2"]
 
 
 async def test_a_promoter_is_told_to_abort(world, cli, cluster, tmp_path):
@@ -181,11 +205,23 @@ async def test_without_an_answer_from_the_controller_undo_never_goes_further_bac
     await shop.release("v3")
     assert "Waiting. No controller" in await cli("undo", "shop", "--timeout", "1", code=5)
     await cli("undo", "shop", code=2)
-    await cli("abort", "shop", code=2)
+    await cli("abort", "shop", "--timeout", "1", code=2)
     await mark(shop, labels={INSTANCE: world.instance})
     await shop.becomes("Healthy")
     await cli("undo", "shop", code=2)
     assert await shop.traffic() == ["v1", "v2"]
+
+
+async def test_an_aborted_return_is_started_again_by_naming_its_revision(world, cli):
+    shop = await released(world, "good", "bad")
+    await shop.declare(paused=True, template=template("good"))
+    await shop.becomes("Paused")
+    await shop.abort()
+    await shop.becomes("Degraded")
+    await shop.declare(paused=False)
+    await cli("undo", "shop", code=2)
+    await cli("undo", "shop", "--to-revision", "1")
+    assert await shop.traffic() == ["good", "bad", "good"]
 
 
 async def test_a_conflict_is_decided_again_and_a_newer_template_is_kept(world, cluster, monkeypatch):
@@ -223,5 +259,7 @@ async def test_a_revision_from_before_a_retirement_hook_needs_force(world, cli):
     await shop.declare(policy={**(await shop.get())["spec"]["policy"], "hooks": hooks})
     await cli("set", "image", "shop", "shop:v2", "--until", "retired")
     assert "--force" in await cli("undo", "shop", code=2)
+    await shop.befall("v2", "never-ready")
+    await shop.has()
     await cli("undo", "shop", "--force")
     assert await shop.traffic() == ["v1", "v2", "v1"]

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import shlex
+from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from attrs import evolve, frozen
 
@@ -14,7 +15,7 @@ from bluegreen.backends.kubernetes.client.kinds import annotations_of
 from bluegreen.backends.kubernetes.rollout_client import INVALID_SPEC, RolloutStatus
 from bluegreen.controller.declaration.fallback_rollout import fallback_rollout
 from bluegreen.controller.declaration.spec_reader import SpecReader, format_problems
-from bluegreen.controller.reconcilers.rollout.status_records import read_spec
+from bluegreen.controller.reconcilers.rollout.status_records import declared_spec
 from bluegreen.controller.status.client_requests import apply_client_requests
 from bluegreen.core import commands
 from bluegreen.core.record import Record
@@ -30,9 +31,6 @@ from bluegreen.engine.follow import Countdown, PolledSource, follow
 from bluegreen.engine.observation import Observation
 from bluegreen.errors import CommandError, Conflict, IllegalCommand, SpecError
 
-if TYPE_CHECKING:
-    from bluegreen.deployment.undo import UndoPlan
-
 CATCH_UP_S: Final = 3.0
 """How long, in seconds, a plain `undo` waits for the controller to act on the latest spec."""
 UNDONE_IN: Final = "bluegreen.dev/undone-in-attempt"
@@ -44,7 +42,7 @@ The record shows no return then, so a second `undo` would otherwise go one revis
 
 @frozen
 class ObjectSource:
-    """The `UndoSource` of a Rollout object."""
+    """The counterpart of `StoredSource` for a Rollout object."""
 
     handle: RolloutHandle
     edited: EditedObject
@@ -52,7 +50,7 @@ class ObjectSource:
     workloads: WorkloadsState
 
     @staticmethod
-    async def read(handle: RolloutHandle, *, needs_latest_record: bool) -> ObjectSource:
+    async def read(handle: RolloutHandle, flags: str, *, needs_latest_record: bool) -> ObjectSource:
         """Read the object. With `needs_latest_record`, refuse if an outdated record could lead past the stable one."""
         catch_up = Countdown(CATCH_UP_S)
 
@@ -60,7 +58,7 @@ class ObjectSource:
             try:
                 edited = await EditedObject.holding_template(current)
             except NotEditable as error:
-                raise _refusal(handle, current.record, None, str(error), "") from error
+                raise _refusal(handle, current.record, None, str(error), flags) from error
             source = ObjectSource(handle, edited, _record_of(edited), await edited.workloads(handle))
             is_seen = RolloutStatus.of(current.body, edited.body if edited.is_workload else None).seen
             is_settled = source.workloads.template == source.record.stable == source.record.current
@@ -104,13 +102,12 @@ class ObjectSource:
             raise refusal(f"the controller cannot move the traffic: {errors[0]}")
         return observation, warnings
 
-    async def declare(self, plan: UndoPlan) -> SpecReceipt:
+    async def declare(self, undone: Rollout, target: RevisionId, confirm: Callable[..., None]) -> SpecReceipt:
         """Patch the pod template."""
-        target = plan.choice.revision.id
-        return (await self._patch(plan.undone, target, plan)).receipt(target)
+        return (await self._patch(undone, target, confirm)).receipt(target)
 
-    async def _patch(self, undone: Rollout, target: RevisionId, plan: UndoPlan | None) -> EditedObject:
-        """Declare `target`, or only try that without a `plan`. Return the object as the API server stores it."""
+    async def _patch(self, undone: Rollout, target: RevisionId, confirm: Callable[..., None] | None) -> EditedObject:
+        """Declare `target`, and return the object as the API server stores it. Without `confirm`, do a dry run."""
         while True:
             edited = await EditedObject.holding_template(await RolloutObject.read(self.handle))
             is_same = edited.template == self.edited.template
@@ -118,12 +115,12 @@ class ObjectSource:
                 return edited
             record = _record_of(edited)
             fields = edited.template_field(undone.template)
-            if plan is not None:
-                plan.confirm(edited.outline.template, record)
-            if target == record.current:
+            if confirm is not None:
+                confirm(edited.outline.template, record)
+            if target == record.current == record.stable:
                 fields["/metadata/annotations"] = {**annotations_of(edited.body), UNDONE_IN: str(record.attempt)}
             with suppress(Conflict):
-                return await edited.patch(fields, dry_run=plan is None)
+                return await edited.patch(fields, dry_run=confirm is None)
 
 
 def _record_of(edited: EditedObject) -> Record:
@@ -138,12 +135,11 @@ async def _resolve(edited: EditedObject, record: Record) -> tuple[Rollout, str]:
     current = edited.current
     problems = ""
     try:
-        rollout = await read_spec(current.api, current.body)
+        rollout = await declared_spec(current.api, current.body)
     except (SpecError, Forbidden) as error:  # an editor may be unable to read a ClusterAnalysisTemplate
         problems = format_problems(error.problems) if isinstance(error, SpecError) else ""
         rollout = await fallback_rollout(current.api, SpecReader(), current.body, record)
-    keeps_current_template = problems and not edited.is_workload
-    return rollout if keeps_current_template else rollout.with_template(edited.outline.template), problems
+    return rollout if problems else rollout.with_template(edited.outline.template), problems
 
 
 def _refusal(
