@@ -122,7 +122,7 @@ function duration(seconds) {
 }
 
 function showTimes() {
-  for (const time of all("time")) {
+  for (const time of all("time:not(.exact)")) {
     const seconds = (Date.now() - Date.parse(time.dateTime)) / 1000;
     const span = duration(Math.abs(seconds));
     const text = seconds < -2 ? `in ${span || "under a minute"}` : span ? `${span} ago` : "just now";

@@ -147,15 +147,17 @@ def add_status(parent: Element, row: RolloutRow) -> None:
 
 
 def add_time(parent: Element, at: datetime) -> Element:
-    """Append a time, which the script shows relative to the present, and return the element."""
+    """Append a time and return it. The script shows it relative to the present, unless its class is `exact`."""
     exact = at.astimezone(UTC).isoformat(timespec="seconds")
     return add(parent, "time", timestamp(at), datetime=exact, title=timestamp(at))
 
 
 def add_since(parent: Element, row: RolloutRow, css: str) -> None:
     """Append the time at which the row's status began. An outage may have begun before any process saw it."""
-    if row.since:
-        add_time(add(parent, "span", "since at least " if row.group is RowGroup.DOWN else "", css), row.since)
+    if row.since and row.group is RowGroup.DOWN:
+        add_time(add(parent, "span", "since at least ", css), row.since).set("class", "exact")
+    elif row.since:
+        add_time(add(parent, "span", css=css), row.since)
 
 
 def add_buttons(parent: Element, row: RolloutRow, buttons: Iterable[Button], base: str) -> None:
@@ -198,9 +200,10 @@ def add_form(parent: Element, path: str, button_id: str, revision: str, attempt:
     return form
 
 
-def undo_command(namespace: str, name: str, number: int, flags: str) -> str:
-    """Return the command that rolls back to the revision with this number."""
-    return f"bluegreen undo {shlex.quote(f'{namespace}/{name}')} --to-revision {number}{flags}"
+def undo_command(namespace: str, name: str, number: int | None, flags: str) -> str:
+    """Return the command that rolls back to the revision with this number, or to the one that it chooses."""
+    option = "" if number is None else f" --to-revision {number}"
+    return f"bluegreen undo {shlex.quote(f'{namespace}/{name}')}{option}{flags}"
 
 
 def _confirmation(form: Element, button: Button, target: str) -> None:

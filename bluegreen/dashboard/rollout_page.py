@@ -73,7 +73,9 @@ class RolloutPage:
             if watched is None:
                 return {"content": [self._summary(unreadable_row(self._namespace, self._name, error))]}
             text = f"Cannot observe this rollout, so only its last reported state is shown: {error_message(error)}"
-            return {"content": [notice("unobserved", "bad", text), self._summary(watched)]}
+            undo = notice("undo", "quiet", "To roll back, run ")
+            add(undo.element, "code", undo_command(self._namespace, self._name, None, self._flags), "command")
+            return {"content": [notice("unobserved", "bad", text), self._summary(watched), undo]}
 
     def page(self, layout: Layout, result: Fragment | None) -> str:
         """Return the complete page. `result` is the notice about the command that the user has just sent, if any."""

@@ -186,5 +186,5 @@ async def test_it_follows_the_cluster_and_acts_with_the_permissions_of_its_user(
         kubectl.cluster.kill_api_server()
         await asyncio.gather(
             page_with(admin, "Cannot follow the cluster, so this list may be out of date", "shop other"),
-            page_with(f"{admin}rollouts/shop/shop", "only its last reported state is shown"),
+            page_with(f"{admin}rollouts/shop/shop", "only its last reported state is shown", "undo shop/shop"),
         )

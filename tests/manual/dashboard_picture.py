@@ -64,7 +64,7 @@ async def _shoot(
     await tab.until(LIVE)
     # The header and a suggested command have the temporary directory's path.
     await tab.value(
-        "all('.where, .notice code').forEach(node => "
+        "all('.where, .notice code, .command').forEach(node => "
         r"node.textContent = node.textContent.replace(/\S+\/\.bluegreen/, '.bluegreen'))"
     )
     await tab.screenshot(path, height=height)
@@ -100,7 +100,7 @@ async def _take(cli: Cli, folder: Path, review: Path | None) -> None:
             await _shoot(tab, url, review / "empty.png")
         await asyncio.to_thread(_release_all, cli, folder)
         await _shoot(tab, url, PICTURE)
-        await _shoot(tab, f"{url}rollouts/default/shop", ROLLOUT_PICTURE, height=1130)
+        await _shoot(tab, f"{url}rollouts/default/shop", ROLLOUT_PICTURE, height=1280)
         if review:
             await _review(tab, cli, url, review)
 
