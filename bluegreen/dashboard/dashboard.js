@@ -110,7 +110,7 @@ function applyFilter() {
     group.hidden = !count;
   }
   byId("no-match").hidden = !filter.value.trim() || all(".group").some((group) => !group.hidden);
-  const waiting = byId("group-action").children.length;
+  const waiting = all("#group-down li, #group-action li").length;
   document.title = waiting ? `(${waiting}) ${title}` : title;
 }
 
@@ -122,7 +122,7 @@ function duration(seconds) {
 }
 
 function showTimes() {
-  for (const time of all("time")) {
+  for (const time of all("time:not(.exact)")) {
     const seconds = (Date.now() - Date.parse(time.dateTime)) / 1000;
     const span = duration(Math.abs(seconds));
     const text = seconds < -2 ? `in ${span || "under a minute"}` : span ? `${span} ago` : "just now";

@@ -6,6 +6,7 @@ A page consists of fragments. A live update sends only the fragments that have c
 from __future__ import annotations
 
 import hashlib
+import shlex
 from collections.abc import Iterable, Mapping, Sequence
 from datetime import UTC, datetime
 from functools import cached_property
@@ -20,7 +21,7 @@ from bluegreen.core.history import WHY_MAX
 from bluegreen.dashboard.buttons import Button
 from bluegreen.dashboard.rows import RolloutRow, RowGroup
 from bluegreen.reports.gates import Grade
-from bluegreen.reports.html import add_icon, hash_source, new_document
+from bluegreen.reports.html import add_icon, add_message, hash_source, new_document
 from bluegreen.reports.markup import add
 from bluegreen.reports.style import STYLE
 from bluegreen.reports.text import timestamp
@@ -40,6 +41,7 @@ _ICON: Final = "data:image/svg+xml," + quote(
     '<circle cx="16" cy="12" r="7" fill="#22a861" fill-opacity=".85"/></svg>'
 )
 _LOOKS: Final = {
+    RowGroup.DOWN: ("bad", Grade.FAILED),
     RowGroup.ACTION: ("warn", Grade.IGNORED),
     RowGroup.DEGRADED: ("bad", Grade.FAILED),
     RowGroup.UNKNOWN: ("quiet", Grade.INCONCLUSIVE),
@@ -98,15 +100,17 @@ def new_frame(title: str, base: str, where: str, *, events: str = "", digest: st
     return root, main
 
 
-def message_page(heading: str, message: str, base: str, where: str, link: tuple[str, str]) -> Element:
-    """Return a page with one message and one link, which is given as its text and its path."""
+def message_page(heading: str, message: str, base: str, where: str, path: str, command: str = "") -> Element:
+    """Return a page with one message, a link to the rollout's page at `path`, and any command to copy."""
     root, main = new_frame(heading, base, where)
     card = add(main, "section", css="card verdict bad")
     title = add(card, "h1")
     add_icon(title, Grade.ERROR)
     add(title, "span", heading)
-    add(card, "p", sentence(message), "why", role="alert")
-    add(add(card, "div", css="buttons"), "a", link[0], "button primary", href=link[1])
+    add_message(add(card, "div", role="alert"), sentence(message))
+    if command:
+        add(add(card, "p", "The same request on the command line: ", "why"), "code", command, "command")
+    add(add(card, "div", css="buttons"), "a", "Show the current state", "button primary", href=path)
     return root
 
 
@@ -134,7 +138,7 @@ def path_of(base: str, namespace: str, name: str) -> str:
 
 def tone_of_row(row: RolloutRow) -> str:
     """Return the CSS class that gives a row its colour."""
-    return "bad" if row.status == "Down" else _LOOKS[row.group][0]
+    return _LOOKS[row.group][0]
 
 
 def add_status(parent: Element, row: RolloutRow) -> None:
@@ -143,9 +147,17 @@ def add_status(parent: Element, row: RolloutRow) -> None:
 
 
 def add_time(parent: Element, at: datetime) -> Element:
-    """Append a time, which the script shows relative to the present, and return the element."""
+    """Append a time and return it. The script shows it relative to the present, unless its class is `exact`."""
     exact = at.astimezone(UTC).isoformat(timespec="seconds")
     return add(parent, "time", timestamp(at), datetime=exact, title=timestamp(at))
+
+
+def add_since(parent: Element, row: RolloutRow, css: str) -> None:
+    """Append the time at which the row's status began. An outage may have begun before any process saw it."""
+    if row.since and row.group is RowGroup.DOWN:
+        add_time(add(parent, "span", "since at least ", css), row.since).set("class", "exact")
+    elif row.since:
+        add_time(add(parent, "span", css=css), row.since)
 
 
 def add_buttons(parent: Element, row: RolloutRow, buttons: Iterable[Button], base: str) -> None:
@@ -167,9 +179,8 @@ def add_buttons(parent: Element, row: RolloutRow, buttons: Iterable[Button], bas
             add(forms, "button", button.label, "button", type="button", disabled="", title=sentence(button.refusal))
             refused.setdefault(button.refusal, []).append(button.label)
             continue
-        form = add(forms, "form", id=f"{rollout}/{release}/{quote(button.id)}", method="post", action=path)
-        for field, value in (("button", button.id), ("revision", row.revision), ("attempt", row.attempt)):
-            add(form, "input", type="hidden", name=field, value=value)
+        form = add_form(forms, path, button.id, row.revision, row.attempt)
+        form.set("id", f"{rollout}/{release}/{quote(button.id)}")
         target = f"revision {row.revision} of {row.name}"
         if button.question:
             _confirmation(form, button, target)
@@ -179,6 +190,20 @@ def add_buttons(parent: Element, row: RolloutRow, buttons: Iterable[Button], bas
             add(submit, "span", f" of {row.name}", "unseen")
     for refusal, labels in refused.items():
         add(box, "p", f"{', '.join(labels)}: {refusal}.", "sub refusal")
+
+
+def add_form(parent: Element, path: str, button_id: str, revision: str, attempt: int) -> Element:
+    """Append a form that submits a button for this revision and attempt, and return it."""
+    form = add(parent, "form", method="post", action=path)
+    for field, value in (("button", button_id), ("revision", revision), ("attempt", attempt)):
+        add(form, "input", type="hidden", name=field, value=value)
+    return form
+
+
+def undo_command(namespace: str, name: str, number: int | None, flags: str) -> str:
+    """Return the command that rolls back to the revision with this number, or to the one that it chooses."""
+    option = "" if number is None else f" --to-revision {number}"
+    return f"bluegreen undo {shlex.quote(f'{namespace}/{name}')}{option}{flags}"
 
 
 def _confirmation(form: Element, button: Button, target: str) -> None:

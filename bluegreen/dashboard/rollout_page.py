@@ -1,19 +1,25 @@
-"""The page of one rollout: a summary with buttons, followed by the sections of the HTML report."""
+"""The page of one rollout: a summary with buttons, the revisions to roll back to, and the HTML report's sections."""
 
 from __future__ import annotations
 
 import asyncio
 import shlex
+from contextlib import suppress
 from xml.etree.ElementTree import Element
 
 from attrs import evolve
 
+from bluegreen.core import commands
 from bluegreen.core.gate_names import WINDOW_GATE
 from bluegreen.core.record import Healthy, PauseReason, Record
+from bluegreen.core.snapshot import Observed, WorkloadsState
+from bluegreen.core.spec import Rollout
+from bluegreen.core.undo import choose_undo, outcome
 from bluegreen.dashboard.page import (
     Fragment,
     Layout,
     add_buttons,
+    add_since,
     add_status,
     add_time,
     digest_of,
@@ -23,18 +29,19 @@ from bluegreen.dashboard.page import (
     path_of,
     sentence,
     tone_of_row,
+    undo_command,
 )
 from bluegreen.dashboard.rows import RolloutRow, error_message, row_of_view, unreadable_row
 from bluegreen.dashboard.source import READ_TIMEOUT_S, RolloutSource
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.deployment.stores.observe import read_state
-from bluegreen.errors import BackendError
+from bluegreen.errors import BackendError, IllegalCommand
 from bluegreen.reports.gates import NOT_REACHED, GateSection, Grade
 from bluegreen.reports.html import add_message, add_sections, page_text
 from bluegreen.reports.latest import latest_attempt
 from bluegreen.reports.markup import add
 from bluegreen.reports.outline import history_grid, outline_of
-from bluegreen.views.rollout import RevisionView, RolloutView, available_text
+from bluegreen.views.rollout import RevisionView, RolloutView, available_text, images_of
 from bluegreen.views.text import PENDING_PROMOTION
 
 
@@ -66,7 +73,9 @@ class RolloutPage:
             if watched is None:
                 return {"content": [self._summary(unreadable_row(self._namespace, self._name, error))]}
             text = f"Cannot observe this rollout, so only its last reported state is shown: {error_message(error)}"
-            return {"content": [notice("unobserved", "bad", text), self._summary(watched)]}
+            undo = notice("undo", "quiet", "To roll back, run ")
+            add(undo.element, "code", undo_command(self._namespace, self._name, None, self._flags), "command")
+            return {"content": [notice("unobserved", "bad", text), self._summary(watched), undo]}
 
     def page(self, layout: Layout, result: Fragment | None) -> str:
         """Return the complete page. `result` is the notice about the command that the user has just sent, if any."""
@@ -104,9 +113,36 @@ class RolloutPage:
             outline = evolve(outline, history=evolve(history, rows=history.rows[::-1]))
         sections = Element("div", id="sections")
         add_sections(sections, outline)
-        row = row_of_view(view, record)
+        row = self._source.outages.dated(row_of_view(view, record), view.at)
         buttons = [evolve(button, refusal=await self._source.refusal(handle, button)) for button in row.buttons]
-        return [*notices, self._summary(evolve(row, buttons=tuple(buttons)), view, outline.traffic), Fragment(sections)]
+        summary = self._summary(evolve(row, buttons=tuple(buttons)), view, outline.traffic)
+        kept = list[Fragment]()
+        if record is not None and isinstance(workloads := state.observation.snapshot.workloads, Observed):
+            kept = self._kept_revisions(state.observation.rollout, record, workloads.value)
+        return [*notices, summary, *kept, Fragment(sections)]
+
+    def _kept_revisions(self, rollout: Rollout, record: Record, workloads: WorkloadsState) -> list[Fragment]:
+        """List the revisions other than the declared one, newest first. Each links to the confirmation of an undo."""
+        default = None
+        with suppress(IllegalCommand):
+            commands.undo(rollout, record, workloads)  # it has refusals of its own
+            default = choose_undo(record, workloads).revision.id
+        section = Element("section", id="kept")
+        add(section, "h2", "Roll back to another revision")
+        listing = add(section, "ul", css="card kept")
+        path = path_of(self._base, self._namespace, self._name)
+        for state in sorted(workloads.revisions, key=lambda state: -state.ordinal):
+            if state.id == workloads.template:
+                continue
+            item = add(listing, "li", id=f"kept/{state.id}")
+            text = add(item, "div")
+            add(text, "strong", f"Revision {state.ordinal} · {' '.join(images_of(state.template)) or state.id}")
+            choice = " · the choice of bluegreen undo" if state.id == default else ""
+            add(text, "span", sentence(outcome(record, state.id)) + choice, "sub")
+            add(text, "code", undo_command(self._namespace, self._name, state.ordinal, self._flags), "command")
+            css = "button danger" if state.id == default else "button"
+            add(item, "a", f"Roll back to revision {state.ordinal}…", css, href=f"{path}/undo/{state.ordinal}")
+        return [Fragment(section)] if len(listing) else []
 
     def _no_supervisor(self, handle: RolloutHandle, record: Record | None) -> Fragment:
         is_idle = record is not None and isinstance(record.phase, Healthy)
@@ -129,7 +165,7 @@ class RolloutPage:
         )
         if row.since:
             note.text = f"{note.text} · "
-            add_time(note, row.since)
+            add_since(note, row, "")
         if row.revision:
             card.set("data-release", f"{row.revision}/{row.attempt}")
         if row.buttons:  # above all text that changes during a release, so that they stay in place
@@ -154,7 +190,8 @@ class RolloutPage:
                 "why paused",
             )
         elif view.gate == WINDOW_GATE:
-            add(card, "p", f"{PENDING_PROMOTION} To cancel it, use Abort.", "why pending")
+            cancel = " To cancel it, use Abort." if any(button.name == "abort" for button in row.buttons) else ""
+            add(card, "p", PENDING_PROMOTION + cancel, "why pending")
         if view.waived and view.phase != "Healthy":
             add(card, "p", f"Gates are waived, except approvals, dependencies and windows: {view.waived}", "why waived")
         pair = add(card, "div", css="pair")
