@@ -274,10 +274,9 @@ async def test_a_server_side_apply_after_an_undo_has_no_conflict_and_leaves_noth
             pods["spec"]["containers"][0]["env"] = [{"name": "LEGACY", "value": "yes"}]
         spec = {"selector": SELECTOR, "template": pods}
         body = {"apiVersion": kind.version, "kind": kind.name, "metadata": {"name": "shop"}, "spec": spec}
-        options = ("--server-side", "--validate=false", "--field-manager=helm", "-n", world.namespace, "-f", "-")
-        cluster.kubectl(
-            "apply", *options, *(("--force-conflicts",) if version == "good" else ()), stdin=yaml.dump(body)
-        )
+        path = f"/apis/{kind.version}/namespaces/{world.namespace}/{kind.plural}/shop?fieldManager=helm"
+        force = "&force=true" if version == "good" else ""  # to take the template over from the fixture
+        cluster.ask("PATCH", path + force, yaml.dump(body), content="application/apply-patch+yaml")
 
     if kind is OWN_ROLLOUT:
         shop = await released(world, "first", kind=kind)
