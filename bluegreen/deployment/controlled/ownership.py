@@ -45,7 +45,7 @@ def _move_template(entries: Sequence[Object]) -> bool:
 
 def _spec_fields(entry: Object) -> dict[str, Any]:
     """Return the part of an entry of `managedFields` that has the template. A PodTemplate has no spec."""
-    fields = entry.get("fieldsV1") or {}
+    fields: Any = entry.get("fieldsV1") or {}
     spec: dict[str, Any] = fields.get("f:spec", fields)
     return spec
 
