@@ -38,7 +38,7 @@ READ_S: Final = 3.0
 
 @frozen
 class UndoPlan:
-    """What an `undo` will do. `headline` says so in one line, with any wait and the command that ends it.
+    """The plan of an `undo`. `headline` describes it in one line, with any wait and the command that ends it.
 
     `undone` is the rollout to declare. `is_retry` is True if its revision is declared already, and has failed.
     """

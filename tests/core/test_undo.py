@@ -326,3 +326,12 @@ def test_the_forecast_names_a_hook_of_the_last_attempt():
     play.go(1)
     undo(play, to_revision=1)
     assert waits(play) == Waits(unskipped=(("migrate", V3),))
+
+
+def test_an_abort_while_the_adopted_revision_is_declared_does_not_mark_it_as_failed():
+    play = healthy()
+    play.record = None
+    play.world.fail(V1, 1)
+    play.go(1)
+    play.command(commands.abort)
+    assert (play.memory.stable, play.memory.failed) == (V1, ())

@@ -119,7 +119,9 @@ async def _pass_unfit_gate(screen: Screen, handle: RolloutHandle, goal: Goal, st
         return current.record if current.record.current == goal.revision or current.status.seen else None
 
     record = await follow(PolledSource(partial(RolloutObject.read, handle)), judge, stop)
-    if record is None or record.current != goal.revision or has_ended(record) or record.approved(UNFIT_GATE):
+    if record is None or record.current != goal.revision:  # the command was stopped, or the undo was superseded
+        return Exit.OK
+    if has_ended(record) or record.approved(UNFIT_GATE):
         return Exit.OK
     receipt = await send_command(handle, "approve", str(goal.revision), gate=UNFIT_GATE, reason="undo --force")
     assert receipt is not None  # the rollout has a controller

@@ -133,7 +133,8 @@ class ServiceCleanup(CleanupReconciler):
             for rollout in rollouts
             if uses_service(rollout, service, declared.policies)
         }
-        if owner is None or owner in users or (is_needed and not users) or await self._has_configmap_record(owner):
+        is_used_by_owner = owner in users or (is_needed and not users)
+        if owner is None or is_used_by_owner or await self._has_configmap_record(owner):
             return None
         change = released(service)
         successor = min(users, default=None)

@@ -31,12 +31,11 @@ Safety rules
        in three cases, and each waiver is recorded: the first deployment, promote-full, and a fast-track rollback.
        - Losing the record waives nothing. It is never a first deployment while another revision has replicas.
          A revision is not started while a router that selects all revisions would give it traffic before its gates.
-       - Only the scale-down delay, a hold and the rollback window give a fast track. Draining connections does not.
-       - Approvals, dependencies (`after`) and release windows are not waived by a first deployment or by promote-full,
-         and must still pass when the first router moves. If a first replica would get live traffic at once, they must
-         pass before it starts.
-       - They are waived for a revision that was stable and has not failed since; if it was undone, only in a return. A
-         window is also waived by promote-full while the stable revision has nothing available.
+       - Only the scale-down delay, a hold and the rollback window give a fast track.
+       - Approvals, dependencies (`after`) and release windows also hold a first deployment and promote-full. They must
+         still pass when the first router moves, or a first replica starts that would get live traffic at once.
+       - A revision that was stable and has not failed since is exempt; one that was undone, only in a return. No
+         window holds promote-full while the stable revision has nothing available.
        - An `afterRetirement` hook starts only for the newest revision, when no other has a replica, even a terminating
          one. From then on, an older revision has no fast track, and starts only if an operator forces that.
     5. An abort rolls traffic back, subject to rule 1. A return (see `core.undo`) that has completed cannot be aborted:

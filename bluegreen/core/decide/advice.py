@@ -103,15 +103,22 @@ def report_open_connections(plan: Plan) -> None:
     record = plan.record
     if not (plan.given_up or record.is_return):
         return
-    for entry in record.retained:
-        revision = entry.revision
-        was_replaced = revision != record.current and is_earlier(record.stable_order, revision)
-        may_be_busy = any(state and (state.in_flight is None or state.busy(revision)) for _, state in plan.layers)
-        if was_replaced or is_unserved(plan, revision) or revision in record.may_show or not may_be_busy:
-            continue
-        due = scale_down_at(record, revision)
-        when = f"is due at {due.astimezone(UTC):%Y-%m-%d %H:%M:%S} UTC" if due else "is not scheduled"
-        plan.add_message(f"open connections can reach revision {revision} until its scale-down, which {when}")
+    for revision in (entry.revision for entry in record.retained):
+        if _was_rolled_back(plan, revision) and _may_have_clients(plan, revision):
+            due = scale_down_at(record, revision)
+            when = f"is due at {due.astimezone(UTC):%Y-%m-%d %H:%M:%S} UTC" if due else "is not scheduled"
+            plan.add_message(f"open connections can reach revision {revision} until its scale-down, which {when}")
+
+
+def _was_rolled_back(plan: Plan, revision: RevisionId) -> bool:
+    """Return True if the revision had live traffic, and lost it to a rollback instead of to a later release."""
+    if is_unserved(plan, revision) or revision in plan.record.may_show:
+        return False
+    return revision == plan.record.current or not is_earlier(plan.record.stable_order, revision)
+
+
+def _may_have_clients(plan: Plan, revision: RevisionId) -> bool:
+    return any(state and (state.in_flight is None or state.busy(revision)) for _, state in plan.layers)
 
 
 def report_stranded(plan: Plan, stable: RevisionId, advice: str = "") -> None:

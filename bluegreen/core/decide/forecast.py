@@ -20,7 +20,7 @@ from bluegreen.core.standing import confirmed_live
 
 @frozen
 class Waits:
-    """What delays the switch of live traffic to the declared revision.
+    """The causes that delay the switch of live traffic to the declared revision.
 
     `has_gates` is about the gates that `promote --full` skips. `unskipped` names the others, each with its revision.
     """

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import math
+
 from bluegreen.core.commands import failed, marked_failed
 from bluegreen.core.decide.advice import awaited_route, frozen_message
 from bluegreen.core.decide.connection_draining import mark_unserved
@@ -217,9 +219,9 @@ def fast_track(plan: Plan, revision: RevisionId) -> str:
         return ""
     window = plan.rollout.rollback_window_revisions
     ordinal = state.ordinal
-    stable_ordinal = _ordinal(plan, record.stable)
+    stable_ordinal = plan.revisions[record.stable].ordinal if record.stable in plan.revisions else math.inf
     kept = next((entry for entry in record.retained if entry.revision == revision), None)
-    if state.replicas and kept is not None and (is_held(plan, revision) or _within_delay(plan, kept)):
+    if state.replicas and kept is not None and _within_delay(plan, kept):
         return f"fast track: the revision served before and is still running; {_SKIPPED}"
     between = sum(ordinal < other.ordinal < stable_ordinal for other in plan.revisions.values())
     if window is not None and ordinal < stable_ordinal and between < window:
@@ -228,13 +230,15 @@ def fast_track(plan: Plan, revision: RevisionId) -> str:
 
 
 def _within_delay(plan: Plan, kept: Retained) -> bool:
-    """Return True if the scale-down delay of an old revision (`kept`) has not expired.
+    """Return True if the scale-down of an old revision (`kept`) is held, or its delay has not expired.
 
-    Only the timer counts. After it expires the result is False, even if the revision's replicas are still running. A
-    timer that has not started counts only for a return.
+    Only the timer counts, not whether the revision's replicas are still running. A timer that has not started counts
+    only for a return.
 
     scaleDownDelayRevisionLimit cancels delays. While it is exceeded, only the previous revision's delay counts.
     """
+    if is_held(plan, kept.revision):
+        return True
     limit = plan.rollout.strategy.scale_down_delay_revision_limit
     rank = 1 if kept.revision == plan.record.previous else len(plan.record.retained)
     if limit is not None and rank > limit:
@@ -242,13 +246,6 @@ def _within_delay(plan: Plan, kept: Retained) -> bool:
     if kept.since is None:
         return plan.record.is_return and kept.delay_s != 0
     return kept.delay_s is None or not plan.passed(kept.since, kept.delay_s)
-
-
-def _ordinal(plan: Plan, revision: RevisionId) -> int:
-    """Return the revision's sequence number, in order of creation. A revision not created yet gets the next number."""
-    if revision in plan.revisions:
-        return plan.revisions[revision].ordinal
-    return 1 + max((state.ordinal for state in plan.revisions.values()), default=0)
 
 
 def fail(plan: Plan, reason: Reason, why: str, *, may_freeze: bool = False) -> None:
