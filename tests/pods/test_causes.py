@@ -74,7 +74,17 @@ def test_a_failing_init_container_and_a_hook_with_a_wrong_command_are_named(node
     wait_for_message(shop, "init container setup is crashing (exit code 3, Error), restart count")
     assert logs(node, shop) == {("setup", "I am setup")}
 
-    job = {"spec": {"template": {"spec": {"containers": [container("migrate", command=["/nope"])]}}}}
+    migrate = container("migrate", command=["/nope --password=$(PW)"], env=[{"name": "PW", "value": "hunter2"}])
+    job = {"spec": {"template": {"spec": {"containers": [migrate]}}}}
     hooks = {"beforePreview": [{"name": "migrate", "job": job}]}
     declare(shop, {"containers": [container("shop")]}, policy={"hooks": hooks})
-    wait_for_message(shop, 'container migrate ended with exit code 128 (StartError: exec: "/nope"', "no such file")
+    wait_for_message(shop, 'container migrate ended with exit code 128 (StartError: exec: "/nope …": no such file or')
+
+
+def test_logs_says_that_a_container_has_not_started(node, shop):
+    mounts = [{"name": "missing", "mountPath": "/missing"}]
+    volumes = [{"name": "missing", "configMap": {"name": "missing"}}]
+    declare(shop, {"containers": [container("shop", volumeMounts=mounts)], "volumes": volumes})
+    shop.wait(lambda: "ContainerCreating" in shop.kubectl("get", "pods"), "a pod that is being created")
+    with pytest.raises(RuntimeError, match=r"ContainerCreating \(try again once it has started\)$"):
+        logs(node, shop)

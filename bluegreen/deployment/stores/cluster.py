@@ -17,7 +17,7 @@ from attrs import evolve
 from bluegreen.backends import kubernetes
 from bluegreen.backends.kubernetes import Connection
 from bluegreen.backends.kubernetes.client.api import Api
-from bluegreen.backends.kubernetes.client.errors import AlreadyExists, Forbidden, NotFound
+from bluegreen.backends.kubernetes.client.errors import AlreadyExists, Forbidden, NotFound, Refused
 from bluegreen.backends.kubernetes.client.kinds import (
     HASH_LABEL,
     POD,
@@ -320,7 +320,9 @@ class ClusterRollout(RolloutHandle):
                 label = container if has_several else ""
                 entries += [PrintedLine(revision, pod["metadata"]["name"], at, text, label) for at, text in log]
         if errors and not has_read:
-            raise errors[0]
+            if isinstance(first := errors[0], Refused):  # The kubelet refuses for a container that has not started.
+                raise Refused(str(first).removesuffix(f" ({first.remedy})"), remedy="try again once it has started")
+            raise first
         for entry in sorted(entries, key=lambda entry: entry.at):
             yield entry
 

@@ -43,7 +43,10 @@ INDEXED_LABELS: Final = {
 LAST_APPLIED: Final = "kubectl.kubernetes.io/last-applied-configuration"
 _DATA: Final = frozenset({"data", "binaryData"})
 """The content fields of ConfigMaps and Secrets. They are never cached."""
-_CONTAINER: Final = ("name", "image", "restartPolicy", "startupProbe", "livenessProbe")
+_CONTAINER: Final = ("name", "image", "restartPolicy")
+_PROBES: Final = ("startupProbe", "livenessProbe")
+_PROBE_TIMING: Final = ("initialDelaySeconds", "periodSeconds", "failureThreshold")
+"""The cached fields of a probe. Its headers and its command may hold secrets."""
 _POD_STATUS: Final = ("phase", "reason", "message", "podIP", "conditions", "containerStatuses", "initContainerStatuses")
 
 
@@ -107,12 +110,20 @@ def _without_details(pod: Object) -> Object:
     spec = pod.get("spec") or {}
     status = pod.get("status") or {}
     containers = {
-        group: [{key: container[key] for key in _CONTAINER if key in container} for container in spec.get(group) or ()]
+        group: [_container_summary(container) for container in spec.get(group) or ()]
         for group in ("initContainers", "containers")
     }
     gates = {"readinessGates": spec["readinessGates"]} if spec.get("readinessGates") else {}
-    kept_status = {key: status[key] for key in _POD_STATUS if key in status}
-    return {"metadata": pod["metadata"], "spec": containers | gates, "status": kept_status}
+    return {"metadata": pod["metadata"], "spec": containers | gates, "status": _only(status, _POD_STATUS)}
+
+
+def _container_summary(container: Object) -> Object:
+    probes = {name: _only(container[name], _PROBE_TIMING) for name in _PROBES if name in container}
+    return _only(container, _CONTAINER) | probes
+
+
+def _only(fields: Object, keys: tuple[str, ...]) -> dict[str, Any]:
+    return {key: fields[key] for key in keys if key in fields}
 
 
 def _rollout_of(obj: Object) -> str | None:

@@ -12,7 +12,7 @@ import re
 from collections import defaultdict
 from collections.abc import Iterable
 from contextlib import suppress
-from datetime import datetime
+from datetime import UTC, datetime
 from typing import Final
 
 from attrs import define, frozen
@@ -22,15 +22,18 @@ from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import NotFound
 from bluegreen.backends.kubernetes.client.kinds import JOB, POD, Kind, Object, annotations_of
 from bluegreen.backends.kubernetes.workloads.containers import (
+    CREATING,
+    UNCREATED,
     UNPULLED,
     age_s,
+    awaited_container,
     containers_of,
-    end_message,
     shorten,
+    state_message,
     with_restarts,
 )
 from bluegreen.backends.kubernetes.workloads.pod_logs import main_container, read_log
-from bluegreen.backends.kubernetes.workloads.pods import stuck_reason
+from bluegreen.backends.kubernetes.workloads.pods import NOT_CREATED, stuck_reason
 from bluegreen.errors import BackendError, Conflict, PermanentBackendError
 from bluegreen.ports.task_obstacles import report_obstacle
 
@@ -56,7 +59,8 @@ _FAILING: Final = "FailureTarget"
 _DECIDED: Final = (*_ENDED, _FAILING, "SuccessCriteriaMet")
 _EVENT: Final = Kind("v1", "Event", "events")
 _POD_NAME: Final = re.compile(r'^.*?Error creating: (pods "[^"]*" is forbidden: )?')
-_CONTAINER: Final = frozenset({"CreateContainerConfigError", "CreateContainerError", "RunContainerError"})
+_NOT_FOUND: Final = "ContainerStatusUnknown"
+"""The reason of the exit code 137 that the kubelet reports for a container it cannot find, even if it never ran."""
 _NOT_STARTED: Final = ("StartError", "ContainerCannotRun")
 
 
@@ -83,6 +87,8 @@ class _JobNotes:
 
     pod: Object | None = None
     """Its newest pod, before any deletion."""
+    seen_at: datetime | None = None
+    """When a check last saw a pod."""
     log: str = ""
     has_run: bool = False
     problem: str = ""
@@ -139,7 +145,7 @@ class JobWatcher:
             return await self._result(job, end)
         is_ready = bool(job.get("status", {}).get("ready"))
         self._notes[name].has_run |= is_ready
-        pod = await self._observe_pod(name) if not is_ready or _is_near_deadline(job) else None
+        pod = await self._observe_pod(job) if not is_ready or _is_near_deadline(job) else None
         if is_ready or job["spec"].get("suspend") or _condition(job, _DECIDED):
             self._notes[name].stuck_since = asyncio.get_running_loop().time()  # any later problem is a new one
             report_obstacle("")
@@ -147,17 +153,12 @@ class JobWatcher:
             await self.stop(name, why)
         return None
 
-    async def _observe_pod(self, name: str) -> Object | None:
-        """Return the Job's newest pod, and keep its state and its log."""
-        notes = self._notes[name]
-        pod = _newest(await self._pods(name))
-        if pod and not _is_deleted(pod):
-            notes.pod = pod
-            notes.has_run |= pod["status"].get("phase") != "Pending"
-        if pod and any(container.is_running or container.ended for container in containers_of(pod)):
-            with suppress(TimeoutError):
-                async with asyncio.timeout(POLL_S):  # a node that does not answer must not delay the result
-                    notes.log = log_tail(await self._log(pod)) or notes.log
+    async def _observe_pod(self, job: Object) -> Object | None:
+        """Return the Job's newest pod, and keep its log."""
+        name = job["metadata"]["name"]
+        pod = _newest(await self._note_pods(name))
+        if pod and _have_run(pod):
+            self._notes[name].log = log_tail(await self._failure_log(job, pod)) or self._notes[name].log
         return pod
 
     async def _wait_for_change(self, job: Object) -> None:
@@ -204,34 +205,60 @@ class JobWatcher:
         name = job["metadata"]["name"]
         times = job["status"].get("startTime") or job["metadata"]["creationTimestamp"], end["lastTransitionTime"]
         started_at, finished_at = (datetime.fromisoformat(timestamp) for timestamp in times)
-        pods = await self._pods(name)
+        pods = await self._note_pods(name)
         remaining = _newest(pod for pod in pods if not _is_deleted(pod))
         if end["type"] == "Complete":
             self._notes.pop(name, None)
-            return JobResult(started_at, finished_at, log=await self._log(remaining), exit_code=0)
+            log = await self._log(remaining, main_container(remaining)) if remaining else ""
+            return JobResult(started_at, finished_at, log=log, exit_code=0)
         notes = self._notes[name]  # not removed: a repeated call must return the same result
         newest = _newest(filter(None, (*pods, notes.pod)))
         stopped = _stop_reason(job)  # Kubernetes 1.22 counts its deleted pods as failed, and gives that as the reason
-        if not stopped and end.get("reason") != "DeadlineExceeded":
+        deadline_s = job["spec"].get("activeDeadlineSeconds")
+        problem = _why_never_started(job, notes, finished_at)
+        # Kubernetes counts the pod that it deleted at the deadline, and may then report the backoff limit instead.
+        is_overdue = deadline_s is not None and (finished_at - started_at).total_seconds() >= deadline_s
+        if not stopped and end.get("reason") != "DeadlineExceeded" and not (is_overdue and problem):
             pod = remaining or newest  # Kubernetes deletes the pods that were still running when another one failed
-            _, why, code = _failed_container(pod) if pod else ("", "", None)
+            _, why, code = _failure(pod, notes) if pod else ("", "", None)
             why = why or f"{end.get('reason')}: {end.get('message')}"
-            return JobResult(started_at, finished_at, why, log=await self._log(pod) or notes.log, exit_code=code)
-        problem = _why_never_started(job, notes)
-        cause = problem or (notes.pod and (_failed_container(notes.pod)[1] or stuck_reason(notes.pod)))
-        limit = f"the Job did not finish within {job['spec'].get('activeDeadlineSeconds')} s (activeDeadlineSeconds)"
+            return JobResult(started_at, finished_at, why, log=await self._failure_log(job, pod), exit_code=code)
+        seen = notes.pod
+        cause = problem or (seen and (_start_problem(seen)[0] or _failed_container(seen)[1] or stuck_reason(seen)))
+        limit = f"the Job did not finish within {deadline_s} s (activeDeadlineSeconds)"
         why = stopped or (f"{limit}: {cause}" if cause else limit)
-        return JobResult(started_at, finished_at, why, bool(stopped or problem), await self._log(newest) or notes.log)
+        return JobResult(started_at, finished_at, why, bool(stopped or problem), await self._failure_log(job, newest))
 
-    async def _pods(self, job: str) -> list[Object]:
-        return (await self._api.list(POD, self._namespace, labels=f"{JOB_NAME}={job}"))[0]
+    async def _note_pods(self, name: str) -> list[Object]:
+        """Return the Job's pods, and keep what they show."""
+        pods, _ = await self._api.list(POD, self._namespace, labels=f"{JOB_NAME}={name}")
+        notes = self._notes[name]
+        if newest := _newest(pods):
+            notes.seen_at = datetime.now(UTC)
+            notes.pod = notes.pod if _is_deleted(newest) else newest
+        known = _have_run(notes.pod) if notes.pod else set()
+        for pod in pods:  # A deleted pod leaves the phase Pending even if it never ran.
+            has_left_pending = not _is_deleted(pod) and pod["status"].get("phase") != "Pending"
+            notes.has_run |= has_left_pending or bool(_have_run(pod) - known)
+        return pods
 
-    async def _log(self, pod: Object | None) -> str:
-        """Return the end of the log of the container that failed, or else of the main one. It is "" if unreadable."""
-        if pod is not None:
-            with suppress(BackendError):
-                entries = await read_log(self._api, pod, _failed_container(pod)[0] or main_container(pod), LOG_LINES)
-                return "\n".join(line for _, line in entries)
+    async def _failure_log(self, job: Object, pod: Object | None) -> str:
+        """Return the log of the container that failed, or else of the main one. If it has none, return the kept log."""
+        notes = self._notes[job["metadata"]["name"]]
+        if pod is None:
+            return notes.log
+        failed = _failure(pod, notes)[0]
+        is_at_deadline = _condition(job, _DECIDED).get("reason") == "DeadlineExceeded"
+        query = {"previous": "true"} if failed and _is_deleted(pod) and not is_at_deadline else {}  # not the killed run
+        with suppress(TimeoutError):
+            async with asyncio.timeout(POLL_S):  # a node that does not answer must not delay the result
+                return await self._log(pod, failed or main_container(pod), **query) or notes.log
+        return notes.log
+
+    async def _log(self, pod: Object, container: str, **query: str) -> str:
+        """Return the end of a container's log, or "" if it is unreadable."""
+        with suppress(BackendError):
+            return "\n".join(line for _, line in await read_log(self._api, pod, container, LOG_LINES, **query))
         return ""
 
 
@@ -276,13 +303,24 @@ def _is_near_deadline(job: Object) -> bool:
     return bool(started) and deadline_s is not None and age_s(started) >= deadline_s - KEEP_LOG_S
 
 
-def _why_never_started(job: Object, notes: _JobNotes) -> str:
+def _have_run(pod: Object) -> set[str]:
+    """Return the names of the pod's containers that run or have run."""
+    ran = (one for one in containers_of(pod) if one.is_running or one.ended)
+    return {one.name for one in ran if one.previous_end or one.ended.get("reason") != _NOT_FOUND}
+
+
+def _why_never_started(job: Object, notes: _JobNotes, finished_at: datetime) -> str:
     """Return why a Job that has reached its deadline could not start, or "" unless it is known that it could not."""
     if notes.has_run:
         return ""
-    if notes.pod:
-        return _start_problem(notes.pod)[0]
     status = job["status"]  # it also counts a pod that came and went between two checks
+    if notes.pod and notes.seen_at:
+        # Every pod is being created at first. That proves something only at the end, and only for the first pods.
+        is_recent = (finished_at - notes.seen_at).total_seconds() <= 3 * POLL_S
+        is_first = not status.get("succeeded") and status.get("failed", 0) <= job["spec"].get("parallelism", 1)
+        reasons = {container.waiting.get("reason") for container in containers_of(notes.pod)}
+        is_creating = reasons and reasons <= CREATING and not _have_run(notes.pod)
+        return _start_problem(notes.pod)[0] or (NOT_CREATED if is_creating and is_recent and is_first else "")
     had_pod = any(status.get(count) for count in ("failed", "succeeded", "terminating", "uncountedTerminatedPods"))
     return "" if had_pod else notes.problem
 
@@ -294,10 +332,10 @@ def _start_problem(pod: Object) -> tuple[str, float]:
     """
     for container in containers_of(pod):
         reason = container.waiting.get("reason", "")
-        message = container.waiting.get("message") or reason
+        message = state_message(container.waiting) or reason
         if reason in UNPULLED:
             return f"the image {container.status['image']} cannot be pulled for {container.label}: {message}", IMAGE_S
-        if reason in _CONTAINER:
+        if reason in UNCREATED:
             return f"the {container.label} cannot be created: {message}", IMAGE_S
     for condition in pod.get("status", {}).get("conditions") or ():
         if condition["type"] == "PodScheduled" and condition["status"] == "False":
@@ -305,19 +343,29 @@ def _start_problem(pod: Object) -> tuple[str, float]:
     return "", 0
 
 
+def _failure(pod: Object, notes: _JobNotes) -> tuple[str, str, int | None]:
+    """Return the `_failed_container` of a pod. If the pod is deleted, a failure that was seen before has priority."""
+    seen = notes.pod if notes.pod and notes.pod["metadata"]["name"] == pod["metadata"]["name"] else pod
+    return _failed_container(seen if _is_deleted(pod) and _failed_container(seen)[0] else pod)
+
+
 def _failed_container(pod: Object) -> tuple[str, str, int | None]:
     """Return the name of the container that failed, the reason and the exit code. Each may be empty or None.
 
-    A sidecar is killed when the other containers have ended. It counts only if it crashes before they can start.
+    A sidecar is killed when the other containers have ended. It counts only while it keeps them from starting. The
+    containers of a deleted pod are killed too, so only their previous runs count.
     """
-    is_starting = pod.get("status", {}).get("phase") == "Pending"
-    for container in containers_of(pod):
-        counts = not container.is_sidecar or (is_starting and container.restarts)
-        if counts and (code := container.ended.get("exitCode")):
-            reason = container.ended.get("reason") or "Error"
-            if reason in _NOT_STARTED:  # any other message may be a part of the log, with a part of a secret
-                reason += f": {shorten(end_message(container.ended))}"
-            why = f"{container.label} ended with exit code {code}" + (f" ({reason})" if reason != "Error" else "")
-            return container.name, with_restarts(why, container.restarts), code
     status = pod.get("status", {})
-    return "", ": ".join(filter(None, (status.get("reason"), status.get("message")))), None  # evicted, for instance
+    pod_reason = ": ".join(filter(None, (status.get("reason"), status.get("message"))))  # evicted, for instance
+    is_starting = status.get("phase") == "Pending" and not _is_deleted(pod)
+    for container in containers_of(pod):
+        blocks = is_starting and (not container.is_running or container == awaited_container(pod))
+        ended = container.previous_end if _is_deleted(pod) else container.ended
+        reason = ended.get("reason") or "Error"
+        is_killed = _is_deleted(pod) and reason == _NOT_FOUND
+        if (blocks or not container.is_sidecar) and not is_killed and (code := ended.get("exitCode")):
+            if reason in _NOT_STARTED:  # any other message may be a part of the log, with a part of a secret
+                reason += f": {shorten(state_message(ended))}"
+            why = f"{container.label} ended with exit code {code}" + (f" ({reason})" if reason != "Error" else "")
+            return container.name, ": ".join(filter(None, (with_restarts(why, container.restarts), pod_reason))), code
+    return "", pod_reason, None

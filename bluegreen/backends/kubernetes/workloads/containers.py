@@ -13,14 +13,17 @@ from bluegreen.backends.kubernetes.client.kinds import Object
 
 RECOVERED_S: Final = 600
 """Seconds that a container must run until its last crash no longer counts. The kubelet then resets its back-off."""
-UNPULLED: Final = frozenset(
-    {"ErrImagePull", "ImagePullBackOff", "InvalidImageName", "ErrImageNeverPull", "ImageInspectError"}
-)
+_PULL_FAILED: Final = {"ErrImagePull", "ImagePullBackOff", "RegistryUnavailable", "SignatureValidationFailed"}
+UNPULLED: Final = frozenset({*_PULL_FAILED, "InvalidImageName", "ErrImageNeverPull", "ImageInspectError"})
+UNCREATED: Final = frozenset({"CreateContainerConfigError", "CreateContainerError"})
+CREATING: Final = frozenset({"ContainerCreating", "PodInitializing"})
 _REASON_LENGTH: Final = 300
-_STARTING: Final = {"ContainerCreating", "PodInitializing", ""}
 _STOPPED_CODES: Final = {0, 137, 143}
 """The usual exit codes of a container that the kubelet stops: after a clean shutdown, SIGKILL and SIGTERM."""
 _RUNTIME_PREFIX: Final = re.compile(r"^.*container process(?: caused)?: ")
+_LONG_COMMAND: Final = re.compile(r'(?:exec:|executable(?: file)?) (\\?["`])[^\s\\"`]*+(?!\1(?::| not found| in ))')
+"""Matches the first word of a quoted command that has more than one, in a message of the container runtime."""
+_EXEC_ERROR: Final = re.compile(r"(?:executable file )?not found in \$PATH|no such file or directory|permission denied")
 
 
 @frozen
@@ -73,7 +76,12 @@ class PodContainer:
         started = (state.get("running") or {}).get("startedAt")
         if started and age_s(started) >= RECOVERED_S:
             return {}
-        return state.get("terminated") or (self.status.get("lastState") or {}).get("terminated") or {}
+        return state.get("terminated") or self.previous_end
+
+    @property
+    def previous_end(self) -> Mapping[str, Any]:
+        """The state in which the run before the current one terminated. It is empty if there is none."""
+        return (self.status.get("lastState") or {}).get("terminated") or {}
 
     @property
     def problem(self) -> str:
@@ -81,12 +89,12 @@ class PodContainer:
         reason = self.waiting.get("reason", "")
         if reason in UNPULLED:
             # The kubelet alternates between pulling and backing off. Report both alike, so that the reason is stable.
-            cause = reason.replace("ImagePullBackOff", "ErrImagePull")
+            cause = "ErrImagePull" if reason in _PULL_FAILED else reason
             return f"image {self.spec.get('image', '')} cannot be pulled ({cause}) for {self.label}"
-        if self.ended.get("exitCode") or (self.ended and not self.is_setup):
+        if reason not in UNCREATED and (self.ended.get("exitCode") or (self.ended and not self.is_setup)):
             return self._crash()
-        if reason not in _STARTING:
-            return f"{self.label} cannot run: {shorten(self.waiting.get('message') or '') or 'no details'} ({reason})"
+        if reason and reason not in CREATING:
+            return f"{self.label} cannot run: {shorten(state_message(self.waiting)) or 'no details'} ({reason})"
         if self.is_running and not self.is_setup and not self.status.get("ready"):
             return f"{self.label} is running but not ready"
         return ""
@@ -94,12 +102,22 @@ class PodContainer:
     def _crash(self) -> str:
         code = self.ended.get("exitCode", 0)
         reason = self.ended.get("reason")
-        details = shorten(", ".join(filter(None, (f"exit code {code}", reason, end_message(self.ended)))))
-        probes = " or ".join(probe for probe in ("startupProbe", "livenessProbe") if probe in self.spec)
+        details = shorten(", ".join(filter(None, (f"exit code {code}", reason, state_message(self.ended)))))
+        probes = " or ".join(probe for probe in ("startupProbe", "livenessProbe") if self._could_fail(probe))
         if probes and code in _STOPPED_CODES and reason in ("Completed", "Error"):
             # Only an Event says that a probe was the cause, and reading Events is an optional permission.
             return f"{self.label} was stopped, probably because its {probes} failed ({details})"
         return f"{self.label} {'is crashing' if code else 'keeps exiting'} ({details})"
+
+    def _could_fail(self, name: str) -> bool:
+        """Return True if the container has this probe, unless its last run was too short for the probe to fail."""
+        probe = self.spec.get(name)
+        started, finished = self.ended.get("startedAt"), self.ended.get("finishedAt")
+        if probe is None or not started or not finished:
+            return probe is not None
+        retries_s = (probe.get("failureThreshold", 3) - 1) * probe.get("periodSeconds", 10)
+        run_s = (datetime.fromisoformat(finished) - datetime.fromisoformat(started)).total_seconds()
+        return bool(run_s >= probe.get("initialDelaySeconds", 0) + retries_s)
 
 
 def containers_of(pod: Object) -> Iterator[PodContainer]:
@@ -110,9 +128,22 @@ def containers_of(pod: Object) -> Iterator[PodContainer]:
             yield PodContainer(specs.get(status["name"], {}), status, is_init=group == "initContainers")
 
 
-def end_message(ended: Mapping[str, Any]) -> str:
-    """Return a terminated container's message, without the long prefix that the runtime gives a start error."""
-    return _RUNTIME_PREFIX.sub("", ended.get("message") or "").removesuffix(": unknown")
+def awaited_container(pod: Object) -> PodContainer | None:
+    """Return the running init container or sidecar for which the pod's other containers wait, or None."""
+    is_pending = pod.get("status", {}).get("phase") == "Pending"
+    for container in containers_of(pod):
+        is_starting = is_pending and container.is_sidecar and container.status.get("started") is False
+        if container.is_running and (container.is_setup or is_starting):
+            return container
+    return None
+
+
+def state_message(state: Mapping[str, Any]) -> str:
+    """Return the message of a container's state, without the runtime's long prefix or the arguments of a command."""
+    message = state.get("message") or ""
+    if command := _LONG_COMMAND.search(message):  # The kubelet has expanded each $(VAR), which may be a secret.
+        message = ": ".join((f"{message[: command.end()]} …{command[1]}", *_EXEC_ERROR.findall(message)[-1:]))
+    return _RUNTIME_PREFIX.sub("", message).removesuffix(": unknown")
 
 
 def with_restarts(text: str, restarts: int) -> str:

@@ -8,7 +8,7 @@ from typing import Final
 
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.kinds import Object, annotations_of
-from bluegreen.backends.kubernetes.workloads.containers import containers_of
+from bluegreen.backends.kubernetes.workloads.containers import awaited_container, containers_of
 from bluegreen.errors import BackendError
 
 DEFAULT_CONTAINER: Final = "kubectl.kubernetes.io/default-container"
@@ -16,10 +16,11 @@ DEFAULT_CONTAINER: Final = "kubectl.kubernetes.io/default-container"
 
 def main_container(pod: Object) -> str:
     """Return the init container that the pod waits for, or else the container that `kubectl logs` would choose."""
-    setups = (container.name for container in containers_of(pod) if container.is_setup and container.is_running)
+    if awaited := awaited_container(pod):
+        return awaited.name
     names = [spec["name"] for spec in (*pod["spec"]["containers"], *(pod["spec"].get("initContainers") or ()))]
     default = annotations_of(pod).get(DEFAULT_CONTAINER)
-    return next(setups, str(default if default in names else names[0]))
+    return str(default if default in names else names[0])
 
 
 def shown_containers(pod: Object) -> list[str]:
@@ -38,12 +39,13 @@ async def read_log(
 ) -> list[tuple[datetime, str]]:
     """Return the time and text of a container's last log lines, from its previous run if the current one has none.
 
-    `query` has further options of the API. Raises `BackendError`, for example if the container has not started.
+    A pod that has succeeded never has the log of a previous run, because that run failed. `query` has further options
+    of the API. Raises `BackendError`, for example if the container has not started.
     """
     has_restarted = any(other.name == container and other.restarts for other in containers_of(pod))
     place = pod["metadata"]["namespace"], pod["metadata"]["name"]
     entries = _entries(await api.log(*place, container=container, lines=lines, timestamps="true", **query))
-    if has_restarted and not entries:
+    if has_restarted and not entries and pod["status"].get("phase") != "Succeeded" and "previous" not in query:
         with suppress(BackendError):  # The kubelet may have removed the previous run.
             return _entries(
                 await api.log(*place, container=container, lines=lines, timestamps="true", previous="true", **query)

@@ -8,7 +8,13 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, Final
 
 from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, Object, labels_of
-from bluegreen.backends.kubernetes.workloads.containers import age_s, containers_of, shorten, with_restarts
+from bluegreen.backends.kubernetes.workloads.containers import (
+    age_s,
+    awaited_container,
+    containers_of,
+    shorten,
+    with_restarts,
+)
 from bluegreen.backends.kubernetes.workloads.revisions import ReplicaSetRevision
 from bluegreen.core.spec import JSON, Rollout
 from bluegreen.core.units import plural
@@ -16,6 +22,7 @@ from bluegreen.core.units import plural
 REFUSED: Final = "pods are refused: "
 """The prefix of the reason when a ReplicaSet cannot create pods at all, for example because of a quota."""
 AWAITS_GATE: Final = "waiting for readiness gate"
+NOT_CREATED: Final = "the containers have not been created: kubectl describe pod shows why, such as a missing volume"
 CREATING_S: Final = 60
 """Seconds after which a pod whose containers have not been created is reported as stuck."""
 
@@ -116,7 +123,9 @@ def pod_problems(pod: Object, template: Mapping[str, Any]) -> dict[str, int]:
         return {f"cannot be scheduled: {shorten(scheduled.get('message') or scheduled.get('reason') or '')}": 0}
     if status.get("phase") == "Failed":
         return {f"the pod failed: {shorten(' '.join(filter(None, (status.get('reason'), status.get('message')))))}": 0}
-    problems = {container.problem: container.restarts for container in containers_of(pod) if container.problem}
+    is_held = awaited_container(pod) is not None  # by another container than a sidecar that is ready again
+    suspects = (container for container in containers_of(pod) if not (is_held and container.status.get("ready")))
+    problems = {container.problem: container.restarts for container in suspects if container.problem}
     if other := _closed_gates(pod, template) or ("" if problems else stuck_reason(pod)):
         problems[other] = 0
     return problems
@@ -138,9 +147,8 @@ def stuck_reason(pod: Object) -> str:
     created = pod["metadata"].get("creationTimestamp")
     if pod.get("status", {}).get("phase") != "Pending" or not created or age_s(created) < CREATING_S:
         return ""
-    running = [container.label for container in containers_of(pod) if container.is_setup and container.is_running]
-    if running:
-        return f"{running[-1]} is still running"
+    if awaited := awaited_container(pod):
+        return f"{awaited.label} {'is still running' if awaited.is_setup else 'has not passed its startupProbe'}"
     if not _condition(pod, "PodScheduled"):
         return "no scheduler has assigned a node: check schedulerName"
-    return "the containers have not been created: kubectl describe pod shows why, such as a missing volume"
+    return NOT_CREATED

@@ -17,7 +17,8 @@ class FinishedJob:
         self._statuses = [{"name": name, "state": {"terminated": {"exitCode": code}}} for name, code in codes.items()]
 
     async def get(self, *_: Any) -> Any:
-        return {"metadata": {"name": "smoke"}, "status": {"startTime": TIME, "conditions": [self._condition]}}
+        status = {"startTime": TIME, "conditions": [self._condition]}
+        return {"metadata": {"name": "smoke"}, "spec": {}, "status": status}
 
     async def list(self, *_: Any, **__: Any) -> Any:
         spec = {

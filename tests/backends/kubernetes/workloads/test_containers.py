@@ -29,12 +29,13 @@ def container(
     return {"name": name, "image": f"{name}:v2", **spec}, status
 
 
-def pod(*containers: Any, init: Any = (), default: str = "", ready_at: str = "") -> Any:
+def pod(*containers: Any, init: Any = (), default: str = "", ready_at: str = "", phase: str = "") -> Any:
     """Return a pod as the controller's cache has it."""
     body = {
         "metadata": {"name": "p", "namespace": "n", "annotations": {DEFAULT_CONTAINER: default} if default else {}},
         "spec": {"containers": [spec for spec, _ in containers], "initContainers": [spec for spec, _ in init]},
         "status": {
+            "phase": phase,
             "conditions": [{"type": "Ready", "status": str(bool(ready_at)), "lastTransitionTime": ready_at}],
             "containerStatuses": [status for _, status in containers],
             "initContainerStatuses": [status for _, status in init],
@@ -95,6 +96,69 @@ def test_the_reason_is_the_same_in_each_state_of_a_crash_loop(end: Any, spec: An
     (reason,) = unready_reasons(pods, {})
     assert reason.startswith("3 pods: container shop ")
     assert reason.endswith(f"{cause}, restart count 3")
+
+
+@pytest.mark.parametrize("reason", ["RegistryUnavailable", "SignatureValidationFailed"])
+def test_the_reason_is_the_same_in_each_state_of_a_failing_pull(reason: str) -> None:
+    pods = [pod(container("shop", {"waiting": {"reason": each}})) for each in (reason, "ImagePullBackOff")]
+    assert unready_reasons(pods, {}) == ("2 pods: image shop:v2 cannot be pulled (ErrImagePull) for container shop",)
+
+
+@pytest.mark.parametrize("reason", ["CreateContainerConfigError", "CreateContainerError"])
+def test_an_old_exit_does_not_hide_why_a_container_cannot_be_created(reason: str) -> None:
+    body = pod(container("shop", {"waiting": {"reason": reason, "message": "no secret db"}}, exited(255)))
+    assert unready_reasons([body], {}) == (f"1 pod: container shop cannot run: no secret db ({reason})",)
+
+
+@pytest.mark.parametrize(
+    ("message", "shown"),
+    [
+        (
+            'exec: "migrate --pw=hunter2": executable file not found in $PATH: unknown',
+            'exec: "migrate …": executable file not found in $PATH',
+        ),
+        (
+            'exec: "/migrate --pw=hunter2": stat /migrate --pw=hunter2: no such file or directory',
+            'exec: "/migrate …": no such file or directory',
+        ),
+        (r'exec: "migrate\n--pw=hunter2": permission denied', 'exec: "migrate …": permission denied'),
+        (r'exec: "a{\"pw\": \"hunter2\"}": file name too long', 'exec: "a{ …"'),
+        (r'"exec: \"migrate --pw=hunter2\": permission denied"', r'"exec: \"migrate …\": permission denied'),
+        ("executable file `migrate hunter2` not found in $PATH", "executable file `migrate …`: not found in $PATH"),
+        ("executable file `migrate` not found in $PATH", "executable file `migrate` not found in $PATH"),
+    ],
+)
+def test_only_the_first_word_of_a_command_is_shown(message: str, shown: str) -> None:
+    ended = pod(container("shop", exited(128, "StartError", message=message)))
+    waits = pod(container("shop", {"waiting": {"reason": "RunContainerError", "message": message}}))
+    assert unready_reasons([ended, waits], {}) == (
+        f"1 pod: container shop cannot run: {shown} (RunContainerError)",
+        f"1 pod: container shop is crashing (exit code 128, StartError, {shown})",
+    )
+
+
+@pytest.mark.parametrize(
+    ("timing", "earliest_s"), [({}, 20), ({"initialDelaySeconds": 30, "periodSeconds": 5, "failureThreshold": 4}, 45)]
+)
+def test_a_probe_is_not_blamed_for_an_exit_before_it_could_fail(timing: Any, earliest_s: int) -> None:
+    def is_blamed(run_s: int) -> bool:
+        end = exited(0, "Completed", startedAt=TIME, finishedAt=f"2026-01-01T00:00:{run_s}Z")
+        return "livenessProbe" in unready_reasons([pod(container("shop", end, livenessProbe=PROBE | timing))], {})[0]
+
+    assert (is_blamed(earliest_s - 1), is_blamed(earliest_s)) == (False, True)
+
+
+def test_the_cache_keeps_only_the_timing_of_a_probe() -> None:
+    probe = {"exec": {"command": ["check", "hunter2"]}, "periodSeconds": 5}
+    (cached,) = pod(container("shop", startupProbe=probe))["spec"]["containers"]
+    assert cached["startupProbe"] == {"periodSeconds": 5}
+
+
+def test_a_sidecar_that_has_recovered_is_not_blamed_for_an_init_container_that_hangs() -> None:
+    proxy = container("proxy", RUNS, exited(1), restarts=1, ready=True, restartPolicy="Always")
+    body = pod(WAITS, init=[proxy, container("setup")], phase="Pending")
+    body["metadata"]["creationTimestamp"] = LONG_AGO
+    assert unready_reasons([body], {}) == ("1 pod: init container setup is still running",)
 
 
 def test_a_pod_that_is_ready_again_is_reported_until_it_is_available() -> None:
