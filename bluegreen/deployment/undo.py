@@ -18,7 +18,7 @@ from bluegreen.core.record import Record, has_failed, is_given_up
 from bluegreen.core.retirement import unfit_reason
 from bluegreen.core.snapshot import WorkloadsState
 from bluegreen.core.spec import JSON, RevisionId, Rollout
-from bluegreen.core.undo import described, is_return
+from bluegreen.core.undo import described, is_return, refusal
 from bluegreen.deployment.commands import record_of, send_command
 from bluegreen.deployment.operator_command import user
 from bluegreen.deployment.stores.base import RolloutHandle
@@ -181,10 +181,8 @@ class StoredSource:
             return observation, []
         state = next(state for state in self.workloads.revisions if state.id == target)
         if state.available < (1 if target == self.record.stable else undone.replicas):
-            raise IllegalCommand(
-                f"cannot roll back to {described(state)}, because its replicas cannot start: "
-                f"{problem}. Restore that, or choose another revision with --to-revision"
-            )
+            cause = f"cannot roll back to {described(state)}, because its replicas cannot start: {problem}"
+            raise refusal(f"{cause}. Restore that if you can", self.record, self.workloads)
         return observation, [f"revision {target} is still running, but its replicas cannot restart: {problem}"]
 
     async def declare(self, undone: Rollout, target: RevisionId, confirm: Callable[..., None]) -> None:

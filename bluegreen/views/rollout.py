@@ -120,6 +120,7 @@ class RolloutView:
     - `driver` identifies the process that runs the rollout, such as `bluegreen run`. It is a process ID if that process
       is on this machine, otherwise a name.
     - `policy` holds the RolloutPolicy values by field name.
+    - `is_return` is True if the latest attempt is a rollback, such as an undo or a revert.
     - `not_responding` says why `bluegreen get` has found that the controller is not responding. Otherwise it is empty.
     """
 
@@ -152,6 +153,7 @@ class RolloutView:
     cause: str = field(default="", eq=False)
     """Why the rollout is Degraded, without the advice that follows it in `message`. Used for text output only."""
     not_responding: str = ""
+    is_return: bool = False
 
     @property
     def revision_numbers(self) -> dict[str, int]:
@@ -250,6 +252,7 @@ def view_of(
         workloads_error=workloads.error if isinstance(workloads, Unobserved) else "",
         troubles=tuple(f"{reworded(failure.what)}: {failure.error}" for failure in snapshot.troubles),
         gates=gates_in(record),
+        is_return=record is not None and record.is_return,
         waived=waiver.why if record and (waiver := record.waived()) else "",
         policy=policy_values(rollout),
         activity=activity_of(rollout, record, snapshot, now) if record and routine else "",

@@ -163,6 +163,7 @@ async def test_a_misspelled_name_is_refused_and_names_an_abort_that_works(world,
     assert (await shop.get())["spec"] == before["spec"]
     await cli.hint(refusal, "abort")
     assert await shop.live() == "good"
+    assert "bluegreen abort" not in await cli("undo", "shop", code=2)
 
 
 async def test_a_template_that_came_with_an_invalid_spec_is_withdrawn(world, cli):

@@ -23,6 +23,7 @@ from bluegreen.deployment.undo import plan_undo, send_undo
 from bluegreen.engine import Engine
 from bluegreen.engine.job.end_condition import Goal, Until
 from bluegreen.errors import BluegreenError, CommandError
+from bluegreen.views.rollout import images_of
 
 NUMBER_LENGTH_MAX = 18
 """The maximum number of digits in a revision number. Python refuses to parse very long integers."""
@@ -67,6 +68,7 @@ async def undo(
     plan = await plan_undo(handle, to, force=force, flags=common.flags)
     receipt = await send_undo(handle, plan)  # before any output, so that a refusal is the first line too
     screen.echo(plan.headline)
+    screen.echo(f"Images: {' '.join(images_of(plan.choice.revision.template))}")
     for warning in plan.warnings:
         screen.echo(f"warning: {warning}")
     goal = Goal(Until(until), plan.target)

@@ -178,8 +178,9 @@ def _print_hints(common: CommonOptions, screen: Screen, handle: RolloutHandle, c
     if not isinstance(phase, Paused | Promoting) or phase.reason is None or current.record.asked:
         return
     if phase.until is None or phase.gate == WINDOW_GATE:
-        hints = continuation_hints(common, handle.name, phase.revision, phase.reason, phase.gate, is_supervised=True)
-        for hint in hints:
+        pause = (phase.revision, phase.reason, phase.gate)
+        is_return = current.record.is_return
+        for hint in continuation_hints(common, handle.name, *pause, is_supervised=True, is_return=is_return):
             screen.echo(hint)
 
 

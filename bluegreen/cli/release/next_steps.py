@@ -118,13 +118,13 @@ def retry_hint(common: CommonOptions, name: str, revision: str) -> str:
 
 def print_how_to_continue(common: CommonOptions, screen: Screen, name: str, view: RolloutView) -> None:
     """Print the command that continues a paused rollout. Also print how to measure again or abort, if applicable."""
-    supervised = view.driver is not None
-    for hint in continuation_hints(common, name, str(view.current), view.reason, view.gate, is_supervised=supervised):
+    pause = (str(view.current), view.reason, view.gate)
+    for hint in continuation_hints(common, name, *pause, is_supervised=bool(view.driver), is_return=view.is_return):
         screen.echo(hint)
 
 
 def continuation_hints(
-    common: CommonOptions, name: str, current: str, reason: str, gate: str, *, is_supervised: bool
+    common: CommonOptions, name: str, current: str, reason: str, gate: str, *, is_supervised: bool, is_return: bool
 ) -> Iterator[str]:
     """Yield the lines of `print_how_to_continue`, for a pause with this `reason` at this `gate`."""
     name = shlex.quote(name)
@@ -155,5 +155,5 @@ def continuation_hints(
         yield f"To override the window: {approve} --why REASON{revision}"
     else:
         yield f"To continue: {approve}{revision}"
-    if gate:
+    if gate and not is_return:  # that would leave the traffic on the revision that is being undone
         yield f"To {'cancel the promotion' if gate == WINDOW_GATE else 'abort'}: bluegreen abort {name}{revision}"

@@ -56,7 +56,7 @@ def progressing(plan: Plan) -> None:
 
 def _recovery_advice(plan: Plan) -> str:
     """Return the text that follows the cause in the message of a stalled release."""
-    if plan.record.current == plan.record.stable:
+    if plan.record.is_return or plan.record.current == plan.record.stable:  # an abort would not help
         return "; the rollout continues automatically once this is resolved"
     if plan.record.stable is not None and unserved_routers(plan.rollout, plan.snapshot):
         return f". {_RECOVERY_ADVICE}"

@@ -18,7 +18,7 @@ from bluegreen.controller.declaration.spec_reader import SpecReader
 from bluegreen.controller.reconcilers.rollout.status_records import spec_in_effect
 from bluegreen.controller.status.client_requests import apply_client_requests
 from bluegreen.core import commands
-from bluegreen.core.record import Record
+from bluegreen.core.record import Record, is_given_up
 from bluegreen.core.snapshot import Observed, Unobserved, WorkloadsState
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.deployment.controlled.receipt import SpecReceipt
@@ -150,4 +150,6 @@ def _refusal(
         if record.current and target in (None, commands.abort(record, record.current, "", Clock().now()).stable):
             command = f"bluegreen abort {shlex.quote(handle.name)} --revision {record.current}{flags}"
             advice = f"To roll back without editing the spec: {command}"
+    if is_given_up(record) and not record.request and target in (None, record.stable):
+        advice = f"The release has already been rolled back to the stable revision {record.stable}"
     return IllegalCommand(f"cannot undo {handle.name}: {problem}. {advice}")

@@ -188,6 +188,7 @@ def test_the_first_line_names_exactly_the_commands_that_end_the_wait(shop, is_pa
         done = await shop.machine("undo")
         line = first_line(done)
         assert re.findall(r"bluegreen (\w+)", line) == verbs
+        assert "bluegreen abort" not in done.text, "that would cancel the rollback"
         assert ("replicas" in line, done.code) == (not is_running, Exit.PAUSED if verbs else Exit.OK)
         for verb in verbs:
             assert shop.live == "bad"
