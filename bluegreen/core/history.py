@@ -63,16 +63,6 @@ def _shortened(text: str, limit: int) -> str:
     return text if len(text) <= limit else text[: limit - 3] + "..."
 
 
-def last_result(record: Record, revision: RevisionId | None) -> EntryKind | None:
-    """Return how the revision's last release ended, such as `COMPLETED` or `ADOPTED`, or None if unknown."""
-    for entry in reversed(record.history):
-        if entry.kind is EntryKind.ADOPTED and entry.stable and entry.stable == revision:
-            return entry.kind
-        if entry.kind in (EntryKind.COMPLETED, EntryKind.ABORTED, EntryKind.FROZEN) and entry.revision == revision:
-            return entry.kind
-    return None
-
-
 def without_forgotten(record: Record, known: Collection[RevisionId | None]) -> Record:
     """Return the record without the history entries of deleted revisions. `known` lists the revisions that remain.
 

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from attrs import frozen
 
-from bluegreen.core.history import last_result
 from bluegreen.core.record import EntryKind, Healthy, Record, has_failed
 from bluegreen.core.record.stable_order import is_earlier, stable_before
 from bluegreen.core.release_variables import container_images
@@ -116,8 +115,13 @@ def outcome(record: Record, revision: RevisionId) -> str:
         return "failed or aborted"
     if revision not in record.stable_order:
         return "not known to have been stable"
-    is_undone = revision not in record.proven and last_result(record, revision) is not EntryKind.ADOPTED
-    return "was stable, and was undone" if is_undone else "was stable"
+    return "was stable, and was undone" if was_undone(record, revision) else "was stable"
+
+
+def was_undone(record: Record, revision: RevisionId) -> bool:
+    """Return True if a return has left the revision, or was to leave it, since its last completed release."""
+    order = record.stable_order
+    return revision in order and revision not in (order[0], *record.proven, *record.failed)
 
 
 def described(state: RevisionState) -> str:

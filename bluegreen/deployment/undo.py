@@ -14,11 +14,11 @@ from bluegreen.core import commands
 from bluegreen.core.commands import UndoChoice
 from bluegreen.core.decide import Waits, predict_waits
 from bluegreen.core.gate_names import APPROVAL_GATE_PREFIX
-from bluegreen.core.record import Record, has_failed, is_given_up
+from bluegreen.core.record import Record, has_ended, has_failed, is_given_up
 from bluegreen.core.retirement import unfit_reason
 from bluegreen.core.snapshot import WorkloadsState
 from bluegreen.core.spec import JSON, RevisionId, Rollout
-from bluegreen.core.undo import described, is_return, refusal
+from bluegreen.core.undo import described, is_return, refusal, was_undone
 from bluegreen.deployment.commands import record_of, send_command
 from bluegreen.deployment.operator_command import user
 from bluegreen.deployment.stores.base import RolloutHandle
@@ -89,6 +89,10 @@ async def plan_undo(
     waits = predict_waits(observation.rollout, record, observation.snapshot, now)
     if waits.has_gates:  # a missing secret must not block a rollback that does not use it
         await handle.check_secrets(observation.rollout)
+    if is_return(record, source.workloads) and not has_ended(record) and target != source.workloads.template:
+        warnings.insert(0, f"this cancels the rollback to revision {source.workloads.template}")
+    if was_undone(record, target):
+        warnings.insert(0, f"a rollback from {described(choice.revision)} was requested before, so it may be faulty")
     if reason := unfit_reason(record, target):
         warnings.insert(0, reason)
     headline = _headline(choice, waits, shlex.quote(handle.name), flags)

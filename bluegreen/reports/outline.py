@@ -83,6 +83,8 @@ def outline_of(content: ReportContent) -> Outline:
 
 
 def _verdict(content: ReportContent, record: Record | None) -> tuple[Grade, str]:
+    if content.ok and content.reason != "already_live" and record and record.is_return:
+        return Grade.PASSED, "rollback completed"
     if content.ok:
         headlines = {"already_live": "already live", "gates_waived": "released with gates waived"}
         return Grade.PASSED, headlines.get(content.reason, "released")
@@ -124,7 +126,8 @@ def _traffic(content: ReportContent) -> str:
     sentences = [f"Live traffic is {'split between' if len(targets) > 1 else 'on'} {places}."]
     sentences += [f"Router {layer.name} could not be observed." for layer in status.layers if layer.error]
     sentences += [f"Router {layer.name} has not confirmed that yet." for layer in observed if not layer.converged]
-    if not content.ok and content.revision in targets and content.revision != status.stable:
+    is_unfinished = not (content.ok or status.is_return)
+    if is_unfinished and content.revision in targets and content.revision != status.stable:
         sentences.append("The new revision has live traffic although its release has not succeeded.")
     return " ".join(sentences)
 

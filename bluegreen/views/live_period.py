@@ -6,8 +6,9 @@ from datetime import datetime
 
 from attrs import frozen
 
-from bluegreen.core.attempts import Attempt, AttemptOutcome, attempts
+from bluegreen.core.attempts import Attempt, attempts
 from bluegreen.core.record import EntryKind, Healthy, Record, elapsed, has_failed
+from bluegreen.core.record.stable_order import stable_before
 from bluegreen.core.spec import RevisionId
 from bluegreen.views.report_content import ReportContent
 
@@ -40,14 +41,17 @@ def live_period(content: ReportContent) -> LivePeriod | None:
         if content.result == "refused" and record.stable and content.reason not in ("superseded", "deleted"):
             return LivePeriod(record.current, start, _returned_at(record))
         return LivePeriod(record.current, start, content.status.at if content.status else content.finished_at, False)
-    if not isinstance(record.phase, Healthy) or not earlier:
+    if not (record.is_return and isinstance(record.phase, Healthy)):
         return None
-    is_revert = (latest.start, AttemptOutcome.ROLLED_BACK) in earlier[-1].outcomes
-    for attempt in reversed(earlier) if is_revert or latest.is_undo else ():
-        revision = attempt.start.revision if attempt.start else None
-        if (is_revert or revision == record.previous) and (start := _promoted_at(attempt)):
-            return LivePeriod(revision, start, _promoted_at(latest) or record.phase.since)
-    return None
+    switched_at = _promoted_at(latest)
+    if switched_at:  # it has left a stable revision. Otherwise it has left the last attempt's revision
+        undone = stable_before(record.stable_order)
+        earlier = [one for one in earlier if one.start and one.start.revision == undone and _promoted_at(one)]
+    attempt = earlier[-1] if earlier else None
+    if attempt is None or attempt.start is None or (start := _promoted_at(attempt)) is None:
+        return None
+    aborts = (entry.at for entry in attempt.entries if entry.kind is EntryKind.ABORTED)
+    return LivePeriod(attempt.start.revision, start, switched_at or next(aborts, record.phase.since))
 
 
 def is_rolled_back(content: ReportContent) -> bool:

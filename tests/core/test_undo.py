@@ -217,6 +217,32 @@ def test_an_adopted_revision_of_an_older_record_is_not_called_undone():
     assert outcome(evolve(play.memory, proven=(V2,)), V1) == "was stable"
 
 
+def test_a_revision_whose_undo_never_finished_must_pass_its_gates_again():
+    play = after("v2", scale_down_delay_seconds=50)
+    play.apply("v1", auto_promotion_enabled=False)
+    play.go(5)
+    play.apply("v3", auto_promotion_enabled=True)
+    play.go(5)
+    play.apply(auto_promotion_enabled=False)
+    assert outcome(play.memory, V2) == "was stable, and was undone"
+    undo(play)
+    play.go(5)
+    assert (play.memory.current, play.live()) == (V2, {"edge": V3})
+
+
+@pytest.mark.parametrize(("wait_s", "live"), [(1, V1), (100, V2)])
+def test_the_retry_of_an_aborted_return_skips_gates_only_if_the_return_did(wait_s, live):
+    play = after("v2", wait_s=wait_s)
+    play.apply("v1", auto_promotion_enabled=False, paused=True)
+    play.go(5)
+    play.command(commands.abort)
+    play.go(5)
+    play.command(commands.retry)
+    play.apply(paused=False)
+    play.go(5)
+    assert play.live() == {"edge": live}
+
+
 def test_undo_is_refused_after_a_first_deployment():
     refusal(healthy())
 

@@ -84,6 +84,30 @@ def test_the_report_of_an_undo_says_how_long_the_undone_revision_was_live(fields
     assert (content_of(play).revision, facts(play)["Result"]) == (V1, "released")
 
 
+def test_the_time_of_an_undone_revision_is_known_after_its_scale_down() -> None:
+    play = promoted()
+    play.go(90)
+    play.apply("v1")
+    play.go(10_000)
+    period = live_period(content_of(play))
+    assert (play.memory.previous, period.revision, period.seconds) == (None, V2, pytest.approx(90, abs=6))
+
+
+@pytest.mark.parametrize(("is_aborted", "live_s"), [(False, 90), (True, 60)])
+def test_the_undo_of_a_frozen_release_says_how_long_it_was_live(is_aborted, live_s) -> None:
+    play = after(on_failure=OnFailure.FREEZE)
+    answer(play, 0)
+    before_s = live_period(content_of(play)).seconds
+    play.go(60)
+    if is_aborted:
+        play.command(commands.abort)
+    play.go(30)
+    play.apply("v1")
+    play.go(10)
+    period = live_period(content_of(play))
+    assert (period.revision, period.seconds - before_s) == (V2, pytest.approx(live_s, abs=1))
+
+
 def test_a_frozen_revision_is_still_live() -> None:
     play = after(on_failure=OnFailure.FREEZE)
     answer(play, 0)

@@ -6,7 +6,7 @@ import math
 
 from bluegreen.core.commands import failed, marked_failed
 from bluegreen.core.decide.advice import awaited_route, frozen_message
-from bluegreen.core.decide.connection_draining import mark_unserved
+from bluegreen.core.decide.connection_draining import is_unserved, mark_unserved
 from bluegreen.core.decide.decision import Plan
 from bluegreen.core.decide.gates import after_abort_pending
 from bluegreen.core.decide.lost_record import find_stable, has_rival, is_first_deployment
@@ -171,19 +171,22 @@ def begin(plan: Plan, revision: RevisionId, waiver: Waiver | None = None) -> Non
     if waiver is None:
         plan.note(EntryKind.STARTED)
     else:
-        plan.note(
-            EntryKind.STARTED, by=waiver.by, why=waiver.why + _STILL_APPLY.get(waiver.kind, ""), waiver=waiver.kind
-        )
+        why = waiver.why + _STILL_APPLY.get(waiver.kind, "")
+        plan.note(EntryKind.STARTED, by=waiver.by, why=why, waiver=waiver.kind)
 
 
 def _prune_revisions(plan: Plan, starting: RevisionId) -> None:
-    """Forget revisions that were deleted long ago, and what is known of `starting` if its ID proves nothing."""
+    """Forget revisions that were deleted long ago, and what is known of `starting` if its ID proves nothing.
+
+    A return undoes the stable revision, even if it never finishes.
+    """
     record = plan.record
+    undone = record.stable if record.is_return and starting != record.stable else None
     kept = {*plan.revisions, *record.stable_order[-HISTORY_LIMIT:]}
     doubtful = starting if starting != record.stable and may_be_another_template(plan, starting) else None
     plan.remember(
         stable_order=tuple(revision for revision in record.stable_order if revision in kept and revision != doubtful),
-        proven=tuple(revision for revision in record.proven if revision != doubtful),
+        proven=tuple(revision for revision in record.proven if revision not in (doubtful, undone)),
         failed=tuple(revision for revision in record.failed if revision in kept),
     )
 
@@ -221,7 +224,8 @@ def fast_track(plan: Plan, revision: RevisionId) -> str:
     ordinal = state.ordinal
     stable_ordinal = plan.revisions[record.stable].ordinal if record.stable in plan.revisions else math.inf
     kept = next((entry for entry in record.retained if entry.revision == revision), None)
-    if state.replicas and kept is not None and _within_delay(plan, kept):
+    still_runs = state.replicas and not is_unserved(plan, revision)  # not started again by an unfinished attempt
+    if still_runs and kept is not None and _within_delay(plan, kept):
         return f"fast track: the revision served before and is still running; {_SKIPPED}"
     between = sum(ordinal < other.ordinal < stable_ordinal for other in plan.revisions.values())
     if window is not None and ordinal < stable_ordinal and between < window:
@@ -271,10 +275,12 @@ def complete(plan: Plan) -> None:
     record = plan.record
     assert record.current is not None  # only the current revision can be promoted
     left = record.stable
-    proven = {*record.proven, left} - set(record.failed) - ({left} if record.is_return else set())
     order = record.stable_order
     if record.is_return and record.current not in order:  # it was stable before the record can tell
         order = (record.current, *order)
+    # The first stable revision may have been adopted. It cannot have been undone, because none came before it.
+    was_first = order[:1] == (left,) and left not in record.failed
+    proven = (*record.proven, left) if was_first else record.proven
     plan.remember(
         phase=Healthy(record.current, plan.now),
         stable=record.current,

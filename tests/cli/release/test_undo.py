@@ -246,3 +246,14 @@ def test_a_stale_undo_keeps_other_changes_and_never_overwrites_a_newer_template(
         assert shop.declared == "fix"
 
     play(main(), shop.machine)
+
+
+def test_undo_warns_if_it_cancels_a_rollback_or_returns_to_a_revision_that_was_being_undone(shop):
+    async def main():
+        await shop.release("good", "bad")
+        await shop.machine("pause")
+        assert "warning" not in (await shop.machine("undo")).text
+        warnings = (await plan_undo(shop.handle, 2)).warnings
+        assert (len(warnings), shop.stored.record.current in warnings[1]) == (2, True)
+
+    play(main(), shop.machine)
