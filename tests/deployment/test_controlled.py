@@ -12,6 +12,7 @@ from bluegreen.backends.kubernetes.client.kinds import JOB, ROLLOUT
 from bluegreen.cli.commands import promote
 from bluegreen.cli.release import controlled
 from bluegreen.codec import dump_record
+from bluegreen.controller.declaration import fallback_rollout
 from bluegreen.controller.status.client_requests import apply_client_requests
 from bluegreen.controller.status.command_requests import request_types
 from bluegreen.controller.status.parser import format_time
@@ -63,7 +64,7 @@ async def test_a_request_that_an_older_controller_passed_over_is_withdrawn():
 
 @pytest.mark.search
 @pytest.mark.parametrize("command", ["abort", "promote"])
-def test_a_request_keeps_waiting_while_the_controller_can_only_report_an_invalid_spec(command):
+def test_a_request_keeps_waiting_while_the_controller_can_only_report_an_invalid_spec(command, monkeypatch):
     async def scene(play):
         def read():
             body = play.team.rollout(simulated.NAME)
@@ -71,7 +72,8 @@ def test_a_request_keeps_waiting_while_the_controller_can_only_report_an_invalid
 
         play.team.release(simulated.NAME)
         await asyncio.sleep(1.5)  # the controller now has progress of the release that it has not written
-        play.team.change(simulated.NAME, {"spec": {"replicas": -1}})  # no fallback spec can be built from this
+        play.team.change(simulated.NAME, {"spec": {"replicas": -1}})
+        monkeypatch.setattr(fallback_rollout, "read_revisions", lambda _: ())  # so no fallback spec can be built
         receipt = await _leave_request(read(), OperatorCommand(command, read().record.current), None, "ann")
         await asyncio.sleep(5)
         assert "InvalidSpec" in play.status("message")

@@ -211,7 +211,8 @@ async def _read_valid_part(
             return await specs.read_without_analysis(api, candidate, routers)
         except SpecError as error:
             invalid_paths = [problem.path for problem in error.problems if problem.path != ("spec", "replicas")]
-            if len(invalid_paths) < len(error.problems) and running and valid_fields.get("replicas") != running:
+            has_invalid_replicas = len(invalid_paths) < len(error.problems)
+            if has_invalid_replicas and running not in (None, valid_fields.get("replicas")):
                 valid_fields["replicas"] = running
             elif not any(_remove({"spec": valid_fields}, path) for path in invalid_paths):
                 raise
