@@ -35,6 +35,8 @@ from bluegreen.views.rollout import RolloutView
 
 POLL_S: Final = 0.25
 """Seconds between reads while the controller still has time to answer."""
+RENEWAL_SHARE: Final = 0.15
+"""The share of a Lease's duration within which the controller renews it."""
 
 
 class InspectedRollout(ControlledRollout):
@@ -53,12 +55,12 @@ class InspectedRollout(ControlledRollout):
         api = await self.api()
         while True:
             body = await api.get(self.kind, self.namespace, self.plain)
-            lease_problem, renewed = await _lease_problem(api, stored_names(body).lease)
+            lease_problem, renewed, renewal_s = await _lease_problem(api, stored_names(body).lease)
             if self._renewed not in ("", renewed):  # it only looks expired, because the controller's clock is behind
                 lease_problem = ""
             self._renewed = renewed
             problem = lease_problem or await _unanswered(api, body)
-            self._answer = (self._answer or Countdown(NOTICE_S)) if problem else None
+            self._answer = (self._answer or Countdown(max(NOTICE_S, renewal_s))) if problem else None
             is_certain = self._answer is None or self._answer.is_over
             self._silence = problem if is_certain else ""
             if is_certain or not wait:
@@ -83,18 +85,22 @@ class InspectedRollout(ControlledRollout):
         return rollout
 
 
-async def _lease_problem(api: Api, lease: str) -> tuple[str, str]:
-    """Return why the Lease shows that no controller leads, or "". Also return when it was last renewed."""
+async def _lease_problem(api: Api, lease: str) -> tuple[str, str, float]:
+    """Return why the Lease shows that no controller leads, or "".
+
+    Also return when it was last renewed, and the seconds within which a leader renews it.
+    """
     namespace, _, name = lease.partition("/")
     with suppress(BackendError):  # few users may read the controller's namespace
         spec = (await api.get(LEASE, namespace, name)).get("spec") if name else None
         if spec and not (spec.get("holderIdentity") and spec.get("renewTime")):
-            return f"no process holds its Lease {lease} (which is normal if Argo's controller has taken over)", ""
+            return f"no process holds its Lease {lease} (which is normal if Argo's controller has taken over)", "", 0
         if spec:
             now_s = api.server_time_s() or datetime.now(UTC).timestamp()  # a workstation's clock may be far off
-            if now_s - datetime.fromisoformat(spec["renewTime"]).timestamp() > spec.get("leaseDurationSeconds", 0):
-                return f"its Lease {lease} has expired", spec["renewTime"]
-    return "", ""
+            duration_s = spec.get("leaseDurationSeconds", 0)
+            if now_s - datetime.fromisoformat(spec["renewTime"]).timestamp() > duration_s:
+                return f"its Lease {lease} has expired", spec["renewTime"], RENEWAL_SHARE * duration_s
+    return "", "", 0
 
 
 async def _unanswered(api: Api, body: Object) -> str:

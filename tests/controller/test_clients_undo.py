@@ -294,3 +294,16 @@ async def test_a_server_side_apply_after_an_undo_has_no_conflict_and_leaves_noth
     pods = (await world.api.get(kind, world.namespace, "shop"))["spec"]["template"]
     container = pods["spec"]["containers"][0]
     assert (container["image"], container.get("env"), pods["metadata"]["labels"]) == ("shop:fix", None, {"app": "shop"})
+
+
+async def test_a_tool_that_applies_only_an_annotation_is_not_given_the_containers(world, cli, cluster):
+    def annotate(value):
+        spec = {"template": {"metadata": {"annotations": {"restartedAt": value}}}}
+        body = {"apiVersion": OWN_ROLLOUT.version, "kind": "Rollout", "metadata": {"name": "shop"}, "spec": spec}
+        path = f"/apis/{OWN_ROLLOUT.version}/namespaces/{world.namespace}/rollouts/shop?fieldManager=restarter"
+        return cluster.ask("PATCH", path, yaml.dump(body), content="application/apply-patch+yaml")
+
+    await released(world, "v1", kind=OWN_ROLLOUT)
+    annotate("1")
+    await cli("set", "image", "shop", "shop:v2")
+    assert annotate("2")["spec"]["template"]["spec"]["containers"][0]["image"] == "shop:v2"

@@ -106,7 +106,7 @@ class EditedObject:
                 raise NotEditable(str(error)) from error
             raise
         if not dry_run and fields.keys() & self.template_field({}):
-            await return_template(self.current.api, self.kind, body)
+            await return_template(self.current.api, self.kind, self.body)
         return EditedObject(self.current if self.is_workload else evolve(self.current, body=body), self.kind, body)
 
     def template_field(self, template: Mapping[str, JSON]) -> dict[str, JSON]:

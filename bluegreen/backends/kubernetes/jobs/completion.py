@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import re
+import time
 from collections import defaultdict
 from collections.abc import Iterable
 from contextlib import suppress
@@ -88,7 +89,7 @@ class _JobNotes:
     pod: Object | None = None
     """Its newest pod, before any deletion."""
     seen_at: datetime | None = None
-    """When a check last saw a pod."""
+    """When a check last saw a pod, on the cluster's clock."""
     log: str = ""
     has_run: bool = False
     problem: str = ""
@@ -206,10 +207,10 @@ class JobWatcher:
         times = job["status"].get("startTime") or job["metadata"]["creationTimestamp"], end["lastTransitionTime"]
         started_at, finished_at = (datetime.fromisoformat(timestamp) for timestamp in times)
         pods = await self._note_pods(name)
-        remaining = _newest(pod for pod in pods if not _is_deleted(pod))
         if end["type"] == "Complete":
             self._notes.pop(name, None)
-            log = await self._log(remaining, main_container(remaining)) if remaining else ""
+            succeeded = _newest(pod for pod in pods if pod["status"].get("phase") != "Failed" and not _is_deleted(pod))
+            log = await self._log(succeeded, main_container(succeeded)) if succeeded else ""
             return JobResult(started_at, finished_at, log=log, exit_code=0)
         notes = self._notes[name]  # not removed: a repeated call must return the same result
         newest = _newest(filter(None, (*pods, notes.pod)))
@@ -219,7 +220,10 @@ class JobWatcher:
         # Kubernetes counts the pod that it deleted at the deadline, and may then report the backoff limit instead.
         is_overdue = deadline_s is not None and (finished_at - started_at).total_seconds() >= deadline_s
         if not stopped and end.get("reason") != "DeadlineExceeded" and not (is_overdue and problem):
-            pod = remaining or newest  # Kubernetes deletes the pods that were still running when another one failed
+            # Kubernetes deletes the pods that were still running when another one failed.
+            pod = _newest(pod for pod in pods if not _is_deleted(pod)) or newest
+            if problem:  # the pod was rejected or removed before it could start
+                return JobResult(started_at, finished_at, problem, True)
             _, why, code = _failure(pod, notes) if pod else ("", "", None)
             why = why or f"{end.get('reason')}: {end.get('message')}"
             return JobResult(started_at, finished_at, why, log=await self._failure_log(job, pod), exit_code=code)
@@ -234,11 +238,11 @@ class JobWatcher:
         pods, _ = await self._api.list(POD, self._namespace, labels=f"{JOB_NAME}={name}")
         notes = self._notes[name]
         if newest := _newest(pods):
-            notes.seen_at = datetime.now(UTC)
+            notes.seen_at = datetime.fromtimestamp(self._api.server_time_s() or time.time(), UTC)
             notes.pod = notes.pod if _is_deleted(newest) else newest
         known = _have_run(notes.pod) if notes.pod else set()
         for pod in pods:  # A deleted pod leaves the phase Pending even if it never ran.
-            has_left_pending = not _is_deleted(pod) and pod["status"].get("phase") != "Pending"
+            has_left_pending = not (_is_deleted(pod) or _rejection(pod)) and pod["status"].get("phase") != "Pending"
             notes.has_run |= has_left_pending or bool(_have_run(pod) - known)
         return pods
 
@@ -325,11 +329,20 @@ def _why_never_started(job: Object, notes: _JobNotes, finished_at: datetime) -> 
     return "" if had_pod else notes.problem
 
 
+def _rejection(pod: Object) -> str:
+    """Return why the kubelet did not admit the pod, such as a lack of CPU, or ""."""
+    status = pod.get("status", {})
+    is_rejected = status.get("phase") == "Failed" and str(status.get("message")).startswith("Pod was rejected")
+    return f"{status.get('reason')}: {status['message']}" if is_rejected else ""
+
+
 def _start_problem(pod: Object) -> tuple[str, float]:
     """Return why a pod cannot start, and how many seconds to tolerate that problem before stopping the Job.
 
     The reason is empty if nothing blocks the pod.
     """
+    if rejection := _rejection(pod):
+        return rejection, ROOM_S
     for container in containers_of(pod):
         reason = container.waiting.get("reason", "")
         message = state_message(container.waiting) or reason

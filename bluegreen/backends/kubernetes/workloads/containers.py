@@ -21,8 +21,8 @@ _REASON_LENGTH: Final = 300
 _STOPPED_CODES: Final = {0, 137, 143}
 """The usual exit codes of a container that the kubelet stops: after a clean shutdown, SIGKILL and SIGTERM."""
 _RUNTIME_PREFIX: Final = re.compile(r"^.*container process(?: caused)?: ")
-_LONG_COMMAND: Final = re.compile(r'(?:exec:|executable(?: file)?) (\\?["`])[^\s\\"`]*+(?!\1(?::| not found| in ))')
-"""Matches the first word of a quoted command that has more than one, in a message of the container runtime."""
+_LONG_COMMAND: Final = re.compile(r'(?:exec:|executable(?: file)?) (\\?["`])[^=\s\\"`]*+(?!\1(?::| not found| in ))')
+"""Matches the first word of a quoted command up to any `=`, if more follows, in a message of the container runtime."""
 _EXEC_ERROR: Final = re.compile(r"(?:executable file )?not found in \$PATH|no such file or directory|permission denied")
 
 

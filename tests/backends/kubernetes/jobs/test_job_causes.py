@@ -73,14 +73,10 @@ async def test_a_completed_job_never_has_the_log_of_a_failed_run() -> None:
 
 
 @pytest.mark.parametrize("reason", ["ImagePullBackOff", "RegistryUnavailable", "SignatureValidationFailed"])
-@pytest.mark.parametrize(
-    ("end", "took_s", "prevented"), [(FAILED[0], 20, True), (BACKOFF, 20, True), (BACKOFF, 19, False)]
-)
-async def test_a_job_without_its_image_at_the_deadline_could_not_start(
-    reason: str, end: Any, took_s: int, prevented: bool
-) -> None:
+@pytest.mark.parametrize(("end", "took_s"), [(FAILED[0], 20), (BACKOFF, 20), (BACKOFF, 5)])
+async def test_a_job_that_ends_without_its_image_could_not_start(reason: str, end: Any, took_s: int) -> None:
     result = await result_after(({}, [pod("Pending", container("test", waits(reason)))]), (end, []), took_s=took_s)
-    assert result.prevented == prevented
+    assert (result.prevented, result.error.startswith(LIMIT)) == (True, took_s == 20)
 
 
 @pytest.mark.parametrize("reason", ["RunContainerError", "CrashLoopBackOff"])
@@ -177,3 +173,21 @@ def failed_in(seconds: int) -> Step:
 async def test_a_job_that_may_have_run_has_failed(steps: list[Step]) -> None:
     result = await result_after(*steps)
     assert (result.prevented, bool(result.error)) == (False, True)
+
+
+async def test_a_pod_that_the_kubelet_rejects_could_not_start() -> None:
+    rejected = pod("Failed", reason="OutOfcpu", message="Pod was rejected: Node didn't have enough resource: cpu")
+    rejected["spec"]["containers"] = [{"name": "test"}]
+    result = await result_after((BACKOFF, [rejected]), took_s=1)
+    assert (result.prevented, "OutOfcpu" in result.error) == (True, True)
+
+
+async def test_a_completed_job_never_has_the_log_of_a_failed_pod() -> None:
+    result = await result_after((ended("Complete"), [pod("Failed", container("test", exited(1)))]))
+    assert (result.exit_code, result.log) == (0, "")
+
+
+async def test_the_last_sight_of_a_pod_is_timed_by_the_clusters_clock(monkeypatch) -> None:
+    monkeypatch.setattr(Node, "server_time_s", lambda _: datetime.fromisoformat(TIME).timestamp() - 1)
+    monkeypatch.setattr(completion.time, "time", lambda: 1.0)
+    assert (await result_after(CREATING, FAILED)).prevented

@@ -46,6 +46,9 @@ class Cluster:
         status = {"startTime": self.started, **self.step[0]}
         return {"metadata": metadata, "spec": {"activeDeadlineSeconds": self.deadline_s}, "status": status}
 
+    def server_time_s(self) -> float | None:
+        return None
+
     async def newer(self, *_: Any, **__: Any) -> None:
         pass
 

@@ -20,6 +20,9 @@ class FinishedJob:
         status = {"startTime": TIME, "conditions": [self._condition]}
         return {"metadata": {"name": "smoke"}, "spec": {}, "status": status}
 
+    def server_time_s(self) -> None:
+        pass
+
     async def list(self, *_: Any, **__: Any) -> Any:
         spec = {
             "initContainers": [{"name": "proxy", "restartPolicy": "Always"}, {"name": "setup"}],

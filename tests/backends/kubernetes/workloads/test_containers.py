@@ -121,6 +121,7 @@ def test_an_old_exit_does_not_hide_why_a_container_cannot_be_created(reason: str
             'exec: "/migrate --pw=hunter2": stat /migrate --pw=hunter2: no such file or directory',
             'exec: "/migrate …": no such file or directory',
         ),
+        ('exec: "PGPASSWORD=hunter2": permission denied', 'exec: "PGPASSWORD …": permission denied'),
         (r'exec: "migrate\n--pw=hunter2": permission denied', 'exec: "migrate …": permission denied'),
         (r'exec: "a{\"pw\": \"hunter2\"}": file name too long', 'exec: "a{ …"'),
         (r'"exec: \"migrate --pw=hunter2\": permission denied"', r'"exec: \"migrate …\": permission denied'),
