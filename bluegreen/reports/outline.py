@@ -7,7 +7,6 @@ from typing import Final
 
 from attrs import evolve, frozen
 
-from bluegreen.core.added_fields import opens_old_pickles
 from bluegreen.core.json_values import brief
 from bluegreen.core.record import Degraded, Entry, EntryKind, Reason, Record, elapsed
 from bluegreen.reports.gates import GateSection, Grade, MetricSection, gate_sections, grade_of
@@ -30,7 +29,6 @@ class Grid:
     rows: tuple[tuple[str, ...], ...]
 
 
-@opens_old_pickles
 @frozen
 class Outline:
     """Everything that a report shows, in order. `grade` is `PASSED` only if the release succeeded."""
@@ -49,7 +47,6 @@ class Outline:
     gates: tuple[GateSection, ...]
     history: Grid
     seconds: float
-    is_rolled_back: bool = False
 
 
 def outline_of(content: ReportContent) -> Outline:
@@ -78,7 +75,6 @@ def outline_of(content: ReportContent) -> Outline:
         gates=gates,
         history=_history(record, status),
         seconds=seconds,
-        is_rolled_back=is_rolled_back(content),
     )
 
 

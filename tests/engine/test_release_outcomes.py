@@ -197,7 +197,7 @@ def test_a_stop_during_the_post_promotion_analysis_rolls_back_only_on_request(ab
                 task.cancel()
                 with pytest.raises(asyncio.CancelledError) as cancelled:
                     await task
-                assert f"{'rolled back' if abort else 'late'} (cancelled)" in cancelled.value.__notes__[0]
+                assert f"{'refused' if abort else 'late'} (cancelled)" in cancelled.value.__notes__[0]
             else:
                 report = await task
                 expected = ("refused", V1) if abort else ("late", V2)

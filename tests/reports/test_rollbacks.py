@@ -2,15 +2,12 @@
 
 from __future__ import annotations
 
-import pickle
-
 import junitparser
 import pytest
 
 from bluegreen import reports
 from bluegreen.core import commands
 from bluegreen.core.spec import OnFailure
-from bluegreen.engine.job.report import ReleaseReport, ReleaseResult, UnwrittenReport
 from bluegreen.reports.outline import outline_of
 from bluegreen.views.live_period import live_period
 from tests.core.decide.test_restrictions import BUSINESS, Release
@@ -59,8 +56,6 @@ def test_an_aborted_release_is_rolled_back_and_was_live_from_its_switch_to_its_r
         assert "1m 3" in text
     (suite,) = junitparser.JUnitXml.fromstring(reports.render(content, "junit").encode())
     assert {"result", "live_for"} <= {item.name for item in suite.properties()}
-    report = ReleaseReport(ReleaseResult.REFUSED, V2, reason="aborted", outline=UnwrittenReport(content))
-    assert str(report) == str(pickle.loads(pickle.dumps(report))) == f"revision {V2}: rolled back (aborted)"
 
 
 def test_the_time_includes_the_wait_for_the_replicas_of_the_stable_revision() -> None:

@@ -13,7 +13,6 @@ from attrs import field, frozen
 from bluegreen.core.spec import RevisionId
 from bluegreen.engine.job.exit_code import Exit
 from bluegreen.views.analysis import GateView
-from bluegreen.views.live_period import is_rolled_back
 from bluegreen.views.report_content import ReportContent
 from bluegreen.views.rollout import RolloutView
 
@@ -52,11 +51,6 @@ class UnwrittenReport:
 
     def __init__(self, content: ReportContent) -> None:
         self.content = content
-
-    @property
-    def is_rolled_back(self) -> bool:
-        """The same as in the report's outline."""
-        return is_rolled_back(self.content)
 
     def __reduce__(self) -> tuple[object, ...]:
         from bluegreen import reports
@@ -100,14 +94,10 @@ class ReleaseReport:
         return self.result == ReleaseResult.RELEASED
 
     def __str__(self) -> str:
-        """Return a summary, such as `revision 3f2a91c0de: refused (check_failed): ...`.
-
-        It says `rolled back` instead of `refused` if the revision had live traffic.
-        """
+        """Return a summary, such as `revision 3f2a91c0de: refused (check_failed): ...`."""
         subject = f"revision {self.revision}" if self.revision else "release"
         reason = f" ({self.reason})" if self.reason not in ("", self.result) else ""
-        result = "rolled back" if self._outline and self._outline.is_rolled_back else self.result
-        return f"{subject}: {result}{reason}" + (f": {self.why}" if self.why else "")
+        return f"{subject}: {self.result}{reason}" + (f": {self.why}" if self.why else "")
 
     def write(self, path: str | os.PathLike[str], format: Literal["junit", "markdown", "html"] | None = None) -> None:
         """Write the report as JUnit XML, Markdown or HTML. The format follows the file's suffix unless it is given.
