@@ -10,6 +10,7 @@ from attrs import evolve, frozen
 
 from bluegreen.backends.kubernetes.client.errors import Forbidden, NotFound, Refused
 from bluegreen.backends.kubernetes.client.kinds import Kind, Object, annotations_of, labels_of
+from bluegreen.backends.kubernetes.rollout_client import workload_ref_in
 from bluegreen.backends.kubernetes.workloads.pod_template import without_added_metadata
 from bluegreen.backends.kubernetes.workloads.workload_ref import KINDS
 from bluegreen.core import commands
@@ -49,11 +50,11 @@ class EditedObject:
     @staticmethod
     async def holding_template(current: RolloutObject) -> EditedObject:
         """Return the object that has the Rollout's pod template. Raises `NotEditable` if that cannot be read."""
-        ref = current.body["spec"].get("workloadRef")
-        if not ref:
+        if not current.body["spec"].get("workloadRef"):
             return EditedObject(current, current.kind, current.body)
+        ref = workload_ref_in(current.body)
         problem = "it names no Deployment, ReplicaSet or PodTemplate"
-        if (kind := KINDS.get(ref.get("kind"))) and ref.get("name"):
+        if (kind := KINDS.get(str(ref.get("kind")))) and ref.get("name"):
             try:
                 body = await current.api.get(kind, current.body["metadata"]["namespace"], ref["name"])
                 return EditedObject(current, kind, body)
