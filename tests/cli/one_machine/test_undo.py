@@ -63,7 +63,8 @@ def test_a_running_revision_takes_the_traffic_although_its_files_and_a_hooks_sec
     shutil.rmtree(old)
     shutil.rmtree(tmp_path / "vault")
     (cli.state_dir / "default.shop" / "secrets" / "applied.json").unlink()
-    assert str(old / "shop-server") in cli("undo").stdout.splitlines()[1]
+    (warning,) = (line for line in cli("undo").stdout.splitlines() if line.startswith("warning"))
+    assert str(old / "shop-server") in warning
     assert get(manifest, "/me")["pid"] == pid
 
 
