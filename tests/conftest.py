@@ -20,6 +20,9 @@ from coverage import Coverage
 from hypothesis import HealthCheck, settings
 from hypothesis.internal.conjecture import providers
 
+# Some folders import this plugin before others load it, depending on the order in which they are named.
+pytest.register_assert_rewrite("tests.cluster.fixtures")
+
 USUAL = 40
 EXAMPLES = int(os.environ.get("BLUEGREEN_EXAMPLES") or USUAL)
 MANY = EXAMPLES > USUAL
