@@ -95,12 +95,14 @@ def is_first_deployment(plan: Plan, revision: RevisionId) -> bool:
     """Return True if the attempt that is about to start for `revision` is a first deployment, which skips gates.
 
     Only a record's first attempt can establish that. Later attempts inherit it, until a revision has had traffic.
+    Another revision does not inherit it from one that `may_be_restored`, because that may have been the stable one.
     """
     record = plan.record
     if record.stable is not None or _other_target_serves(plan, revision) or has_rival(plan, revision):
         return False
     if record.attempt:
-        return waiver_kind(record) is WaiverKind.FIRST_DEPLOYMENT
+        replaces_restored = revision != record.current and may_be_restored(plan, revision)
+        return waiver_kind(record) is WaiverKind.FIRST_DEPLOYMENT and not replaces_restored
     has_history = plan.workloads.has_history if plan.workloads else None
     if set(_routes(plan)) == {revision} and not _has_post_promotion_gates(plan):
         return True  # it already had all live traffic, so it had passed every gate
@@ -108,6 +110,13 @@ def is_first_deployment(plan: Plan, revision: RevisionId) -> bool:
     if has_history or (state is not None and _lacks_predecessors(plan, state)):
         return False
     return has_history is False or set(record.may_show) <= {revision}
+
+
+def may_be_restored(plan: Plan, revision: RevisionId) -> bool:
+    """Return True if the record's first attempt found its revision running. That is `revision` if none has started."""
+    if plan.record.attempt:
+        return plan.record.waiver is not None and plan.record.waiver.may_be_restored
+    return revision in plan.revisions and plan.revisions[revision].replicas > 0
 
 
 def has_rival(plan: Plan, revision: RevisionId) -> bool:

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import math
 
+from attrs import evolve
+
 from bluegreen.core.commands import failed, marked_failed
 from bluegreen.core.decide.advice import awaited_route, frozen_message
 from bluegreen.core.decide.connection_draining import is_unserved, mark_unserved
 from bluegreen.core.decide.decision import Plan
 from bluegreen.core.decide.gates import after_abort_pending
-from bluegreen.core.decide.lost_record import find_stable, has_rival, is_first_deployment
+from bluegreen.core.decide.lost_record import find_stable, has_rival, is_first_deployment, may_be_restored
 from bluegreen.core.decide.restrictions import may_be_another_template
 from bluegreen.core.decide.retirement_hooks import close_hooks
 from bluegreen.core.decide.rollback_window import is_held
@@ -151,6 +153,7 @@ def begin(plan: Plan, revision: RevisionId, waiver: Waiver | None = None) -> Non
     attempt = record.attempt + 1
     if waiver is None and is_first_deployment(plan, revision):
         waiver = Waiver(revision, attempt, "first deployment", "", plan.now, kind=WaiverKind.FIRST_DEPLOYMENT)
+        waiver = evolve(waiver, may_be_restored=may_be_restored(plan, revision))
     elif waiver is None and revision != record.stable and (why := fast_track(plan, revision)):
         waiver = Waiver(revision, attempt, why, "", plan.now, kind=WaiverKind.FAST_TRACK)
     plan.remember(

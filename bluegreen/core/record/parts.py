@@ -93,7 +93,10 @@ class WaiverKind(StrEnum):
 @opens_old_pickles
 @frozen
 class Waiver:
-    """Why an attempt skips its gates: a first deployment, promote-full, or a rollback to a recent revision."""
+    """Why an attempt skips its gates: a first deployment, promote-full, or a rollback to a recent revision.
+
+    `may_be_restored` is True if the revision of a first deployment had replicas before the record existed.
+    """
 
     revision: RevisionId
     attempt: int
@@ -101,6 +104,7 @@ class Waiver:
     by: str
     at: datetime
     kind: WaiverKind | None = field(default=None, kw_only=True, eq=False, metadata=SINCE_SCHEMA_2)
+    may_be_restored: bool = field(default=False, kw_only=True, metadata=SINCE_SCHEMA_2)
 
 
 @frozen

@@ -10,6 +10,7 @@ from bluegreen import Degraded, Healthy, Paused, Progressing, Promoting
 from bluegreen.backends.memory.objects import NEVER, MemoryRevision
 from bluegreen.core import commands
 from bluegreen.core.gates import No, Stage, Yes
+from bluegreen.core.record import Reason
 from bluegreen.core.snapshot import EVERYTHING, NOTHING, Observed, Shown, Snapshot
 from bluegreen.core.spec import RevisionId
 from tests.support.worlds import V1, V2, V3, Play, Says, healthy, released
@@ -85,6 +86,23 @@ def test_a_retry_or_a_new_template_is_no_first_deployment_while_the_stable_revis
     play.go(60)
     assert play.live() == {"edge": NOTHING}
     assert "live traffic reaches no replica. Restore the stable revision" in play.phase(Degraded).message
+
+
+@pytest.mark.parametrize("is_retried", [False, True])
+def test_a_new_template_is_no_first_deployment_after_one_that_was_found_running(is_retried: bool) -> None:
+    play = healthy(gates=FAILING)
+    play.world.revisions[V1].marked_stable = False
+    play.world.fail(V1, for_s=1000)
+    play.world.point_elsewhere("edge", NOTHING)
+    lose_record(play).go(5)
+    if is_retried:
+        play.command(commands.abort)
+        play.command(commands.retry)
+        play.go(5)
+    assert play.memory.waived()
+    play.apply("v2")
+    play.go(60)
+    assert (play.live(), play.reason) == ({"edge": NOTHING}, Reason.GATE_FAILED)
 
 
 def without_revisions(gates: tuple[Says, ...] = FAILING) -> Play:
