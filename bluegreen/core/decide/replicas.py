@@ -53,6 +53,9 @@ def retire_expired(plan: Plan) -> None:
     if window_open:
         plan.expired = frozenset(_expired(plan, running))
         _scale_down_or_hold(plan, remaining)
+        _keep(plan, [entry for entry in remaining if entry.delay_s is None or entry.since is None])
+    elif is_frozen(plan.record) and plan.workloads is not None:
+        _keep(plan, remaining)
     if tuple(remaining) != plan.record.retained:
         plan.remember(retained=tuple(remaining))
     previous = plan.record.previous
@@ -64,12 +67,16 @@ def _scale_down_or_hold(plan: Plan, entries: list[Retained]) -> None:
     scale_down(plan, [plan.revisions[entry.revision] for entry in entries if entry.revision in plan.expired])
     for entry in entries:
         state = plan.revisions[entry.revision]
-        is_kept = (entry.delay_s is None or entry.since is None) and entry.revision not in plan.expired
-        if is_kept and plan.pending("revision", entry.revision):
-            plan.act(Ensure(entry.revision, state.replicas))  # kept after all: invalidate the pending scale-down
         is_blocked = entry.delay_s is not None and (entry.since is None or entry.revision in plan.expired)
         if stands_by(plan, entry.revision) or (is_blocked and not may_go(plan, entry.revision)):
             report_held(plan, entry.revision, shortage(plan, state))
+
+
+def _keep(plan: Plan, entries: list[Retained]) -> None:
+    """Invalidate the pending scale-downs of old revisions that are kept after all."""
+    for revision in (entry.revision for entry in entries):
+        if revision not in plan.expired and plan.pending("revision", revision):
+            plan.act(Ensure(revision, plan.revisions[revision].replicas))
 
 
 def _is_gone(plan: Plan, revision: RevisionId) -> bool:
@@ -136,7 +143,8 @@ def _update_timer(plan: Plan, entry: Retained, window_open: bool) -> Retained:
     That revision must also have enough replicas available, or lack the capacity for them.
     """
     runs = window_open or is_unserved(plan, entry.revision)
-    if entry.since is None and runs and (is_spare(plan, entry.revision) or rejected(plan)):
+    may_start = is_spare(plan, entry.revision) or rejected(plan)
+    if entry.since is None and runs and may_start:
         return evolve(entry, since=plan.now)
     if _only_probes_are_pending(plan):
         return entry

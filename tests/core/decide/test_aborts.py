@@ -401,6 +401,19 @@ def test_while_frozen_no_clock_runs_for_any_revision() -> None:
     assert play.wanted() == {V1: 2, V2: 2, V3: 2}
 
 
+def test_a_scale_down_that_is_pending_when_a_release_freezes_is_invalidated() -> None:
+    play = released(scale_down_delay_seconds=600)
+    play.apply("v3")
+    play.go(10)
+    play.rollout = changed(play.rollout, on_failure=OnFailure.FREEZE, gates=(Says("verify", No("slow"), AFTER),))
+    play.apply("v4")
+    play.go(10)
+    assert play.reason is Reason.FROZEN
+    play.record = evolve(play.memory, outstanding=(Write(f"revision:{V1}", play.world.revisions[V1].version),))
+    play.go(10)
+    assert (play.memory.outstanding, play.wanted()[V1]) == ((), 2)
+
+
 def without_connection_counts(snapshot: Snapshot) -> Snapshot:
     """Make each router one that cannot count connections, like a Service."""
     layers = (
