@@ -22,10 +22,10 @@ from bluegreen.backends.kubernetes.rollout_client import (
 from bluegreen.controller.declaration.object_names import stored_names
 from bluegreen.controller.reconcilers.rollout.status_records import StatusRecords, spec_in_effect
 from bluegreen.controller.status.client_requests import carry_out_requests
-from bluegreen.core.record import Degraded, Record
-from bluegreen.core.retirement import unfinished_hooks
-from bluegreen.core.spec import HookPoint, Rollout
+from bluegreen.core.record import Degraded
+from bluegreen.core.spec import Rollout
 from bluegreen.deployment.controlled.follow import NOTICE_S
+from bluegreen.deployment.controlled.receipt import holds_next_attempt
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.deployment.stores.cluster import ControlledRollout
 from bluegreen.engine.follow import Countdown
@@ -110,12 +110,6 @@ async def _unanswered(api: Api, body: Object) -> str:
         return "it has not recorded a request, such as an abort"
     namespace = body["metadata"]["namespace"]
     workload = None if reason_in(body) == INVALID_SPEC else await referenced_workload(api, namespace, body)
-    if RolloutStatus.of(body, workload).seen or (record and _holds_next_attempt(record)):
+    if RolloutStatus.of(body, workload).seen or (record and holds_next_attempt(record)):
         return ""
     return "it has not acted on the latest spec"
-
-
-def _holds_next_attempt(record: Record) -> bool:
-    """Return True if a hook must finish first. A working controller does not report a new template before that."""
-    on_abort = (memory for memory in record.gates if memory.gate.startswith(f"{HookPoint.ON_ABORT}/"))
-    return bool(unfinished_hooks(record)) or any(not memory.answer for memory in on_abort)

@@ -38,7 +38,10 @@ class Attempt:
     is_retry: bool
     """Whether the attempt before it was for the same revision."""
     is_undo: bool
-    """Whether the revision was stable before the one that it is to replace, and was not rolled back."""
+    """Whether the revision was stable before the one that it is to replace, and was not rolled back.
+
+    This gives the outcome `UNDONE`. `Record.is_return` is wider, and is known only for the latest attempt.
+    """
     had_live_traffic: bool
     """Whether the revision may have had live traffic. Old attempts lose the entries that show this."""
     outcomes: tuple[tuple[Entry, AttemptOutcome], ...]

@@ -38,12 +38,12 @@ from bluegreen.core.record import (
     is_given_up,
     requests_full_promotion,
 )
-from bluegreen.core.retirement import failed_hook, scheduled, unfit_reason
+from bluegreen.core.retirement import failed_hook, scheduled
 from bluegreen.core.snapshot import WorkloadsState
 from bluegreen.core.spec import HookPoint, RevisionId, Rollout
 from bluegreen.core.undo import UndoChoice as UndoChoice
 from bluegreen.core.undo import choose_undo as choose_undo
-from bluegreen.core.undo import described, refusal
+from bluegreen.core.undo import rolled_back
 from bluegreen.errors import IllegalCommand, Problem, SpecError, StaleCommand
 
 
@@ -278,13 +278,4 @@ def undo(
     `IllegalCommand` if that refuses, or if the revision's template is not stored. Unless `force` is set, it also raises
     that for a revision from before an `afterRetirement` hook.
     """
-    chosen = choose_undo(record, workloads, to_revision).revision
-    problem = f"cannot roll back to {described(chosen)}"
-    if chosen.template is None:
-        remedy = "use abort" if chosen.id in (record.stable, record.previous) else "apply its manifest"
-        raise refusal(f"{problem}: its pod template is no longer stored; {remedy} instead", record, workloads)
-    reason = unfit_reason(record, chosen.id)
-    if reason and not force:
-        remedy = "Release a fix instead, or restore what the hook removed and use undo --force"
-        raise refusal(f"{problem}: {reason}. {remedy}", record, workloads)
-    return evolve(rollout.with_template(chosen.template), forced_revision=chosen.id if reason else None)
+    return rolled_back(rollout, choose_undo(record, workloads, to_revision).revision, record, workloads, force=force)

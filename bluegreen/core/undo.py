@@ -6,13 +6,14 @@ became stable before the one that it leaves.
 
 from __future__ import annotations
 
-from attrs import frozen
+from attrs import evolve, frozen
 
 from bluegreen.core.record import EntryKind, Healthy, Record, has_failed
 from bluegreen.core.record.stable_order import is_earlier, stable_before
 from bluegreen.core.release_variables import container_images
+from bluegreen.core.retirement import unfit_reason
 from bluegreen.core.snapshot import RevisionState, WorkloadsState
-from bluegreen.core.spec import RevisionId
+from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.errors import IllegalCommand
 
 
@@ -94,6 +95,21 @@ def _target(record: Record, workloads: WorkloadsState) -> tuple[RevisionId | Non
         return stable_before(record.stable_order), "it was stable before the current revision"
     traffic = "no traffic moves" if set(record.may_show) == {record.stable} else "live traffic returns to it"
     return record.stable, f"it is the stable revision, and {traffic}"
+
+
+def rolled_back(
+    rollout: Rollout, chosen: RevisionState, record: Record, workloads: WorkloadsState, *, force: bool = False
+) -> Rollout:
+    """Return the rollout with the pod template of the `chosen` revision, or refuse, as `commands.undo` describes."""
+    problem = f"cannot roll back to {described(chosen)}"
+    if chosen.template is None:
+        remedy = "use abort" if chosen.id in (record.stable, record.previous) else "apply its manifest"
+        raise refusal(f"{problem}: its pod template is no longer stored; {remedy} instead", record, workloads)
+    reason = unfit_reason(record, chosen.id)
+    if reason and not force:
+        remedy = "Release a fix instead, or restore what the hook removed and use undo --force"
+        raise refusal(f"{problem}: {reason}. {remedy}", record, workloads)
+    return evolve(rollout.with_template(chosen.template), forced_revision=chosen.id if reason else None)
 
 
 def refusal(problem: str, record: Record, workloads: WorkloadsState) -> IllegalCommand:

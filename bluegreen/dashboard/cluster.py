@@ -240,7 +240,8 @@ def _with_revisions(item: _WatchedRollout, revisions: Mapping[str, _WatchedRevis
     """Return the row with images in place of revision IDs, and with any shortage of the live revision's replicas."""
     row = evolve(item.row, images=tuple(revisions[id_].images if id_ in revisions else id_ for id_ in item.row.images))
     live = revisions.get(item.live)
-    if item.live and item.down_at and not (live and live.replicas):  # deleted, or scaled down from outside
+    is_gone = not (live and live.replicas)  # deleted, or scaled down from outside
+    if item.live and item.down_at and is_gone:
         return row.down("", row.message, item.down_at)
     if live is None or live.available >= live.replicas:
         return row

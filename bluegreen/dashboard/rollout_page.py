@@ -9,12 +9,11 @@ from xml.etree.ElementTree import Element
 
 from attrs import evolve
 
-from bluegreen.core import commands
 from bluegreen.core.gate_names import WINDOW_GATE
 from bluegreen.core.record import Healthy, PauseReason, Record
 from bluegreen.core.snapshot import Observed, WorkloadsState
 from bluegreen.core.spec import Rollout
-from bluegreen.core.undo import choose_undo, outcome
+from bluegreen.core.undo import choose_undo, outcome, rolled_back
 from bluegreen.dashboard.page import (
     Fragment,
     Layout,
@@ -125,8 +124,9 @@ class RolloutPage:
         """List the revisions other than the declared one, newest first. Each links to the confirmation of an undo."""
         default = None
         with suppress(IllegalCommand):
-            commands.undo(rollout, record, workloads)  # it has refusals of its own
-            default = choose_undo(record, workloads).revision.id
+            chosen = choose_undo(record, workloads).revision
+            rolled_back(rollout, chosen, record, workloads)  # it has refusals of its own
+            default = chosen.id
         section = Element("section", id="kept")
         add(section, "h2", "Roll back to another revision")
         listing = add(section, "ul", css="card kept")

@@ -7,6 +7,7 @@ follow      reconciles the rollout, or follows the process that does and takes o
 hand_over   leaves the release to the controller, if the cluster has a Rollout object
 commands    sends promote, abort, approve and retry on any backend; `operator_command` defines them
 controlled  the same commands for a Rollout object, as requests to its controller
+undo        plans and sends a rollback on any backend
 dependents  finds the rollouts that a rollback or a deletion may break
 progress    where progress is shown
 stores      the rollouts in a state directory or a cluster; `stores.observe` reads one without changing it

@@ -11,14 +11,13 @@ from typing import TYPE_CHECKING, Final
 from attrs import evolve, field, frozen
 
 from bluegreen.core import commands
-from bluegreen.core.commands import UndoChoice
 from bluegreen.core.decide import Waits, predict_waits
 from bluegreen.core.gate_names import APPROVAL_GATE_PREFIX
 from bluegreen.core.record import Record, has_ended, has_failed, is_given_up
 from bluegreen.core.retirement import unfit_reason
 from bluegreen.core.snapshot import WorkloadsState
 from bluegreen.core.spec import JSON, RevisionId, Rollout
-from bluegreen.core.undo import described, is_return, refusal, was_undone
+from bluegreen.core.undo import UndoChoice, choose_undo, described, is_return, refusal, rolled_back, was_undone
 from bluegreen.deployment.commands import record_of, send_command
 from bluegreen.deployment.operator_command import user
 from bluegreen.deployment.stores.base import RolloutHandle
@@ -59,10 +58,7 @@ class UndoPlan:
     def confirm(self, template: Mapping[str, JSON], record: Record) -> None:
         """Decide again, with the pod template and the record that are stored now. Raises a `CommandError`."""
         is_changed = template != self.source.rollout.template
-        if (
-            is_changed
-            or commands.choose_undo(record, self.source.workloads, self.to_revision).revision.id != self.target
-        ):
+        if is_changed or choose_undo(record, self.source.workloads, self.to_revision).revision.id != self.target:
             raise StaleCommand(
                 f"cannot undo: {self.undone.name} has changed since it was read, so this command changed nothing; "
                 "check its status"
@@ -78,9 +74,9 @@ async def plan_undo(
     """
     source = await _read(handle, flags, needs_latest_record=to_revision is None)
     record = source.record
-    choice = commands.choose_undo(record, source.workloads, to_revision)
+    choice = choose_undo(record, source.workloads, to_revision)
     target = choice.revision.id
-    undone = commands.undo(source.rollout, record, source.workloads, to_revision=to_revision, force=force)
+    undone = rolled_back(source.rollout, choice.revision, record, source.workloads, force=force)
     now = Clock().now()
     is_retry = target == record.current and has_failed(record)
     if is_retry:

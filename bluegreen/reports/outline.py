@@ -79,7 +79,8 @@ def outline_of(content: ReportContent) -> Outline:
 
 
 def _verdict(content: ReportContent, record: Record | None) -> tuple[Grade, str]:
-    if content.ok and content.reason != "already_live" and record and record.is_return:
+    is_return = record is not None and record.is_return
+    if content.ok and is_return and content.reason != "already_live":
         return Grade.PASSED, "rollback completed"
     if content.ok:
         headlines = {"already_live": "already live", "gates_waived": "released with gates waived"}
@@ -96,7 +97,7 @@ def _verdict(content: ReportContent, record: Record | None) -> tuple[Grade, str]
         return Grade.FAILED, "release stalled"
     degraded = record is not None and isinstance(record.phase, Degraded)
     if degraded or content.result == "refused" or content.reason == "check_failed":
-        return Grade.FAILED, "release failed"
+        return Grade.FAILED, f"rollback {_result_text(content)}" if is_return else "release failed"
     if content.result == "waiting":
         return Grade.PENDING, "release waiting for an operator"
     headlines = {IN_PROGRESS: "release in progress", "timed_out": "release timed out"}

@@ -82,7 +82,7 @@ async def test_the_commands_change_only_their_field_and_a_second_rollback_is_ref
     await cli.hint(refusal, "status", code=4)
     await cli("undo", "shop", code=4)
     assert await shop.live() == "bad"
-    await cli.hint(line, "resume")
+    assert before["status"]["stableRS"] in (await cli.hint(line, "resume")).splitlines()[-1]
     for second in ("undo", "abort"):
         assert "--to-revision" in await cli(second, "shop", code=2)
     after = await shop.get()

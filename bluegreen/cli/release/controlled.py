@@ -13,7 +13,7 @@ from bluegreen.cli.lookup import backend_line, store_of
 from bluegreen.cli.options import CommonOptions
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.screen import Screen
-from bluegreen.cli.release.next_steps import continuation_hints, retry_hint
+from bluegreen.cli.release.next_steps import continuation_hints, failure_hints
 from bluegreen.cli.release.release_command import BEGIN_S
 from bluegreen.cli.release.retirement_notices import failure_notices
 from bluegreen.core.gate_names import UNFIT_GATE, WINDOW_GATE
@@ -168,7 +168,9 @@ async def _conclude(
     for notice in failure_notices(common, handle.name, current.record):
         screen.echo(notice)
     if ending.code is Exit.DEGRADED and standing_of(current.record) in GIVEN_UP and not ending.reason:
-        screen.echo(retry_hint(common, handle.name, str(current.record.current)))
+        screen.echo(failure_hints(common, handle.name, current.record))
+    if current.record.is_return and isinstance(phase := current.record.phase, Healthy) and current.status.seen:
+        screen.echo(f"The rollback has completed: live traffic is on revision {phase.revision}.")
     await _print_data(screen, handle, current)
     return ending.code or Exit.OK
 

@@ -15,7 +15,7 @@ from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.retirement_notices import hook_notices
 from bluegreen.core.gate_names import AFTER_GATE_PREFIX, APPROVAL_GATE_PREFIX, UNFIT_GATE, WINDOW_GATE
 from bluegreen.core.gates import PROMOTION
-from bluegreen.core.record import Degraded, PauseReason, Reason, WaiverKind
+from bluegreen.core.record import Degraded, PauseReason, Reason, Record, WaiverKind
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.engine.job.end_condition import Ending
 from bluegreen.errors import BluegreenError, driver_words
@@ -108,12 +108,16 @@ def _print_how_to_retry(common: CommonOptions, screen: Screen, name: str, view: 
     if ending.reason:
         screen.echo(f"The command could not complete: {view.numbered(ending.reason)}")
     elif view.phase == Degraded.__name__ and view.reason != Reason.FROZEN:
-        screen.echo(retry_hint(common, name, str(view.current)))
+        screen.echo(failure_hints(common, name, view))
 
 
-def retry_hint(common: CommonOptions, name: str, revision: str) -> str:
-    """Return the line with the command that retries a failed release."""
-    return f"To retry: bluegreen retry {shlex.quote(name)} --revision {revision}{common.flags}"
+def failure_hints(common: CommonOptions, name: str, state: Record | RolloutView) -> str:
+    """Return the lines with the commands that end the Degraded phase of a failed release."""
+    name = shlex.quote(name)
+    retry = f"To retry: bluegreen retry {name} --revision {state.current}{common.flags}"
+    if state.is_return or state.stable in (None, state.current):
+        return retry
+    return f"To declare the stable revision again: bluegreen undo {name}{common.flags}\n{retry}"
 
 
 def print_how_to_continue(common: CommonOptions, screen: Screen, name: str, view: RolloutView) -> None:

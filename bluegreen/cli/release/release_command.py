@@ -13,7 +13,7 @@ from bluegreen.cli.lookup import backend_line
 from bluegreen.cli.options import CommandFunction, CommonOptions, reconciling_command, timeout_option
 from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.next_steps import print_next_steps
-from bluegreen.core.spec import RevisionId
+from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.deployment.follow import run_or_follow
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.engine import Engine
@@ -86,15 +86,11 @@ async def save_and_follow(
         rollout = await handle.declared()
     with StopSignal(timeout_s) as stop:
         try:
-            with screen:
-                ending = await run_or_follow(handle, rollout, screen, stop, goal, save=None if is_tried else save_on)
+            return await _follow(common, screen, handle, rollout, stop, goal, None if is_tried else save_on)
         except Exception:
             if not is_tried:  # this process cannot be the supervisor, but the next one must find the command
                 await save_alone()
             raise
-        await print_next_steps(common, handle, screen, ending)
-        screen.result(screen.last)
-    return ending.code or Exit.OK
 
 
 async def follow_saved(
@@ -104,10 +100,22 @@ async def follow_saved(
     screen.echo(backend_line(common))
     _confirm(screen, confirmation, await handle.driver())
     with StopSignal(timeout_s) as stop:
-        with screen:
-            ending = await run_or_follow(handle, await handle.declared(), screen, stop, goal)
-        await print_next_steps(common, handle, screen, ending)
-        screen.result(screen.last)
+        return await _follow(common, screen, handle, await handle.declared(), stop, goal, None)
+
+
+async def _follow(
+    common: CommonOptions,
+    screen: Screen,
+    handle: RolloutHandle,
+    rollout: Rollout,
+    stop: StopSignal,
+    goal: Goal,
+    save: Callable[[Engine], Awaitable[Goal]] | None,
+) -> Exit:
+    with screen:
+        ending = await run_or_follow(handle, rollout, screen, stop, goal, save=save)
+    await print_next_steps(common, handle, screen, ending)
+    screen.result(screen.last)
     return ending.code or Exit.OK
 
 

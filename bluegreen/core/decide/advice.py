@@ -106,7 +106,7 @@ def report_open_connections(plan: Plan) -> None:
     for revision in (entry.revision for entry in record.retained):
         if _was_rolled_back(plan, revision) and _may_have_clients(plan, revision):
             due = scale_down_at(record, revision)
-            when = f"is due at {due.astimezone(UTC):%Y-%m-%d %H:%M:%S} UTC" if due else "is not scheduled"
+            when = f"is due at {due.astimezone(UTC):%Y-%m-%d %H:%M:%S} UTC or later" if due else "is not scheduled"
             plan.add_message(f"open connections can reach revision {revision} until its scale-down, which {when}")
 
 

@@ -115,9 +115,8 @@ def _releases(record: Record, history: tuple[Entry, ...]) -> dict[str, Any]:
                 is_return |= entry.revision == current != declared and order[-1:] == (current,)
                 declared = entry.revision
             case EntryKind.STARTED if entry.revision != current:
-                is_return = (current is not None and order[-1:] == (entry.revision,)) or is_earlier(
-                    order, entry.revision
-                )
+                is_stable_again = current is not None and order[-1:] == (entry.revision,)
+                is_return = is_stable_again or is_earlier(order, entry.revision)
                 current = entry.revision
                 declared = current
             case EntryKind.COMPLETED | EntryKind.ACCEPTED:

@@ -11,7 +11,7 @@ from bluegreen.core.record import Degraded, Healthy, Paused, Promoting, Record, 
 from bluegreen.core.retirement import has_pending_hooks, is_hook_running, scheduled
 from bluegreen.core.standing import FAILED, Serving, Standing, standing_of
 from bluegreen.deployment import hand_over
-from bluegreen.deployment.controlled.receipt import Receipt
+from bluegreen.deployment.controlled.receipt import Receipt, holds_next_attempt
 from bluegreen.deployment.controlled.rollout_object import NotManaged, RolloutObject
 from bluegreen.deployment.progress import ProgressOutput
 from bluegreen.deployment.stores.base import NoSuchRollout, RolloutHandle
@@ -69,7 +69,7 @@ async def until_goal(
             ending.code is Exit.OK and await _awaits_hooks(handle, goal, current.record)
         ):
             return ending
-        if current.status.seen or goal.rollback or is_hook_running(current.record):
+        if current.status.seen or goal.rollback or holds_next_attempt(current.record):
             answer.restart()
         if answer.is_over:
             return Ending(Exit.TIMED_OUT, f"No controller has observed Rollout {handle.name}. Start it.")

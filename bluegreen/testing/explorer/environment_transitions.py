@@ -153,11 +153,10 @@ class EnvironmentTransitions:
         workloads = snapshot.workloads.value
         states = tuple(evolve(state, template={"revision": state.id}) for state in workloads.revisions)
         try:
-            chosen = commands.undo(self._scope.rollout, record, evolve(workloads, revisions=states)).template[
-                "revision"
-            ]
+            undone = commands.undo(self._scope.rollout, record, evolve(workloads, revisions=states))
         except IllegalCommand:
             return
+        chosen = undone.template["revision"]
         if chosen == workloads.template:
             return
         after = world._replace(declared=self._names.index(chosen))

@@ -42,9 +42,12 @@ def hold_problem(held_s: float, turn: Turn) -> str:
     """Return how the decision of `turn` violates the invariant while `held_s` seconds of hold are left, or ""."""
     before = turn.look.record
     desired = turn.look.rollout.replicas
-    if before and _rolls_back(turn) and (available(turn, before.stable) or available(turn, before.previous) < desired):
-        counts = f"{available(turn, before.stable)} and {available(turn, before.previous)} replicas available"
-        return f"{turn.who} rolled back from {before.stable} to {before.previous}, which had {counts}"
+    if before and _rolls_back(turn):
+        live = available(turn, before.stable)
+        standby = available(turn, before.previous)
+        if live or standby < desired:
+            counts = f"{live} and {standby} replicas available"
+            return f"{turn.who} rolled back from {before.stable} to {before.previous}, which had {counts}"
     record = turn.decision.record
     for action in turn.decision.actions:
         if not isinstance(action, Retire) or action.revision != record.previous or action.replicas >= desired:

@@ -171,7 +171,8 @@ def _check_waivers(facts: Facts) -> Iterator[Broken]:
             order.append(record.stable)
         if has_failed(record) and record.phase.revision is not None and not _is_aborted_return(record, order):
             proven.discard(record.phase.revision)
-        if record.stable and (isinstance(record.phase, Healthy) or before is None or before.stable is None):
+        is_adopted = before is None or before.stable is None
+        if record.stable and (isinstance(record.phase, Healthy) or is_adopted):
             proven.add(record.stable)
         waiver = record.waived()
         previous = before.waived() if before else None

@@ -112,8 +112,9 @@ def test_after_a_build_that_cannot_start_the_stable_revision_is_declared_again(s
         await shop.release("v1", "v2")
         shop.handle.world.set_ready_after("v3", 10**6)
         deadline = {"progressDeadlineSeconds": 10, "progressDeadlineAbort": True}
-        assert (await shop.machine("run", "-f", shop.machine.write(image="v3", spec=deadline))).code is Exit.DEGRADED
-        done = await shop.machine("undo")
+        failed = await shop.machine("run", "-f", shop.machine.write(image="v3", spec=deadline))
+        assert failed.code is Exit.DEGRADED
+        done = await shop.run_hint(failed.text.splitlines()[-2], "undo")
         assert (done.code, shop.live, shop.declared) == (Exit.OK, "v2", "v2")
         assert isinstance(shop.stored.record.phase, Healthy)
         assert ((await shop.machine("undo")).code, shop.live) == (Exit.BAD_INPUT, "v2")
@@ -216,7 +217,7 @@ def test_a_window_is_named_only_if_it_holds_the_rollback(shop):
     play(main(), shop.machine)
 
 
-def test_a_return_in_progress_is_aborted_only_by_name_and_can_be_started_again(shop):
+def test_a_return_in_progress_is_aborted_only_by_name_and_can_be_started_again(shop, capsys):
     async def main():
         await shop.release("good", "bad")
         await shop.machine("pause")
@@ -225,7 +226,10 @@ def test_a_return_in_progress_is_aborted_only_by_name_and_can_be_started_again(s
         refused = await shop.machine("abort")
         assert (refused.code, shop.stored) == (Exit.BAD_INPUT, before)
         assert (await shop.run_hint(refused.text, "abort")).code is Exit.OK
-        await shop.machine("resume")
+        resumed = await shop.machine("resume")
+        assert (resumed.code, "bluegreen undo" in resumed.text) == (Exit.DEGRADED, False)
+        await shop.machine("report")
+        assert "shop: rollback aborted" in capsys.readouterr().out
         assert ((await shop.machine("undo")).code, shop.live) == (Exit.BAD_INPUT, "bad")
         assert ((await shop.machine("undo", "--to-revision", "1")).code, shop.live) == (Exit.OK, "good")
 

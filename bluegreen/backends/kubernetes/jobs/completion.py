@@ -84,7 +84,7 @@ class JobResult:
 
 @define
 class _JobNotes:
-    """What earlier checks saw of an unfinished Job."""
+    """The last observed state of an unfinished Job's pods, which Kubernetes may delete before the Job has a result."""
 
     pod: Object | None = None
     """Its newest pod, before any deletion."""
@@ -219,7 +219,8 @@ class JobWatcher:
         problem = _why_never_started(job, notes, finished_at)
         # Kubernetes counts the pod that it deleted at the deadline, and may then report the backoff limit instead.
         is_overdue = deadline_s is not None and (finished_at - started_at).total_seconds() >= deadline_s
-        if not stopped and end.get("reason") != "DeadlineExceeded" and not (is_overdue and problem):
+        has_timed_out = end.get("reason") == "DeadlineExceeded" or (is_overdue and problem)
+        if not (stopped or has_timed_out):
             # Kubernetes deletes the pods that were still running when another one failed.
             pod = _newest(pod for pod in pods if not _is_deleted(pod)) or newest
             if problem:  # the pod was rejected or removed before it could start
@@ -324,7 +325,8 @@ def _why_never_started(job: Object, notes: _JobNotes, finished_at: datetime) -> 
         is_first = not status.get("succeeded") and status.get("failed", 0) <= job["spec"].get("parallelism", 1)
         reasons = {container.waiting.get("reason") for container in containers_of(notes.pod)}
         is_creating = reasons and reasons <= CREATING and not _have_run(notes.pod)
-        return _start_problem(notes.pod)[0] or (NOT_CREATED if is_creating and is_recent and is_first else "")
+        was_never_created = is_creating and is_recent and is_first
+        return _start_problem(notes.pod)[0] or (NOT_CREATED if was_never_created else "")
     had_pod = any(status.get(count) for count in ("failed", "succeeded", "terminating", "uncountedTerminatedPods"))
     return "" if had_pod else notes.problem
 
@@ -373,10 +375,12 @@ def _failed_container(pod: Object) -> tuple[str, str, int | None]:
     is_starting = status.get("phase") == "Pending" and not _is_deleted(pod)
     for container in containers_of(pod):
         blocks = is_starting and (not container.is_running or container == awaited_container(pod))
+        if container.is_sidecar and not blocks:
+            continue
         ended = container.previous_end if _is_deleted(pod) else container.ended
         reason = ended.get("reason") or "Error"
         is_killed = _is_deleted(pod) and reason == _NOT_FOUND
-        if (blocks or not container.is_sidecar) and not is_killed and (code := ended.get("exitCode")):
+        if not is_killed and (code := ended.get("exitCode")):
             if reason in _NOT_STARTED:  # any other message may be a part of the log, with a part of a secret
                 reason += f": {shorten(state_message(ended))}"
             why = f"{container.label} ended with exit code {code}" + (f" ({reason})" if reason != "Error" else "")

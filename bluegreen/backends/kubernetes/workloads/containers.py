@@ -91,7 +91,8 @@ class PodContainer:
             # The kubelet alternates between pulling and backing off. Report both alike, so that the reason is stable.
             cause = "ErrImagePull" if reason in _PULL_FAILED else reason
             return f"image {self.spec.get('image', '')} cannot be pulled ({cause}) for {self.label}"
-        if reason not in UNCREATED and (self.ended.get("exitCode") or (self.ended and not self.is_setup)):
+        has_completed_setup = self.is_setup and not self.ended.get("exitCode")
+        if self.ended and not has_completed_setup and reason not in UNCREATED:
             return self._crash()
         if reason and reason not in CREATING:
             return f"{self.label} cannot run: {shorten(state_message(self.waiting)) or 'no details'} ({reason})"

@@ -45,7 +45,8 @@ async def read_log(
     has_restarted = any(other.name == container and other.restarts for other in containers_of(pod))
     place = pod["metadata"]["namespace"], pod["metadata"]["name"]
     entries = _entries(await api.log(*place, container=container, lines=lines, timestamps="true", **query))
-    if has_restarted and not entries and pod["status"].get("phase") != "Succeeded" and "previous" not in query:
+    has_previous = has_restarted and pod["status"].get("phase") != "Succeeded"
+    if has_previous and not entries and "previous" not in query:
         with suppress(BackendError):  # The kubelet may have removed the previous run.
             return _entries(
                 await api.log(*place, container=container, lines=lines, timestamps="true", previous="true", **query)
