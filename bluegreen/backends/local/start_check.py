@@ -47,7 +47,7 @@ async def _missing_part(declarer: Declarer, rollout: Rollout, previous: Rollout)
             return f"{reference.id} is not in a directory that --secrets names"
     pod = evolve(pod, env=tuple(resolve(pod.variables, inputs or {}, {})))
     start = with_settings(pod, row.id, settings, port=0, marker="", folder=local.folder)
-    for path in filter(None, (start.folder, settings.image if settings else "")):
+    for path in filter(None, (start.folder, settings.image_path if settings else "")):
         if not os.path.exists(as_bytes(path)):
             return f"{path} does not exist"
     has_unknown_path = is_supervised and not (settings and "PATH" in settings.environment)

@@ -27,8 +27,8 @@ def test_undo_rolls_back_once(cli, manifest):
         assert manifest.live() == "shop:good"
 
 
-@pytest.mark.sampled("directory", "secret")
-@pytest.mark.parametrize("gone", ["directory", "program", "script", "image", "secret"])
+@pytest.mark.sampled("directory", "plain image", "secret")
+@pytest.mark.parametrize("gone", ["directory", "program", "script", "image", "plain image", "secret"])
 def test_a_stopped_revision_that_cannot_start_is_refused_before_any_write(cli, manifest, tmp_path, gone):
     old = tmp_path / "release-1"
     program(old)
@@ -37,12 +37,17 @@ def test_a_stopped_revision_that_cannot_start_is_refused_before_any_write(cli, m
     save(old / "secrets")
     shutil.copy(old / "shop-server", old / "start.sh")
     command = ["sh", "start.sh"] if gone == "script" else ["./shop-server"]
+    image = "build-1" if gone == "plain image" else "current"
     file = Manifest(old / "shop.yaml", manifest.port, manifest.preview_port)
-    cli("run", "-f", file.write("current", command=command, container=FROM_SECRET))
+    cli(
+        "run",
+        "-f",
+        file.write(image, command=command, container=FROM_SECRET),
+    )
     copy = cli.state_dir / "default.shop" / "secrets" / f"{get(manifest, '/env')['BLUEGREEN_REVISION']}.json"
     cli("run", "-f", manifest.write("shop:v2", command=COMMAND))
     paths = {"directory": old, "program": old / "shop-server", "script": old / "start.sh", "image": old / "build-1"}
-    path = paths.get(gone, copy)
+    path = paths.get(gone.removeprefix("plain "), copy)
     path.rename(tmp_path / "aside")
     before = state(cli)
     assert str(path) in cli("undo", "--timeout", "20", code=2).stderr

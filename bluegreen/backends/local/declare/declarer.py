@@ -235,6 +235,7 @@ def _current_settings(rollout: Rollout, pod: LocalPod) -> RevisionSettings:
         environment.pop("PATH", None)
     folder = rollout.policy.local.folder
     working_dir = _real_path(folder, pod.working_dir)
+    image_path = _real_path(working_dir, pod.image)
     return RevisionSettings(
         folder,
         _real_path(folder),
@@ -243,6 +244,7 @@ def _current_settings(rollout: Rollout, pod: LocalPod) -> RevisionSettings:
         rollout.template,
         _user_of(rollout),
         image=_link_target(working_dir, pod.image),
+        image_path=image_path if os.path.exists(as_bytes(image_path)) else "",
     )
 
 

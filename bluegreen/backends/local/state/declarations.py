@@ -43,6 +43,7 @@ class RevisionSettings:
     - `template` is the pod template, for hooks that run before the revision has replicas.
     - `external` lists the references that have no copy, and that the supervisor reads at each start.
     - `image` is the real path of an image that is a path through a symbolic link. Otherwise it is empty.
+    - `image_path` is the real path of an image that was a file or a directory when the revision was declared.
     """
 
     declared_folder: str
@@ -53,6 +54,7 @@ class RevisionSettings:
     user: User | None = None
     external: tuple[str, ...] = ()
     image: str = ""
+    image_path: str = ""
 
 
 def read_settings(store: StateStore, revision: RevisionId) -> RevisionSettings | None:
@@ -64,8 +66,9 @@ def read_settings(store: StateStore, revision: RevisionId) -> RevisionSettings |
         data = json.loads(text)
         user = data["user"] and User(data["user"]["uid"], data["user"]["gid"], tuple(data["user"]["groups"]))
         folders = data["declared_folder"], data["folder"], data["working_dir"]
+        images = data["image"], data.get("image_path", data["image"])
         return RevisionSettings(
-            *folders, dict(data["environment"]), data["template"], user, tuple(data["external"]), data["image"]
+            *folders, dict(data["environment"]), data["template"], user, tuple(data["external"]), *images
         )
     except (KeyError, TypeError, ValueError) as error:
         raise RecordDamaged(f"cannot read the stored settings of revision {revision}; nothing was changed") from error
