@@ -48,7 +48,7 @@ COMMAND_ENDS: Final[Mapping[str, CommandEnd]] = {
     "approve": _RELEASE,
     "abort": CommandEnd(
         "the stable revision has the live traffic and is fully available, or, if there is no stable revision, when "
-        "the failed revision has no live traffic",
+        "the failed revision has no live traffic. It also waits for any onAbort hooks",
         (Exit.DEGRADED, Exit.TIMED_OUT),
     ),
     "retry": _RELEASE,

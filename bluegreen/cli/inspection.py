@@ -15,9 +15,7 @@ from bluegreen.backends.kubernetes.rollout_client import (
     INVALID_SPEC,
     RolloutStatus,
     is_written_by_argo,
-    reason_in,
     record_in,
-    referenced_workload,
 )
 from bluegreen.controller.declaration.object_names import stored_names
 from bluegreen.controller.reconcilers.rollout.status_records import StatusRecords, spec_in_effect
@@ -25,10 +23,11 @@ from bluegreen.controller.status.client_requests import carry_out_requests
 from bluegreen.core.record import Degraded
 from bluegreen.core.spec import Rollout
 from bluegreen.deployment.controlled.follow import NOTICE_S
-from bluegreen.deployment.controlled.receipt import holds_next_attempt
+from bluegreen.deployment.controlled.rollout_object import watched_workload
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.deployment.stores.cluster import ControlledRollout
 from bluegreen.engine.follow import Countdown
+from bluegreen.engine.job.end_condition import holding_hooks
 from bluegreen.errors import BackendError
 from bluegreen.ports import Records
 from bluegreen.views.rollout import RolloutView
@@ -108,8 +107,6 @@ async def _unanswered(api: Api, body: Object) -> str:
     record = None if is_written_by_argo(body) else record_in(body)
     if record and carry_out_requests(body, record, datetime.now(UTC))[1]:
         return "it has not recorded a request, such as an abort"
-    namespace = body["metadata"]["namespace"]
-    workload = None if reason_in(body) == INVALID_SPEC else await referenced_workload(api, namespace, body)
-    if RolloutStatus.of(body, workload).seen or (record and holds_next_attempt(record)):
+    if RolloutStatus.of(body, await watched_workload(api, body)).seen or (record and holding_hooks(record)):
         return ""
     return "it has not acted on the latest spec"

@@ -9,6 +9,7 @@ observed. The action is rejected if the object has changed since then.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterable, Mapping
 from typing import Final, TypeAlias
 
@@ -168,4 +169,5 @@ def router_names(names: Iterable[str]) -> str:
 
 def reworded(what: str) -> str:
     """Return the description of an action (`ActionFailure.what`) as users read it, with "router" for "layer"."""
+    what = re.sub(r"  \d+ of attempt ", " of attempt ", what)  # a hook has no metric whose measurements are numbered
     return what.replace(f"{PREPARE_LABEL} ", "prepare router ").replace(" of layer ", " of router ")

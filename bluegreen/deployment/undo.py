@@ -24,6 +24,7 @@ from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.deployment.stores.observe import RolloutReader
 from bluegreen.engine.clock import Clock
 from bluegreen.engine.engine import Engine
+from bluegreen.engine.job.end_condition import holding_hooks
 from bluegreen.engine.observation import Observation
 from bluegreen.errors import BluegreenError, IllegalCommand, StaleCommand
 
@@ -91,7 +92,11 @@ async def plan_undo(
         warnings.insert(0, f"a rollback from {described(choice.revision)} was requested before, so it may be faulty")
     if reason := unfit_reason(record, target):
         warnings.insert(0, reason)
-    headline = _headline(choice, waits, shlex.quote(handle.name), flags)
+    name = shlex.quote(handle.name)
+    for hook in holding_hooks(record) if target == record.stable != record.current else ():
+        command = f"bluegreen approve {name} --gate {shlex.quote(hook)} --revision {record.current}{flags}"
+        warnings.append(f"live traffic does not wait for hook {hook}, but this command does (to pass it: {command})")
+    headline = _headline(choice, waits, name, flags)
     return UndoPlan(choice, headline, tuple(warnings), undone, source, to_revision, is_retry)
 
 

@@ -356,7 +356,8 @@ def _revisions(
 
 def _revision(state: RevisionState, record: Record | None, layers: tuple[LayerView, ...]) -> RevisionView:
     named = (("stable", record.stable), ("current", record.current), ("previous", record.previous)) if record else ()
-    retained = next((entry for entry in record.retained if entry.revision == state.id), None) if record else None
+    old = record.retained if record and state.id != record.stable else ()  # after an abort, the list may still have it
+    retained = next((entry for entry in old if entry.revision == state.id), None)
     return RevisionView(
         id=state.id,
         ordinal=state.ordinal,
@@ -368,7 +369,7 @@ def _revision(state: RevisionState, record: Record | None, layers: tuple[LayerVi
         live_on=tuple(layer.name for layer in layers if layer.active == state.id),
         preview_on=tuple(layer.name for layer in layers if layer.preview == state.id),
         retained=retained is not None,
-        retires_at=scale_down_at(record, state.id) if record else None,
+        retires_at=scale_down_at(record, state.id) if record and retained else None,
         addresses=state.addresses,
         reasons=state.reasons,
         delay_s=retained.delay_s if retained else None,

@@ -103,9 +103,23 @@ def test_an_undo_behind_an_abort_hook_names_the_command_that_ends_the_wait(relea
             await machine("abort", "--timeout", "5")
             waiting = await machine("undo", "--to-revision", "1", "--timeout", "5")
             command = waiting.text.partition("(to pass it: bluegreen ")[2].partition(")")[0]
-            await machine(*command.split())
-            await asyncio.sleep(10)
+            assert (await machine(*command.split())).code is Exit.OK
         assert (runner.images, machine.live().ordinal) == (["shop:v3"], 1)
+
+
+def test_commands_that_wait_only_for_an_abort_hook_say_so(released, runner: Runner) -> None:
+    @released
+    async def _(machine: Machine) -> None:
+        path = Path(with_contract(machine))
+        path.write_text(path.read_text().replace("afterRetirement", "onAbort"))
+        await machine("run", "-f", str(path), "--until", "healthy")
+        async with machine.served():
+            abort = await machine("abort", "--timeout", "10")
+            assert (abort.code, "could not complete: the rollback is complete" in abort.text) == (Exit.DEGRADED, True)
+            undo = await machine("undo", "--timeout", "5")
+            assert (undo.code, "--gate onAbort/contract --revision" in undo.text) == (Exit.TIMED_OUT, True)
+            assert (await machine("approve", "--gate", "onAbort/contract")).code is Exit.OK
+        assert machine.live().ordinal == 1
 
 
 def test_a_command_that_exits_earlier_says_what_runs_the_hook(released, runner: Runner) -> None:

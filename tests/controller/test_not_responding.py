@@ -31,7 +31,7 @@ async def cause(cluster: Cluster, namespace: str) -> Any:
     return json.loads(await cli(cluster, namespace, "get", "shop", "-o", "json"))["not_responding"]
 
 
-@pytest.mark.sampled("abort")
+@pytest.mark.sampled("abort", "workload")
 @pytest.mark.parametrize("change", ["abort", "promote", "spec", "workload"])
 async def test_an_unanswered_change_shows_it(
     api: Api, namespace: str, cluster: Cluster, access: Path, change: str
@@ -50,6 +50,8 @@ async def test_an_unanswered_change_shows_it(
     else:
         await {"abort": shop.abort, "promote": shop.promote, "spec": lambda: shop.scale(2)}[change]()
     assert await cause(cluster, namespace)
+    if change != "promote":  # the release is still paused then
+        await asyncio.to_thread(bluegreen, cluster.kubeconfig, namespace, "status", "shop", "--timeout", "1", code=5)
     with controller(access, namespace):
         assert await cause(cluster, namespace) == "", "a controller that starts gets its moment"
 

@@ -17,6 +17,7 @@ from bluegreen.core.record.stable_order import stable_before
 from bluegreen.core.spec import OnFailure
 from bluegreen.core.undo import outcome
 from bluegreen.errors import CommandError, IllegalCommand
+from bluegreen.views.rollout import view_of
 from tests.support.worlds import V1, V2, V3, V4, Does, Play, Says, at_once, healthy, hooking, released, rev
 
 V2_FAILS = Says("verify", lambda release, _: No("errors") if release.revision == V2 else Yes(""), Stage.POST_PROMOTION)
@@ -241,6 +242,14 @@ def test_the_retry_of_an_aborted_return_skips_gates_only_if_the_return_did(wait_
     play.apply(paused=False)
     play.go(5)
     assert play.live() == {"edge": live}
+
+
+def test_the_target_of_an_abort_that_no_engine_has_seen_is_not_shown_as_due_for_a_scale_down():
+    play = released()
+    play.command(commands.abort)
+    view = view_of(play.rollout, play.memory, play.look(), play.now, None)
+    (target,) = (revision for revision in view.revisions if revision.id == V1)
+    assert (target.retained, target.retires_at, target.delay_s) == (False, None, None)
 
 
 def test_undo_is_refused_after_a_first_deployment():

@@ -15,7 +15,7 @@ from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.dependents import warn_of_dependents
 from bluegreen.cli.release.release_command import current_revision, release_command, save_and_follow
 from bluegreen.core import commands
-from bluegreen.core.retirement import GATE_PREFIX, failed_hook
+from bluegreen.core.retirement import failed_hook
 from bluegreen.core.spec import RevisionId, revision_name
 from bluegreen.deployment.commands import record_of, save_command
 from bluegreen.deployment.operator_command import OperatorCommand, user
@@ -24,7 +24,7 @@ from bluegreen.deployment.stores.observe import RolloutReader, read_state
 from bluegreen.deployment.undo import must_not_be_returning
 from bluegreen.engine import Engine
 from bluegreen.engine.clock import Clock
-from bluegreen.engine.job.end_condition import Goal, Until
+from bluegreen.engine.job.end_condition import Goal, Until, is_holding_hook
 from bluegreen.errors import CommandError
 from bluegreen.views.rollout import summary
 
@@ -93,7 +93,7 @@ async def approve(
 
     Example: bluegreen approve shop --gate prePromotionAnalysis
     """
-    if gate.startswith(GATE_PREFIX) and not revision and (record := await record_of(await find_any(common, name))):
+    if is_holding_hook(gate) and not revision and (record := await record_of(await find_any(common, name))):
         revision = record.current  # a newer revision may be waiting for the hook
     order = partial(OperatorCommand, "reject" if reject else "approve", gate=gate, reason=why)
     return await _act(common, screen, name, revision, order, f"Gate {gate} approved", Goal(Until(until)), timeout_s)
@@ -227,7 +227,7 @@ async def _act(
         if goal.rollback and not target:
             await must_not_be_returning(handle, common.flags)
         await save_command(engine, order)
-        if order.gate.startswith(GATE_PREFIX):  # follow the revision that was waiting for the hook, if any
+        if is_holding_hook(order.gate):  # follow the revision that was waiting for the hook, if any
             return (await engine.backend.workloads.observe(engine.rollout)).template
         return order.revision
 

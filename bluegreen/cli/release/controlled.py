@@ -18,7 +18,6 @@ from bluegreen.cli.release.release_command import BEGIN_S
 from bluegreen.cli.release.retirement_notices import failure_notices
 from bluegreen.core.gate_names import UNFIT_GATE, WINDOW_GATE
 from bluegreen.core.record import Healthy, Paused, Promoting, Record, has_ended
-from bluegreen.core.retirement import GATE_PREFIX
 from bluegreen.core.spec import RevisionId
 from bluegreen.core.standing import GIVEN_UP, standing_of
 from bluegreen.deployment.commands import send_command
@@ -29,7 +28,7 @@ from bluegreen.deployment.operator_command import OperatorCommand
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.deployment.stores.observe import read_state
 from bluegreen.engine.follow import Countdown, PolledSource, follow
-from bluegreen.engine.job.end_condition import Ending, Goal
+from bluegreen.engine.job.end_condition import Ending, Goal, is_holding_hook
 from bluegreen.engine.job.signals import StopSignal
 from bluegreen.errors import BluegreenError, IllegalCommand
 
@@ -70,8 +69,7 @@ async def request_and_follow(
     screen.echo(backend_line(common))
     receipt = await send_command(handle, order.name, order.revision, gate=order.gate, reason=order.reason)
     assert receipt is not None  # the rollout has a controller
-    is_retirement_hook = order.gate.startswith(GATE_PREFIX)  # a newer revision may be waiting for it
-    goal = evolve(goal, revision=None if is_retirement_hook else order.revision)
+    goal = evolve(goal, revision=None if is_holding_hook(order.gate) else order.revision)  # another may be waiting
     if isinstance(receipt, ApprovalReceipt):
         verb = "approves" if receipt.approved else "rejects"
         screen.echo(f"Created RolloutApproval {receipt.name}: {receipt.approver} {verb} gate {receipt.gate}.")
@@ -169,7 +167,7 @@ async def _conclude(
         screen.echo(notice)
     if ending.code is Exit.DEGRADED and standing_of(current.record) in GIVEN_UP and not ending.reason:
         screen.echo(failure_hints(common, handle.name, current.record))
-    if current.record.is_return and isinstance(phase := current.record.phase, Healthy) and current.status.seen:
+    if current.record.is_return and isinstance(phase := current.record.phase, Healthy) and current.is_up_to_date:
         screen.echo(f"The rollback has completed: live traffic is on revision {phase.revision}.")
     await _print_data(screen, handle, current)
     return ending.code or Exit.OK

@@ -11,12 +11,20 @@ from bluegreen.core.record import Degraded, Healthy, Paused, Promoting, Record, 
 from bluegreen.core.retirement import has_pending_hooks, is_hook_running, scheduled
 from bluegreen.core.standing import FAILED, Serving, Standing, standing_of
 from bluegreen.deployment import hand_over
-from bluegreen.deployment.controlled.receipt import Receipt, holds_next_attempt
+from bluegreen.deployment.controlled.receipt import Receipt
 from bluegreen.deployment.controlled.rollout_object import NotManaged, RolloutObject
 from bluegreen.deployment.progress import ProgressOutput
 from bluegreen.deployment.stores.base import NoSuchRollout, RolloutHandle
 from bluegreen.engine.follow import Countdown, PolledSource, follow
-from bluegreen.engine.job.end_condition import NOT_DONE, Ending, Goal, Until, exit_code_of, runs_abort_hooks
+from bluegreen.engine.job.end_condition import (
+    NOT_DONE,
+    Ending,
+    Goal,
+    Until,
+    exit_code_of,
+    holding_hooks,
+    runs_abort_hooks,
+)
 from bluegreen.engine.job.exit_code import Exit
 from bluegreen.engine.job.job import with_retries
 from bluegreen.engine.job.signals import StopSignal
@@ -24,6 +32,7 @@ from bluegreen.errors import BluegreenError
 
 NOTICE_S: Final = 5.0
 """Seconds after which a command reports that no controller has recorded its request."""
+_UNANSWERED: Final = "No controller has acted on the latest change, so this phase is out of date. Check that one runs."
 
 
 async def until_recorded(
@@ -58,6 +67,9 @@ async def until_goal(
     answer = Countdown(hand_over.ANSWER_S)
     shown: list[str] = []
 
+    def is_answered(current: RolloutObject) -> bool:
+        return current.is_up_to_date or goal.rollback or bool(holding_hooks(current.record))
+
     async def judge(current: RolloutObject) -> Ending | None:
         lines = status_lines(current)
         for line in lines:
@@ -69,15 +81,16 @@ async def until_goal(
             ending.code is Exit.OK and await _awaits_hooks(handle, goal, current.record)
         ):
             return ending
-        if current.status.seen or goal.rollback or holds_next_attempt(current.record):
+        if is_answered(current):
             answer.restart()
         if answer.is_over:
             return Ending(Exit.TIMED_OUT, f"No controller has observed Rollout {handle.name}. Start it.")
         return None
 
     ending, last = await _follow_object(handle, first, judge, stop)
-    has_failed = isinstance(last.record.phase, Degraded) and stop.received is Exit.TIMED_OUT
-    return ending or Ending(Exit.DEGRADED if has_failed else stop.received, "The controller continues."), last
+    has_failed = isinstance(last.record.phase, Degraded) and (goal.rollback or last.is_template_recorded)
+    code = Exit.DEGRADED if has_failed and stop.received is Exit.TIMED_OUT else stop.received
+    return ending or Ending(code, "The controller continues." if is_answered(last) else _UNANSWERED), last
 
 
 async def _follow_object(
@@ -131,7 +144,7 @@ def ending_of(goal: Goal, current: RolloutObject) -> Ending:
         return _rollback_ending(goal, current)
     if status.reason == INVALID_SPEC and status.seen:
         return Ending(Exit.DEGRADED)
-    if record.request or not status.seen:
+    if record.request or not current.is_up_to_date:
         return NOT_DONE
     has_failed = standing_of(record) in FAILED
     if has_failed and runs_abort_hooks(record):

@@ -15,9 +15,9 @@ from bluegreen.controller.status.client_requests import carry_out_requests
 from bluegreen.controller.status.command_requests import REQUEST_PREFIX, request_types
 from bluegreen.core.gate_names import APPROVER_PREFIX, WINDOW_GATE
 from bluegreen.core.record import ApprovalKind, Record, has_ended
-from bluegreen.core.retirement import unfinished_hooks
-from bluegreen.core.spec import HookPoint, RevisionId
+from bluegreen.core.spec import RevisionId
 from bluegreen.deployment.controlled.rollout_object import RolloutObject
+from bluegreen.engine.job.end_condition import holding_hooks
 from bluegreen.errors import Conflict, IllegalCommand
 
 _RECORDED = "The controller has recorded the request."
@@ -154,7 +154,7 @@ class SpecReceipt:
         is_observed = observed.isdecimal() and int(observed) >= self.generation > 0
         # Older API servers give a PodTemplate no generation.
         has_started = self.revision == record.current and (record.attempt > self.attempt or not self.generation)
-        is_held = not current.status.seen and holds_next_attempt(record)
+        is_held = not current.status.seen and holding_hooks(record)
         return "" if is_observed or has_started or is_held else None
 
     def delay_notice(self, current: RolloutObject) -> str:
@@ -163,12 +163,6 @@ class SpecReceipt:
             "No controller has acted on the change, so it has had no effect yet. It stays in the spec. "
             "Check that the controller is running."
         )
-
-
-def holds_next_attempt(record: Record) -> bool:
-    """Return True if a hook must finish first. A working controller does not report a new template before that."""
-    on_abort = (memory for memory in record.gates if memory.gate.startswith(f"{HookPoint.ON_ABORT}/"))
-    return bool(unfinished_hooks(record)) or any(not memory.answer for memory in on_abort)
 
 
 Receipt: TypeAlias = RequestReceipt | ApprovalReceipt | SpecReceipt

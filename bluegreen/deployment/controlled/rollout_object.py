@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
+from datetime import UTC, datetime
 from typing import Any
 
 from attrs import frozen
@@ -9,12 +11,20 @@ from attrs import frozen
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import NotFound, NotInstalled
 from bluegreen.backends.kubernetes.client.kinds import Kind, Object
-from bluegreen.backends.kubernetes.rollout_client import RolloutStatus, is_written_by_argo, record_in
+from bluegreen.backends.kubernetes.rollout_client import (
+    INVALID_SPEC,
+    RolloutStatus,
+    is_written_by_argo,
+    reason_in,
+    record_in,
+    referenced_workload,
+)
 from bluegreen.backends.kubernetes.workloads.pod_template import revision_name, template_hash, template_text
-from bluegreen.core.record import Record
+from bluegreen.controller.status.client_requests import apply_client_requests
+from bluegreen.core.record import Record, is_given_up
 from bluegreen.deployment.stores.base import NoSuchRollout, RolloutHandle
 from bluegreen.deployment.stores.cluster import ControlledRollout
-from bluegreen.errors import IllegalCommand, PermanentBackendError
+from bluegreen.errors import BackendError, IllegalCommand, PermanentBackendError
 
 
 class NotManaged(IllegalCommand):
@@ -23,12 +33,16 @@ class NotManaged(IllegalCommand):
 
 @frozen
 class RolloutObject:
-    """One version of a Rollout object. `record` is what the controller saved, without the requests that wait."""
+    """One version of a Rollout object. `record` is what the controller saved, without the requests that wait.
+
+    `workload` is what its `workloadRef` names, if that can be read.
+    """
 
     api: Api
     kind: Kind
     body: Object
     record: Record
+    workload: Object | None = None
 
     @staticmethod
     async def read(handle: RolloutHandle) -> RolloutObject:
@@ -48,12 +62,18 @@ class RolloutObject:
             argo = ", or use kubectl argo rollouts if Argo's controller manages it" if handle.has_plugin else ""
             problem = f"{handle.name} is a Rollout object that bluegreen's controller does not manage"
             raise NotManaged(f"{problem}: start that controller{argo}")
-        return RolloutObject(api, handle.kind, body, record)
+        return RolloutObject(api, handle.kind, body, record, await watched_workload(api, body))
 
     @property
     def status(self) -> RolloutStatus:
         """The status fields that Argo defines."""
-        return RolloutStatus.of(self.body)
+        return RolloutStatus.of(self.body, self.workload)
+
+    @property
+    def is_up_to_date(self) -> bool:
+        """True if the controller has acted on the latest spec, and on any abort."""
+        requested = apply_client_requests(self.body, self.record, datetime.now(UTC))
+        return self.status.seen and (is_given_up(self.record) or not is_given_up(requested))
 
     @property
     def is_template_recorded(self) -> bool:
@@ -68,6 +88,14 @@ class RolloutObject:
         metadata = self.body["metadata"]
         patch = {"metadata": {"resourceVersion": metadata["resourceVersion"]}, "status": fields}
         await self.api.patch(self.kind, metadata["namespace"], metadata["name"], patch, part="status")
+
+
+async def watched_workload(api: Api, body: Object) -> Object | None:
+    """Return the workload whose generation the controller reports, or None. It reports none for an invalid spec."""
+    with suppress(BackendError):  # an abort must not depend on it
+        if reason_in(body) != INVALID_SPEC:
+            return await referenced_workload(api, body["metadata"]["namespace"], body)
+    return None
 
 
 def server_message(error: PermanentBackendError) -> str:

@@ -134,9 +134,10 @@ def ending_of(goal: Goal, rollout: Rollout, decision: Decision, snapshot: Snapsh
 
 
 def _awaited_hook(rollout: Rollout, record: Record) -> str:
-    """Return which `afterRetirement` hook delays the next release, or "" if none does."""
-    for hook in unfinished_hooks(record):
-        removed = "" if hook in declared_hooks(rollout) else ", although it was removed from the policy"
+    """Return which hook delays the next release, or "" if none does."""
+    for hook in holding_hooks(record):
+        is_removed = hook in unfinished_hooks(record) and hook not in declared_hooks(rollout)
+        removed = ", although it was removed from the policy" if is_removed else ""
         return f"hook {hook} of the previous release must finish first{removed}; approve --gate {hook} ends the wait"
     return ""
 
@@ -265,16 +266,15 @@ def _rollback_ending(goal: Goal, decision: Decision, snapshot: Snapshot) -> Endi
     """
     record = decision.record
     stable = record.stable
-    if (
-        is_switching(record)
-        or runs_abort_hooks(record)
-        or any(isinstance(action, Point) for action in decision.actions)
-    ):
+    if is_switching(record) or any(isinstance(action, Point) for action in decision.actions):
         return NOT_DONE
     if unobserved := [layer.name for layer in snapshot.layers if not isinstance(layer.seen, Observed)]:
         return Ending(None, f"cannot observe router {', '.join(unobserved)}")
     active = {layer.seen.value.active for layer in snapshot.layers if isinstance(layer.seen, Observed)}
-    if goal.revision not in active and stable in (None, confirmed_live(snapshot)):
+    has_succeeded = goal.revision not in active and stable in (None, confirmed_live(snapshot))
+    if runs_abort_hooks(record):
+        return Ending(None, "the rollback is complete, but an onAbort hook is still running" if has_succeeded else "")
+    if has_succeeded:
         return Ending(Exit.OK)
     if stable is None:
         reason = f"there is no stable revision to roll back to, so revision {goal.revision} keeps the live traffic"
@@ -282,6 +282,17 @@ def _rollback_ending(goal: Goal, decision: Decision, snapshot: Snapshot) -> Endi
     if stable == goal.revision:
         return Ending(Exit.DEGRADED, f"revision {goal.revision} was released again before its rollback had finished")
     return NOT_DONE
+
+
+def is_holding_hook(gate: str) -> bool:
+    """Return True for the gate of an `onAbort` or `afterRetirement` hook. The next attempt waits for those."""
+    return gate.startswith((f"{HookPoint.ON_ABORT}/", f"{HookPoint.AFTER_RETIREMENT}/"))
+
+
+def holding_hooks(record: Record) -> list[str]:
+    """Return the hooks that must finish first. A working controller does not report a new template before that."""
+    on_abort = (memory for memory in record.gates if memory.gate.startswith(f"{HookPoint.ON_ABORT}/"))
+    return [*unfinished_hooks(record), *(memory.gate for memory in on_abort if not memory.answer)]
 
 
 def runs_abort_hooks(record: Record) -> bool:

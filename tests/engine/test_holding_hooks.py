@@ -4,7 +4,7 @@ from attrs import evolve
 
 from bluegreen.core import commands
 from bluegreen.core.spec import HookPoint
-from bluegreen.deployment.controlled.receipt import holds_next_attempt
+from bluegreen.engine.job.end_condition import holding_hooks
 from tests.reports.releases import MIGRATE
 from tests.support.worlds import V2, V3, healthy
 
@@ -13,11 +13,11 @@ def test_the_next_attempt_is_held_for_as_long_as_an_abort_hook_runs() -> None:
     play = healthy()
     play.apply("v2", auto_promotion_enabled=False, hooks=(evolve(MIGRATE, point=HookPoint.ON_ABORT),))
     play.go(10)
-    assert not holds_next_attempt(play.memory)
+    assert not holding_hooks(play.memory)
     play.command(commands.abort)
     play.apply("v3")
     play.go(10)
-    assert (play.memory.current, holds_next_attempt(play.memory)) == (V2, True)
+    assert (play.memory.current, holding_hooks(play.memory)) == (V2, ["onAbort/migrate"])
     play.finish(next(iter(play.running)), {"exitCode": 0})
     play.go(10)
-    assert (play.memory.current, holds_next_attempt(play.memory)) == (V3, False)
+    assert (play.memory.current, holding_hooks(play.memory)) == (V3, [])
