@@ -47,6 +47,8 @@ def main() -> None:
             sys.stderr.write(f"{INSTALL}\n")
             sys.exit(Exit.BACKEND)
         raise
+    except KeyboardInterrupt:  # during the imports, before any command can handle it
+        sys.exit(Exit.INTERRUPTED)
     finally:
         gc.freeze()  # Skip the garbage collection at interpreter exit, which takes a tenth of a short command's time.
 

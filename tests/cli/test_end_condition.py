@@ -273,7 +273,7 @@ async def asked_before_it_begins(held_by: int | None) -> bool:
     await driven(world, first, Until.RETIRED)
     engine = Engine(second, memory.backend_for(world))
     declared = await engine.apply(second)
-    asking = asyncio.create_task(current_revision(cast(RolloutHandle, Handle(world, held_by=held_by)), engine))
+    asking = asyncio.create_task(current_revision(cast(RolloutHandle, Handle(world, held_by=held_by)), engine, ""))
     await asyncio.sleep(1)
     async with Engine(second, memory.backend_for(world)):
         return await asking == declared
@@ -284,7 +284,7 @@ def test_a_command_is_for_the_revision_that_was_declared_a_moment_ago() -> None:
 
 
 def test_a_command_for_what_nobody_begins_is_refused() -> None:
-    with pytest.raises(IllegalCommand, match="run bluegreen serve shop to start the release"):
+    with pytest.raises(IllegalCommand, match="run bluegreen serve shop to start it"):
         run(asked_before_it_begins(held_by=None))
 
 

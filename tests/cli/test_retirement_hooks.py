@@ -116,6 +116,9 @@ def test_commands_that_wait_only_for_an_abort_hook_say_so(released, runner: Runn
         async with machine.served():
             abort = await machine("abort", "--timeout", "10")
             assert (abort.code, "could not complete: the rollback is complete" in abort.text) == (Exit.DEGRADED, True)
+            await machine("set", "image", "shop:v3", "--timeout", "5")
+            queued = await machine("abort")
+            assert (queued.code, "bluegreen undo shop" in queued.text) == (Exit.BAD_INPUT, True)
             undo = await machine("undo", "--timeout", "5")
             assert (undo.code, "--gate onAbort/contract --revision" in undo.text) == (Exit.TIMED_OUT, True)
             assert (await machine("approve", "--gate", "onAbort/contract")).code is Exit.OK

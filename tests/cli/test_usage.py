@@ -1,11 +1,14 @@
 """Help texts, usage errors, and the forms of a command that users of Argo Rollouts type."""
 
 import re
+import signal
+from functools import partial
 from pathlib import Path
 
 import pytest
 from click.testing import CliRunner, Result
 
+from bluegreen import cli
 from bluegreen.cli.commands.verify import _format_report
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.program import COMMANDS, HELP_SECTIONS, program
@@ -101,3 +104,11 @@ def test_closing_lines_and_history_use_dates_and_revision_numbers(tmp_path: Path
     assert re.findall(r"Completed +(\d) \(\w+\)", history) == ["1", "2"]
     assert "scales down in 1d 3h" in get
     assert "No supervisor is running: crashed replicas will not be restarted. Start one with bluegreen serve" in get
+
+
+def test_ctrl_c_during_the_imports_exits_without_a_traceback(monkeypatch) -> None:
+    monkeypatch.setattr(cli, "_run", partial(signal.default_int_handler, signal.SIGINT, None))
+    monkeypatch.setattr(cli.gc, "freeze", lambda: None)
+    with pytest.raises(SystemExit) as caught:
+        cli.main()
+    assert caught.value.code == Exit.INTERRUPTED

@@ -266,6 +266,21 @@ async def test_a_revision_from_before_a_retirement_hook_needs_force(world, cli):
     assert await shop.traffic() == ["v1", "v2", "v1"]
 
 
+async def test_an_abort_does_not_pass_over_a_release_that_waits_for_an_abort_hook(world, cli):
+    pod = {"restartPolicy": "Never", "containers": [{"name": "revert", "image": "shop:v2"}]}
+    pods = {"metadata": {"annotations": {"test.bluegreen.dev/after": "600s"}}, "spec": pod}
+    hooks = {"onAbort": [{"name": "revert", "job": {"spec": {"template": pods}}}]}
+    shop = await released(world, "v1", "v2", kind=OWN_ROLLOUT)
+    await shop.declare(policy={**(await shop.get())["spec"]["policy"], "hooks": hooks})
+    await shop.abort()
+    await shop.becomes("Degraded", "onAbort/revert")
+    await shop.release("v3")
+    refusal = await cli("abort", "shop", code=2)
+    await cli("undo", "shop", "--timeout", "1", code=5)
+    await cli.hint(refusal, "approve")
+    assert await shop.traffic() == ["v1", "v2", "v1"]
+
+
 @pytest.mark.parametrize("kind", [OWN_ROLLOUT, KINDS["Deployment"]], ids=["own", "Deployment"])
 async def test_a_server_side_apply_after_an_undo_has_no_conflict_and_leaves_nothing_of_it(world, cli, cluster, kind):
     def apply(version):

@@ -232,8 +232,8 @@ async def status(common: CommonOptions, screen: Screen, name: str | None, timeou
     """Wait for the result of a release and report it in the exit code.
 
     The result is Healthy, Degraded, or Paused and waiting for an operator. This command changes nothing. If the
-    release is unfinished and no supervisor is running, it exits with code 5 after a few seconds. Use --timeout 0 to
-    print the current state without waiting.
+    release is unfinished and no supervisor is running, it exits with code 5 after a few seconds. A controller has
+    2 minutes to act on a change. Use --timeout 0 to print the current state without waiting.
 
     A closed release window that has a next opening is not a result, so the command waits for it.
 

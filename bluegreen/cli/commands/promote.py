@@ -223,7 +223,7 @@ async def _act(
 
     async def save(engine: Engine) -> RevisionId:
         nonlocal order
-        order = order_for(target or await current_revision(handle, engine))
+        order = order_for(target or await current_revision(handle, engine, common.flags))
         if goal.rollback and not target:
             await must_not_be_returning(handle, common.flags)
         await save_command(engine, order)
@@ -234,7 +234,7 @@ async def _act(
     if handle.is_controlled:
         from bluegreen.cli.release.controlled import released_revision, request_and_follow  # slow to import
 
-        order = order_for(target or await released_revision(handle, goal))
+        order = order_for(target or await released_revision(handle, goal, common.flags))
         if goal.rollback and not target:
             await must_not_be_returning(handle, common.flags)
         code = await request_and_follow(common, screen, handle, order, goal, timeout_s)

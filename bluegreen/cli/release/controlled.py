@@ -14,7 +14,7 @@ from bluegreen.cli.options import CommonOptions
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.next_steps import continuation_hints, failure_hints
-from bluegreen.cli.release.release_command import BEGIN_S
+from bluegreen.cli.release.release_command import BEGIN_S, must_not_be_queued
 from bluegreen.cli.release.retirement_notices import failure_notices
 from bluegreen.core.gate_names import UNFIT_GATE, WINDOW_GATE
 from bluegreen.core.record import Healthy, Paused, Promoting, Record, has_ended
@@ -33,7 +33,7 @@ from bluegreen.engine.job.signals import StopSignal
 from bluegreen.errors import BluegreenError, IllegalCommand
 
 
-async def released_revision(handle: RolloutHandle, goal: Goal) -> RevisionId:
+async def released_revision(handle: RolloutHandle, goal: Goal, flags: str) -> RevisionId:
     """Return the revision that the controller is releasing. Wait briefly if it has not seen the latest template.
 
     Raises `IllegalCommand` if it still has not, except for the abort of an unfinished release, which is always safe.
@@ -43,6 +43,8 @@ async def released_revision(handle: RolloutHandle, goal: Goal) -> RevisionId:
     async def judge(current: RolloutObject) -> RevisionId | None:
         revision = current.record.current
         is_late = begin.is_over
+        if is_late and not current.is_template_recorded:
+            must_not_be_queued(handle, current.record, flags)
         is_safe = is_late and goal.rollback and not isinstance(current.record.phase, Healthy)
         if revision and (current.is_template_recorded or is_safe):
             return revision

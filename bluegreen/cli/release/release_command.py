@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Awaitable, Callable
 from typing import TypeAlias
 
@@ -13,12 +14,13 @@ from bluegreen.cli.lookup import backend_line
 from bluegreen.cli.options import CommandFunction, CommonOptions, reconciling_command, timeout_option
 from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.next_steps import print_next_steps
+from bluegreen.core.record import Record
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.deployment.follow import run_or_follow
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.engine import Engine
 from bluegreen.engine.follow import Countdown, PolledSource, follow
-from bluegreen.engine.job.end_condition import Goal, Until
+from bluegreen.engine.job.end_condition import Goal, Until, holding_hooks
 from bluegreen.engine.job.signals import StopSignal
 from bluegreen.errors import IllegalCommand, driver_words
 from bluegreen.ports import Stored
@@ -98,8 +100,8 @@ async def follow_saved(
 ) -> Exit:
     """Do what `save_and_follow` does, for a command that is saved already."""
     screen.echo(backend_line(common))
-    _confirm(screen, confirmation, await handle.driver())
     with StopSignal(timeout_s) as stop:
+        _confirm(screen, confirmation, await handle.driver())
         return await _follow(common, screen, handle, await handle.declared(), stop, goal, None)
 
 
@@ -126,7 +128,18 @@ def _confirm(screen: Screen, confirmation: str, driver: int | str | None) -> Non
         screen.echo(f"{confirmation}. No supervisor is running, so this command runs the rollout.")
 
 
-async def current_revision(handle: RolloutHandle, engine: Engine) -> RevisionId:
+def must_not_be_queued(handle: RolloutHandle, record: Record, flags: str) -> None:
+    """Raise `IllegalCommand` if the declared revision, whose release has not started, waits for a hook."""
+    target = f"{shlex.quote(handle.name)}{flags}"
+    for hook in holding_hooks(record):
+        raise IllegalCommand(
+            f"the release of the declared revision has not started: it waits for hook {hook} of revision "
+            f"{record.current}. To end the wait: bluegreen approve {target} --gate {shlex.quote(hook)}. "
+            f"To declare the stable revision instead: bluegreen undo {target}"
+        )
+
+
+async def current_revision(handle: RolloutHandle, engine: Engine, flags: str) -> RevisionId:
     """Return the ID of the revision that is being released, which is the revision of the current pod template.
 
     If the template has just changed and a supervisor is running, wait briefly for it to start the release. Raises
@@ -139,11 +152,11 @@ async def current_revision(handle: RolloutHandle, engine: Engine) -> RevisionId:
         if stored.record is not None and stored.record.current == template:
             return template
         if await handle.driver() is None or begin.is_over:
+            if stored.record is not None:
+                must_not_be_queued(handle, stored.record, flags)
             problem = f"the rollout's pod template is now revision {template}, but its release has not started"
-            remedy = (
-                f"run bluegreen serve {handle.name} to start the release, or select another revision with --revision"
-            )
-            raise IllegalCommand(f"{problem}: {remedy}")
+            serve = f"bluegreen serve {shlex.quote(handle.name)}{flags}"
+            raise IllegalCommand(f"{problem}: run {serve} to start it, or select another revision with --revision")
         return None
 
     return await follow(PolledSource(engine.backend.records.load, interval_s=0.1), judge)
