@@ -27,7 +27,7 @@ from __future__ import annotations
 import gc
 import sys
 
-from bluegreen.cli.exit_codes import Exit
+from bluegreen.engine.job.exit_code import Exit
 
 INSTALL = (
     "error: the bluegreen command needs extra packages: install the `cli` and `local` extras, "

@@ -24,7 +24,6 @@ from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.deployment.stores.observe import RolloutReader
 from bluegreen.engine.clock import Clock
 from bluegreen.engine.engine import Engine
-from bluegreen.engine.job.end_condition import holding_hooks
 from bluegreen.engine.observation import Observation
 from bluegreen.errors import BluegreenError, IllegalCommand, StaleCommand
 
@@ -92,15 +91,11 @@ async def plan_undo(
         warnings.insert(0, f"a rollback from {described(choice.revision)} was requested before, so it may be faulty")
     if reason := unfit_reason(record, target):
         warnings.insert(0, reason)
-    name = shlex.quote(handle.name)
-    for hook in holding_hooks(record) if target == record.stable != record.current else ():
-        command = f"bluegreen approve {name} --gate {shlex.quote(hook)} --revision {record.current}{flags}"
-        warnings.append(f"live traffic does not wait for hook {hook}, but this command does (to pass it: {command})")
-    headline = _headline(choice, waits, name, flags)
+    headline = _headline(choice, waits, shlex.quote(handle.name), flags, is_stable=target == record.stable)
     return UndoPlan(choice, headline, tuple(warnings), undone, source, to_revision, is_retry)
 
 
-def _headline(choice: UndoChoice, waits: Waits, name: str, flags: str) -> str:
+def _headline(choice: UndoChoice, waits: Waits, name: str, flags: str, *, is_stable: bool) -> str:
     """Name the revision, and each wait with the command that ends it. `name` and `flags` select the rollout there."""
     clauses = [f"the end of the pause (to end it: bluegreen resume {name}{flags})"] if waits.is_paused else []
     if waits.has_gates:
@@ -111,9 +106,10 @@ def _headline(choice: UndoChoice, waits: Waits, name: str, flags: str) -> str:
         clauses.append(f"gate {gate} (to pass it: bluegreen approve {name} {options})")
     if waits.missing_replicas:
         clauses.append(f"{waits.missing_replicas} of its replicas to start")
-    if clauses:
-        return f"The rollback to {described(choice.revision)} must wait for {', and for '.join(clauses)}"
-    return f"Rolling back to {described(choice.revision)}: {choice.why}"
+    if not clauses:
+        return f"Rolling back to {described(choice.revision)}: {choice.why}"
+    wait = f"The rollback to {described(choice.revision)} must wait for {', and for '.join(clauses)}"
+    return f"{wait}. Live traffic does not wait for a hook" if is_stable and waits.unskipped else wait
 
 
 async def send_undo(handle: RolloutHandle, plan: UndoPlan) -> Receipt | None:

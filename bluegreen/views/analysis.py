@@ -10,6 +10,7 @@ from typing import Any, Final
 import attrs
 from attrs import frozen
 
+from bluegreen.core.added_fields import opens_old_pickles
 from bluegreen.core.gate_names import AFTER_GATE_PREFIX
 from bluegreen.core.json_values import encoded
 from bluegreen.core.python_gates import MUST_HOLD_SUFFIX
@@ -29,6 +30,7 @@ _SHOWN: Final = attrs.filters.include(
 """The fields of runs, metrics and measurements that are included in `-o json`."""
 
 
+@opens_old_pickles
 @frozen
 class GateView:
     """One gate of the current attempt. `answer` is `yes` if it passed, `no` if it failed, and empty while pending."""
@@ -40,10 +42,12 @@ class GateView:
     run: AnalysisRun | None = None
     hook_succeeded: bool = attrs.field(default=False, eq=False)
     """True if the gate is a hook that finished without an error. Used for text output only."""
+    is_running: bool = attrs.field(default=False, eq=False)
+    """True while the gate's hook or measurement runs. Used for text output only."""
 
     def data(self) -> dict[str, JSON]:
         """Return the gate as JSON values."""
-        included = attrs.filters.exclude("hook_succeeded")
+        included = attrs.filters.exclude("hook_succeeded", "is_running")
         data = attrs.asdict(self, recurse=False, filter=included, value_serializer=json_value)
         return {**data, "run": run_data(self.run) if self.run else None}
 
@@ -63,8 +67,17 @@ def gates_in(record: Record | None) -> tuple[GateView, ...]:
     record = _end_aborted_runs(record)
     succeeded = {name for name, hook in hooks_in(record).items() if hook.succeeded}
     current = [gate for gate in record.gates if (gate.revision, gate.attempt) == (record.current, record.attempt)]
+    running = {key.run for key in record.asked}
     return tuple(
-        GateView(gate.gate, gate.answer, _reason(record, gate), gate.asked_at, gate.run, gate.gate in succeeded)
+        GateView(
+            gate.gate,
+            gate.answer,
+            _reason(record, gate),
+            gate.asked_at,
+            gate.run,
+            hook_succeeded=gate.gate in succeeded,
+            is_running=gate.gate in running,
+        )
         for gate in sorted(current, key=lambda gate: gate.asked_at)
     )
 

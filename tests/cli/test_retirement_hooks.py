@@ -120,7 +120,8 @@ def test_commands_that_wait_only_for_an_abort_hook_say_so(released, runner: Runn
             queued = await machine("abort")
             assert (queued.code, "bluegreen undo shop" in queued.text) == (Exit.BAD_INPUT, True)
             undo = await machine("undo", "--timeout", "5")
-            assert (undo.code, "--gate onAbort/contract --revision" in undo.text) == (Exit.TIMED_OUT, True)
+            assert (undo.code, "--gate onAbort/contract" in undo.text.splitlines()[0]) == (Exit.TIMED_OUT, True)
+            assert "hook onAbort/contract  running" in (await machine("get", "shop")).text
             assert (await machine("approve", "--gate", "onAbort/contract")).code is Exit.OK
         assert machine.live().ordinal == 1
 

@@ -361,6 +361,8 @@ def test_the_forecast_names_a_hook_of_the_last_attempt():
     play.go(1)
     undo(play, to_revision=1)
     assert waits(play) == Waits(unskipped=(("migrate", V3),))
+    undo(play, to_revision=2)
+    assert waits(play) == Waits(unskipped=(("migrate", V3),)), "also for the stable revision, which is live"
 
 
 def test_an_abort_while_the_adopted_revision_is_declared_does_not_mark_it_as_failed():

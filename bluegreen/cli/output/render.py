@@ -133,7 +133,8 @@ def _gate(view: RolloutView, gate: GateView) -> Text:
     line = Text(f"{'hook' if hook_name(gate.name) else 'gate'} {gate.name}", style="bold")
     if gate.answer == "yes" and gate.hook_succeeded:
         return line.append("  succeeded", style="not bold green")
-    result, color = _GATE_RESULTS.get(gate.answer, ("pending", "yellow"))
+    unanswered = "running" if gate.is_running and hook_name(gate.name) else "pending"
+    result, color = _GATE_RESULTS.get(gate.answer, (unanswered, "yellow"))
     line.append(f"  {result}", style=f"not bold {color}")
     return line.append(f"  {gate.why}", style="not bold") if gate.why and not view.repeats_reason_of(gate) else line
 

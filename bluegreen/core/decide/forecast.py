@@ -20,7 +20,7 @@ from bluegreen.core.standing import confirmed_live
 
 @frozen
 class Waits:
-    """The causes that delay the switch of live traffic to the declared revision.
+    """The causes that delay the release of the declared revision.
 
     `has_gates` is about the gates that `promote --full` skips. `unskipped` names the others, each with its revision.
     """
@@ -32,18 +32,20 @@ class Waits:
 
 
 def predict_waits(rollout: Rollout, record: Record, snapshot: Snapshot, now: datetime) -> Waits:
-    """Return what the revision that `rollout` declares would wait for, before it gets the live traffic."""
+    """Return what the revision that `rollout` declares would wait for, before its release completes."""
     plan = Plan.of(rollout, record, snapshot, now)
-    if plan.workloads is None or confirmed_live(snapshot) == (target := plan.workloads.template):
+    if plan.workloads is None:
         return Waits()
+    target = plan.workloads.template
+    update_hold(plan)  # it may give a fast track
+    is_queued = follow_template(plan) and plan.record.current != target
+    unskipped = [(key.run, key.revision) for key in record.asked if is_queued]  # hooks of the last attempt
+    if confirmed_live(snapshot) == target:
+        return Waits(unskipped=tuple(unskipped))
     missing = max(rollout.replicas - plan.available(target), 0)
     if target == record.stable:  # traffic returns to it without a promotion
-        return Waits(missing)
-    update_hold(plan)  # it may give a fast track
-    may_begin = follow_template(plan)
-    unskipped = list[tuple[str, RevisionId]]()
+        return Waits(missing, unskipped=tuple(unskipped))
     if plan.record.current != target:
-        unskipped += [(key.run, key.revision) for key in record.asked if may_begin]  # hooks of the last attempt
         begin(plan, target)
     if isinstance(plan.record.phase, Promoting | Healthy):
         return Waits()
