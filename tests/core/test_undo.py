@@ -353,6 +353,14 @@ def test_a_promotion_that_has_started_waits_for_nothing():
     assert waits(play) == Waits()
 
 
+def test_the_forecast_names_no_wait_while_the_workloads_cannot_be_observed():
+    play = after("v2")
+    undo(play)
+    assert waits(play) == Waits(2)
+    play.world.blind("workloads")
+    assert waits(play) == Waits()
+
+
 def test_the_forecast_names_a_hook_of_the_last_attempt():
     play = released(gates=(Does("migrate", hooking, Stage.ON_ABORT),))
     play.apply("v3", auto_promotion_enabled=False)
