@@ -473,6 +473,13 @@ def outage_notice(view: RolloutView) -> str:
     return cause and f"Down: {cause}{'' if view.driver else '; no supervisor is running'}"
 
 
+def unstarted_notice(view: RolloutView) -> str:
+    """Return a warning if the phase describes an earlier release than that of the declared revision, otherwise ""."""
+    if not view.declared or view.declared == view.current:
+        return ""
+    return f"The release of {view.describe(view.declared)} has not started yet"
+
+
 def silence_notice(cause: str) -> str:
     """Return the warning for a `RolloutView.not_responding` that is not empty."""
     return f"The controller is not responding: {cause}. Releases and rollbacks wait, and the phase may be out of date"

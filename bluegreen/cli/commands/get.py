@@ -31,7 +31,15 @@ from bluegreen.engine.job.signals import StopSignal
 from bluegreen.engine.job.state import RolloutState
 from bluegreen.errors import BluegreenError
 from bluegreen.views.history import history_rows, history_table
-from bluegreen.views.rollout import CONTROLLER, RolloutView, has_unknown_replicas, live_revision, outage, silence_notice
+from bluegreen.views.rollout import (
+    CONTROLLER,
+    RolloutView,
+    has_unknown_replicas,
+    live_revision,
+    outage,
+    silence_notice,
+    unstarted_notice,
+)
 from bluegreen.views.text import one_line
 
 if TYPE_CHECKING:
@@ -130,7 +138,7 @@ async def list_(common: CommonOptions, screen: Screen) -> Exit:
     """List all rollouts.
 
     IMAGE and AVAILABLE describe the revision with live traffic. PHASE is Down if that traffic reaches no replica. The
-    message of a Healthy rollout, such as a failed hook, follows on standard error.
+    message of a Healthy rollout, such as a failed hook or a release that has not started, follows on standard error.
 
     On a cluster, the list includes the Rollout objects that bluegreen's controller manages.
 
@@ -202,7 +210,7 @@ async def _row(handle: RolloutHandle, inspected: InspectedRollout | None) -> dic
         "current": view.current,
         "stable": view.stable,
         "image": images,
-        "message": view.message,
+        "message": ". ".join(filter(None, (unstarted_notice(view), view.message))),
         "reason": view.reason,
         "not_responding": view.not_responding,
         **_availability(view),

@@ -25,6 +25,7 @@ from bluegreen.views.rollout import (
     images_text,
     outage,
     silence_notice,
+    unstarted_notice,
 )
 from bluegreen.views.text import format_duration, terminal_safe
 
@@ -122,8 +123,8 @@ def _notices(view: RolloutView, no_supervisor: str) -> list[Text]:
         notices.append(Text(supervisor, style="dim" if view.driver else "yellow"))
     if view.paused and view.reason != "ManuallyPaused":
         notices.append(Text(PAUSED_NOTICE, style="yellow"))
-    if view.declared and view.declared != view.current:
-        notices.append(Text(f"The release of {view.describe(view.declared)} has not started yet", style="yellow"))
+    if unstarted := unstarted_notice(view):
+        notices.append(Text(unstarted, style="yellow"))
     if view.workloads_error:
         notices.append(Text(f"Cannot observe the workloads: {view.workloads_error}", style="red"))
     return notices + [Text(f"error: {view.numbered(failure)}", style="red") for failure in view.troubles]

@@ -8,9 +8,10 @@ from attrs import evolve
 from bluegreen import Healthy, Snapshot
 from bluegreen.core import commands
 from bluegreen.core.actions import Forget, Retire
+from bluegreen.core.gates import Stage
 from bluegreen.core.snapshot import LayerSeen, Observed
 from tests.support.backend_clock import shift_backend_clock
-from tests.support.worlds import V1, V2, V3, V4, Play, healthy, released, rev
+from tests.support.worlds import V1, V2, V3, V4, Play, Says, healthy, released, rev
 
 
 def retired_after(play: Play, within: float = 2000) -> float:
@@ -130,6 +131,18 @@ def test_the_clock_starts_again_when_an_outsider_moved_traffic() -> None:
     play.go()
     assert play.live() == {"edge": V2}
     assert retired_after(play) == 60
+
+
+@pytest.mark.parametrize(("stage", "gone_after"), [(Stage.PRE_PROMOTION, 40), (Stage.POST_PROMOTION, 60)])
+def test_a_failed_release_starts_the_clock_again_only_if_it_moved_traffic(stage: Stage, gone_after: int) -> None:
+    play = released(scale_down_delay_seconds=60)
+    play.apply("v3", gates=(Says("check", stage=stage),))
+    play.go(20)
+    play.command(commands.abort)
+    play.go(gone_after - 1)
+    assert (play.live(), V1 in play.wanted()) == ({"edge": V2}, True)
+    play.go(1)
+    assert V1 not in play.wanted()
 
 
 def test_the_clock_starts_again_when_a_layer_could_not_be_observed() -> None:
