@@ -37,22 +37,28 @@ def test_a_scale_down_that_has_become_due_does_not_change_the_exit_code(tmp_path
     play(main(), machine)
 
 
-def test_list_names_a_rollback_that_was_declared_but_has_not_started(tmp_path, capsys):
+@pytest.mark.parametrize(
+    ("commands", "phase"), [([], "Paused"), (["abort"], "Degraded"), (["promote"], "Healthy")], ids=str
+)
+def test_a_release_that_was_declared_but_has_not_started_is_named(tmp_path, capsys, commands, phase):
     machine = Machine(tmp_path)
 
     async def main():
-        await machine("run", "-f", machine.write())
-        world = machine.worlds["shop"]
-        first = world.stored
-        await machine("run", "-f", machine.write(image="shop:v2"))
+        await machine("run", "-f", machine.write(**MANUAL))
+        await machine("run", "-f", machine.write(image="shop:v2", **MANUAL))
+        for command in commands:
+            await machine(command)
         capsys.readouterr()
-        await machine("list")
-        assert capsys.readouterr().err == ""
+        assert phase in (await machine("list")).text
+        await machine("status")
+        assert "not started" not in "".join(capsys.readouterr())
 
-        world.stored = evolve(world.stored, rollout=first.rollout)  # as an interrupted `undo` leaves it
-        await machine("list")
-        assert (
-            capsys.readouterr().err == f"shop: The release of revision 1 ({first.record.stable}) has not started yet\n"
-        )
+        world = machine.worlds["shop"]  # as an interrupted `set image` or `undo` leaves it
+        world.stored = evolve(world.stored, rollout=world.stored.rollout.with_image("shop:v3"))
+        assert phase in (await machine("list")).text
+        warning, remedy = capsys.readouterr().err.splitlines()
+        assert ("has not started" in warning, "bluegreen serve" in remedy) == (True, True)
+        assert (await machine("status")).code is Exit.TIMED_OUT
+        assert "has not started" in capsys.readouterr().out
 
     play(main(), machine)

@@ -138,7 +138,8 @@ async def list_(common: CommonOptions, screen: Screen) -> Exit:
     """List all rollouts.
 
     IMAGE and AVAILABLE describe the revision with live traffic. PHASE is Down if that traffic reaches no replica. The
-    message of a Healthy rollout, such as a failed hook or a release that has not started, follows on standard error.
+    message of a Healthy rollout, such as a failed hook, follows on standard error. So does a warning about a declared
+    revision whose release has not started.
 
     On a cluster, the list includes the Rollout objects that bluegreen's controller manages.
 
@@ -149,9 +150,10 @@ async def list_(common: CommonOptions, screen: Screen) -> Exit:
         echo(incomplete, err=True)
     inspections = [_inspected(handle) for handle in handles]
     for inspected in filter(None, inspections):  # start all waits for a controller now, so that they overlap
-        with suppress(BluegreenError):  # `_row` reports it
+        with suppress(BluegreenError):  # its row reports it
             await inspected.check_controller(wait=False)
-    rows = [await _row(handle, inspected) for handle, inspected in zip(handles, inspections, strict=True)]
+    views = [await _view_or_error(handle, inspected) for handle, inspected in zip(handles, inspections, strict=True)]
+    rows = [await _row(handle, view) for handle, view in zip(handles, views, strict=True)]
     if screen.output is not OutputFormat.TEXT:
         screen.data(rows)
     elif not rows:
@@ -163,20 +165,28 @@ async def list_(common: CommonOptions, screen: Screen) -> Exit:
         screen.draw(table(columns, [_cells(row) for row in rows]))
         for notice in await hold_notices(common, handles):
             echo(notice, err=True)
-        _print_row_notices(common, handles, rows)
+        _print_row_notices(common, handles, views, rows)
     return Exit.OK
 
 
-def _print_row_notices(common: CommonOptions, handles: Sequence[RolloutHandle], rows: list[dict[str, JSON]]) -> None:
+def _print_row_notices(
+    common: CommonOptions,
+    handles: Sequence[RolloutHandle],
+    views: Sequence[RolloutView | BluegreenError],
+    rows: list[dict[str, JSON]],
+) -> None:
     """Print what the table of `list` does not show. Use standard error, so that scripts can read the table."""
     needs_supervisor = False
-    for handle, row in zip(handles, rows, strict=True):
-        if row["phase"] == "Unknown" and not row["down"]:
+    for handle, view, row in zip(handles, views, rows, strict=True):
+        if isinstance(view, BluegreenError) or (row["phase"] == "Unknown" and not row["down"]):
             echo(f"{row['name']} cannot be read: {row['message']}", err=True)
         elif row["down"] and (notice := copy_notice(common, handle)):
             echo(notice, err=True)
         elif row["down"]:
             echo(f"{row['name']} is down: {row['outage']}", err=True)
+            needs_supervisor = needs_supervisor or row["driver"] is None
+        elif unstarted_notice(view):
+            echo(f"{row['name']}: {one_line(row['message'])}", err=True)
             needs_supervisor = needs_supervisor or row["driver"] is None
         elif row["message"] and (row["phase"] == "Healthy" or row["reason"] == "InvalidSpec"):
             echo(f"{row['name']}: {one_line(row['message'])}", err=True)
@@ -195,13 +205,18 @@ def _cells(row: Mapping[str, JSON]) -> list[str]:
     return [one_line(str(cell or "-")) for cell in cells]
 
 
-async def _row(handle: RolloutHandle, inspected: InspectedRollout | None) -> dict[str, JSON]:
+async def _view_or_error(handle: RolloutHandle, inspected: InspectedRollout | None) -> RolloutView | BluegreenError:
+    try:
+        return await _read_view(handle, inspected)
+    except BluegreenError as error:
+        return error
+
+
+async def _row(handle: RolloutHandle, view: RolloutView | BluegreenError) -> dict[str, JSON]:
     """Return the `list` row for a rollout. If the rollout cannot be read, its phase is `Unknown`."""
     row: dict[str, JSON] = {"name": handle.name, "driver": await handle.driver()}
-    try:
-        view = await _read_view(handle, inspected)
-    except BluegreenError as error:
-        unknown = {"phase": "Unknown", "current": None, "stable": None, "image": None, "message": str(error)}
+    if isinstance(view, BluegreenError):
+        unknown = {"phase": "Unknown", "current": None, "stable": None, "image": None, "message": str(view)}
         return {**row, **unknown, "reason": "", "not_responding": "", **_availability(None)}
     images = next((" ".join(revision.images) for revision in view.revisions if revision.id == view.current), None)
     return {

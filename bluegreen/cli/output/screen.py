@@ -16,7 +16,7 @@ from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.plain import echo
 from bluegreen.cli.output.progress import UnreadyReasons, changes
 from bluegreen.core.spec import JSON
-from bluegreen.views.rollout import RolloutView, outage_notice, summary
+from bluegreen.views.rollout import RolloutView, outage_notice, summary, unstarted_notice
 from bluegreen.views.text import terminal_safe
 
 if TYPE_CHECKING:  # rich's modules are imported on demand. Data and summaries are printed without them.
@@ -166,3 +166,5 @@ class Screen:
         if notice := outage_notice(view):
             echo(f"{view.name}: {notice}")
         echo(summary(view))
+        if notice := unstarted_notice(view):
+            echo(notice)
