@@ -37,10 +37,11 @@ def test_a_scale_down_that_has_become_due_does_not_change_the_exit_code(tmp_path
     play(main(), machine)
 
 
+@pytest.mark.parametrize("image", ["shop:v1", "shop:v3"], ids=["undo", "set image"])
 @pytest.mark.parametrize(
     ("commands", "phase"), [([], "Paused"), (["abort"], "Degraded"), (["promote"], "Healthy")], ids=str
 )
-def test_a_release_that_was_declared_but_has_not_started_is_named(tmp_path, capsys, commands, phase):
+def test_a_release_that_was_declared_but_has_not_started_is_named(tmp_path, capsys, commands, phase, image):
     machine = Machine(tmp_path)
 
     async def main():
@@ -54,10 +55,10 @@ def test_a_release_that_was_declared_but_has_not_started_is_named(tmp_path, caps
         assert "not started" not in "".join(capsys.readouterr())
 
         world = machine.worlds["shop"]  # as an interrupted `set image` or `undo` leaves it
-        world.stored = evolve(world.stored, rollout=world.stored.rollout.with_image("shop:v3"))
+        world.stored = evolve(world.stored, rollout=world.stored.rollout.with_image(image))
         assert phase in (await machine("list")).text
         warning, remedy = capsys.readouterr().err.splitlines()
-        assert ("has not started" in warning, "bluegreen serve" in remedy) == (True, True)
+        assert (warning.endswith("has not started yet"), "bluegreen serve" in remedy) == (True, True)
         assert (await machine("status")).code is Exit.TIMED_OUT
         assert "has not started" in capsys.readouterr().out
 

@@ -9,7 +9,7 @@ from collections.abc import Awaitable
 import click
 
 from bluegreen.cli.exit_codes import Exit
-from bluegreen.cli.lookup import all_rollouts, find, find_any
+from bluegreen.cli.lookup import all_rollouts, backend_line, find, find_any
 from bluegreen.cli.options import CommonOptions, command
 from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.dependents import warn_of_dependents
@@ -74,6 +74,7 @@ async def undo(
     goal = Goal(Until(until), plan.target)
     if receipt is None:
         screen.attempt = plan.source.record.attempt
+        screen.echo(backend_line(common))
         code = await follow_saved(common, screen, handle, "Undo requested", goal, timeout_s)
     else:
         from bluegreen.cli.release.controlled import follow_change  # slow to import

@@ -185,11 +185,12 @@ def _print_row_notices(
         elif row["down"]:
             echo(f"{row['name']} is down: {row['outage']}", err=True)
             needs_supervisor = needs_supervisor or row["driver"] is None
-        elif unstarted_notice(view):
-            echo(f"{row['name']}: {one_line(row['message'])}", err=True)
-            needs_supervisor = needs_supervisor or row["driver"] is None
-        elif row["message"] and (row["phase"] == "Healthy" or row["reason"] == "InvalidSpec"):
-            echo(f"{row['name']}: {one_line(row['message'])}", err=True)
+        else:
+            if view.message and (view.phase == "Healthy" or view.reason == "InvalidSpec"):
+                echo(f"{row['name']}: {one_line(view.message)}", err=True)
+            if notice := unstarted_notice(view):
+                echo(f"{row['name']}: {notice}", err=True)
+                needs_supervisor = needs_supervisor or row["driver"] is None
     for cause in dict.fromkeys(row["not_responding"] for row in rows if row["not_responding"]):
         echo(silence_notice(cause), err=True)
     if needs_supervisor:

@@ -67,40 +67,42 @@ async def save_and_follow(
     if not goal.rollback:  # A missing secret must not block a rollback.
         await handle.check_secrets(rollout)
     screen.echo(backend_line(common))
+
+    async def save_on(engine: Engine) -> Goal:
+        before = (await engine.backend.records.load()).record
+        screen.attempt = before.attempt if before else 0
+        return evolve(goal, revision=await save(engine))
+
+    if may_be_refused:
+        async with handle.connect(rollout) as backend:
+            saved = await save_on(Engine(rollout, backend))
+        return await follow_saved(common, screen, handle, confirmation, saved, timeout_s)
+
     driver = await handle.driver()
     is_tried = False
 
-    async def save_on(engine: Engine) -> Goal:
+    async def save_and_confirm(engine: Engine) -> Goal:
         nonlocal is_tried
         is_tried = True
-        before = (await engine.backend.records.load()).record
-        screen.attempt = before.attempt if before else 0
-        revision = await save(engine)
+        saved = await save_on(engine)
         _confirm(screen, confirmation, driver)
-        return evolve(goal, revision=revision)
+        return saved
 
-    async def save_alone() -> Goal:
-        async with handle.connect(rollout) as backend:
-            return await save_on(Engine(rollout, backend))
-
-    if may_be_refused:
-        goal = await save_alone()
-        rollout = await handle.declared()
     with StopSignal(timeout_s) as stop:
         try:
-            return await _follow(common, screen, handle, rollout, stop, goal, None if is_tried else save_on)
+            return await _follow(common, screen, handle, rollout, stop, goal, save_and_confirm)
         except Exception:
             if not is_tried:  # this process cannot be the supervisor, but the next one must find the command
-                await save_alone()
+                async with handle.connect(rollout) as backend:
+                    await save_and_confirm(Engine(rollout, backend))
             raise
 
 
 async def follow_saved(
     common: CommonOptions, screen: Screen, handle: RolloutHandle, confirmation: str, goal: Goal, timeout_s: float | None
 ) -> Exit:
-    """Do what `save_and_follow` does, for a command that is saved already."""
-    screen.echo(backend_line(common))
-    with StopSignal(timeout_s) as stop:
+    """Confirm a command that is saved already, and follow the release until it reaches `goal`."""
+    with StopSignal(timeout_s) as stop:  # before the confirmation, so that a Ctrl-C after it prints how to continue
         _confirm(screen, confirmation, await handle.driver())
         return await _follow(common, screen, handle, await handle.declared(), stop, goal, None)
 

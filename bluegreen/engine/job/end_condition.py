@@ -161,7 +161,10 @@ def status_ending(state: RolloutState) -> Ending:
     The preview route leaves an aborted revision only when that is scaled down, which can be long after the failure.
     """
     decision = state.decision
-    if decision is not None and state.driver is None and isinstance(decision.record.phase, Degraded):
+    stored = state.observation.stored.record
+    if decision is None or stored is None or decision.record.current != stored.current:
+        return NOT_DONE  # no supervisor has started this release, even if it has no traffic to move
+    if state.driver is None and isinstance(decision.record.phase, Degraded):
         moves = [action for action in decision.actions if isinstance(action, Point) and action.slot is Slot.PREVIEW]
         actions = tuple(action for action in decision.actions if action not in moves)
         rollout = state.observation.rollout

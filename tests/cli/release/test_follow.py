@@ -88,6 +88,16 @@ def test_status_does_not_wait_for_what_nobody_drives(cli: Cli, manifest: Manifes
     assert f"Start one with bluegreen serve shop --state-dir {cli.state_dir}" in alone
 
 
+def test_ctrl_c_just_after_the_confirmation_prints_how_to_continue(cli: Cli, manifest: Manifest) -> None:
+    cli("run", "-f", manifest.write(strategy={"autoPromotionSeconds": 600}))
+    command = cli.start("set", "image", "shop:v2")
+    read_until(command, "Image updated")
+    command.send_signal(signal.SIGINT)
+    output, _ = command.communicate(timeout=60)
+    assert command.returncode == Exit.INTERRUPTED
+    assert "To continue: bluegreen serve shop" in output
+
+
 def test_watching_gives_each_change_as_a_line_of_data(cli: Cli, manifest: Manifest) -> None:
     cli("run", "-f", manifest.write())
     watch = cli.start("get", "-w", "-o", "json")
