@@ -63,3 +63,18 @@ def test_a_release_that_was_declared_but_has_not_started_is_named(tmp_path, caps
         assert "has not started" in capsys.readouterr().out
 
     play(main(), machine)
+
+
+def test_status_names_a_manual_pause_that_would_block_the_promotion(tmp_path, capsys):
+    machine = Machine(tmp_path)
+
+    async def main():
+        await machine("run", "-f", machine.write(**MANUAL))
+        await machine("run", "-f", machine.write(image="shop:v2", **MANUAL))
+        for command, is_named in (("pause", True), ("resume", False)):
+            await machine(command)
+            capsys.readouterr()
+            assert (await machine("status")).code is Exit.PAUSED
+            assert ("spec.paused" in capsys.readouterr().out) is is_named
+
+    play(main(), machine)

@@ -15,6 +15,7 @@ from bluegreen.views.rollout import (
     images_text,
     outage_notice,
     silence_notice,
+    unstarted_notice,
 )
 from bluegreen.views.text import WINDOW_HINT
 
@@ -30,6 +31,12 @@ def no_supervisor_notice(flags: str = "", *, local: bool = True) -> str:
     """
     effect = "crashed replicas will not be restarted" if local else "releases and scale-downs will not continue"
     return f"No supervisor is running: {effect}. Start one with bluegreen serve{flags}"
+
+
+def pending_notices(view: RolloutView) -> list[str]:
+    """Return a warning for each change to the spec that the rollout's phase does not show."""
+    paused = PAUSED_NOTICE if view.paused and view.reason != "ManuallyPaused" else ""
+    return [notice for notice in (paused, unstarted_notice(view)) if notice]
 
 
 def changes(before: RolloutView | None, after: RolloutView) -> list[str]:

@@ -9,7 +9,7 @@ from rich.console import Group, RenderableType
 from rich.text import Text
 from rich.tree import Tree
 
-from bluegreen.cli.output.progress import PAUSED_NOTICE, no_supervisor_notice
+from bluegreen.cli.output.progress import no_supervisor_notice, pending_notices
 from bluegreen.core.runs import AnalysisPhase, AnalysisRun
 from bluegreen.errors import driver_words
 from bluegreen.views.analysis import MEASUREMENTS_SHOWN, GateView, measurement_counts, with_final_phases
@@ -25,7 +25,6 @@ from bluegreen.views.rollout import (
     images_text,
     outage,
     silence_notice,
-    unstarted_notice,
 )
 from bluegreen.views.text import format_duration, terminal_safe
 
@@ -121,10 +120,7 @@ def _notices(view: RolloutView, no_supervisor: str) -> list[Text]:
     if view.driver != CONTROLLER:
         supervisor = f"Supervised by {driver_words(view.driver)}" if view.driver else no_supervisor
         notices.append(Text(supervisor, style="dim" if view.driver else "yellow"))
-    if view.paused and view.reason != "ManuallyPaused":
-        notices.append(Text(PAUSED_NOTICE, style="yellow"))
-    if unstarted := unstarted_notice(view):
-        notices.append(Text(unstarted, style="yellow"))
+    notices += [Text(notice, style="yellow") for notice in pending_notices(view)]
     if view.workloads_error:
         notices.append(Text(f"Cannot observe the workloads: {view.workloads_error}", style="red"))
     return notices + [Text(f"error: {view.numbered(failure)}", style="red") for failure in view.troubles]

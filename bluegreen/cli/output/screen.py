@@ -14,9 +14,9 @@ import rich  # noqa: F401  # If rich is missing, fail before the command changes
 
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.plain import echo
-from bluegreen.cli.output.progress import UnreadyReasons, changes
+from bluegreen.cli.output.progress import UnreadyReasons, changes, pending_notices
 from bluegreen.core.spec import JSON
-from bluegreen.views.rollout import RolloutView, outage_notice, summary, unstarted_notice
+from bluegreen.views.rollout import RolloutView, outage_notice, summary
 from bluegreen.views.text import terminal_safe
 
 if TYPE_CHECKING:  # rich's modules are imported on demand. Data and summaries are printed without them.
@@ -166,5 +166,5 @@ class Screen:
         if notice := outage_notice(view):
             echo(f"{view.name}: {notice}")
         echo(summary(view))
-        if notice := unstarted_notice(view):
+        for notice in pending_notices(view):
             echo(notice)
