@@ -11,6 +11,14 @@ from tests.cli.in_memory import Machine, play
 MANUAL = {"autoPromotionEnabled": False, "previewService": "shop-preview"}
 
 
+async def preview_and_then(machine, commands):
+    """Release v1, bring v2 to its manual promotion, and run the commands."""
+    await machine("run", "-f", machine.write(**MANUAL))
+    await machine("run", "-f", machine.write(image="shop:v2", **MANUAL))
+    for command in commands:
+        await machine(command)
+
+
 @pytest.mark.parametrize(
     ("commands", "code"),
     [
@@ -27,10 +35,7 @@ def test_a_scale_down_that_has_become_due_does_not_change_the_exit_code(tmp_path
     machine = Machine(tmp_path)
 
     async def main():
-        await machine("run", "-f", machine.write(**MANUAL))
-        await machine("run", "-f", machine.write(image="shop:v2", **MANUAL))
-        for command in commands:
-            await machine(command)
+        await preview_and_then(machine, commands)
         await asyncio.sleep(3600)
         assert (await machine("status")).code is code
 
@@ -45,10 +50,7 @@ def test_a_release_that_was_declared_but_has_not_started_is_named(tmp_path, caps
     machine = Machine(tmp_path)
 
     async def main():
-        await machine("run", "-f", machine.write(**MANUAL))
-        await machine("run", "-f", machine.write(image="shop:v2", **MANUAL))
-        for command in commands:
-            await machine(command)
+        await preview_and_then(machine, commands)
         capsys.readouterr()
         assert phase in (await machine("list")).text
         await machine("status")
@@ -69,12 +71,11 @@ def test_status_names_a_manual_pause_that_would_block_the_promotion(tmp_path, ca
     machine = Machine(tmp_path)
 
     async def main():
-        await machine("run", "-f", machine.write(**MANUAL))
-        await machine("run", "-f", machine.write(image="shop:v2", **MANUAL))
+        await preview_and_then(machine, [])
         for command, is_named in (("pause", True), ("resume", False)):
             await machine(command)
             capsys.readouterr()
             assert (await machine("status")).code is Exit.PAUSED
-            assert ("spec.paused" in capsys.readouterr().out) is is_named
+            assert ("resume" in capsys.readouterr().out) is is_named
 
     play(main(), machine)
