@@ -34,13 +34,16 @@ class Tab:
 
     def __init__(self, socket: aiohttp.ClientWebSocketResponse) -> None:
         self._socket = socket
+        self._last_id = 0
         self.events: list[dict[str, Any]] = []
 
     async def call(self, method: str, **params: Any) -> dict[str, Any]:
         """Call a method of the protocol and return its result."""
-        await self._socket.send_json({"id": 1, "method": method, "params": params})
-        while "id" not in (message := await self._socket.receive_json()):
-            self.events.append(message)
+        self._last_id += 1
+        await self._socket.send_json({"id": self._last_id, "method": method, "params": params})
+        while (message := await self._socket.receive_json()).get("id") != self._last_id:
+            if "id" not in message:  # otherwise it answers a call that was cancelled
+                self.events.append(message)
         assert "result" in message, message
         return message["result"]
 

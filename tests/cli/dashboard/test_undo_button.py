@@ -69,7 +69,8 @@ async def test_the_confirmation_says_what_the_command_says_and_the_return_cannot
     await asyncio.to_thread(cli, "pause", "shop")
     confirmation = await get(f"{page}/undo/1")
     assert "bluegreen resume shop" in text_of(confirmation)
-    assert (await post(page, undo_form_of(confirmation)))[0] == 200
+    code, text = await post(page, undo_form_of(confirmation))
+    assert (code, "so the dashboard carries it out" in text) == (200, True)
     waiting = await page_with(page, "shop Paused", "attempt 3")
     assert 'value="abort"' not in waiting
     status = json.loads(cli("get", "shop", "-o", "json").stdout)
@@ -103,7 +104,7 @@ async def test_an_operator_finds_an_outage_and_rolls_back_by_keyboard(
         assert await tab.value("document.querySelectorAll('main script, main img').length") == 0
         await tab_to(tab, "Confirm: roll back")
         await tab.press("Enter")
-        await tab.until(f"{shows('so the dashboard carries it out')} && {shows('Live · revision 1')}")
+        await tab.until(shows("Live · revision 1"))
         await tab.until("document.querySelector('#summary .badge').innerText == 'Healthy'")
         assert manifest.live() == HOSTILE
         assert log_of(tab) == []
