@@ -41,7 +41,7 @@ from bluegreen.core.standing import Serving, Standing, confirmed_live, standing_
 from bluegreen.core.units import plural
 from bluegreen.views.activity import activity_of
 from bluegreen.views.analysis import GateView, gates_in, json_value
-from bluegreen.views.text import one_line, with_indented_log, with_revision_numbers, without_log
+from bluegreen.views.text import one_line, with_indented_log, with_revision_numbers, without_advice, without_log
 
 CONTROLLER = "its controller"
 """The value of `RolloutView.driver` for a Rollout object. It does not imply that a controller is running."""
@@ -225,6 +225,8 @@ def view_of(
     older = older_dependencies(rollout, record, snapshot) if record else {}
     unsaved = (warning for need, warning in older.items() if record and need not in record.findings.unmet_needs)
     message = "; ".join(filter(None, (message, *unsaved)))
+    if record and state and state.template not in (None, record.current):
+        message = without_advice(message)
     layers = tuple(_layer(layer) for layer in snapshot.layers)
     routine = record is not None and not replica_shortfall(rollout, record, snapshot)
     reason = phase.reason if isinstance(phase, Paused | Promoting | Degraded) else None

@@ -19,6 +19,7 @@ PENDING_PROMOTION = (
 )
 # The lookbehind excludes `--revision ID` in a suggested command, because that option needs the ID.
 _REVISION = re.compile(r"(?<![\w-])([Rr]evision) (\w+)(?![\w-])")
+_ADVICE = re.compile(r"\. Use (?:abort|promote(?: --full)?|resume|retry) to [^;\n]*")
 _HOOK_FAILED = r"gate \w+/\S+ failed: (?:exit code|killed by signal) \d+:"
 TERMINAL_CODES = re.compile(r"\x1b\[[0-?]*[ -/]*[@-~]|\x1b\][^\x07\x1b\n]*(?:\x07|\x1b\\)|\x1b\(B")
 """Matches the common escape sequences, which set colors, move the cursor or set the window's title."""
@@ -70,6 +71,11 @@ def with_indented_log(message: str, cause: str) -> str:
         log = [INDENT + line for line in log]
     advice = message.removeprefix(cause).lstrip(";. \n")
     return "\n".join([first, *log, advice[:1].upper() + advice[1:]]).rstrip()
+
+
+def without_advice(message: str) -> str:
+    """Remove the commands that a phase's message suggests. They do not apply once another revision is declared."""
+    return _ADVICE.sub("", message)
 
 
 def without_log(message: str) -> str:

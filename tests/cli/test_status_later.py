@@ -67,6 +67,25 @@ def test_a_release_that_was_declared_but_has_not_started_is_named(tmp_path, caps
     play(main(), machine)
 
 
+def test_retry_is_not_suggested_once_another_revision_is_declared(tmp_path, capsys):
+    machine = Machine(tmp_path)
+
+    async def outputs():
+        for command in ("get", "status"):
+            capsys.readouterr()
+            said = await machine(command)
+            yield " ".join((said.text + capsys.readouterr().out).split())
+
+    async def main():
+        await preview_and_then(machine, ["abort"])
+        assert ["Use retry" in text async for text in outputs()] == [True] * 2
+        world = machine.worlds["shop"]
+        world.stored = evolve(world.stored, rollout=world.stored.rollout.with_image("shop:v3"))
+        assert [("Use retry" in text, "all traffic is on" in text) async for text in outputs()] == [(False, True)] * 2
+
+    play(main(), machine)
+
+
 def test_status_names_a_manual_pause_that_would_block_the_promotion(tmp_path, capsys):
     machine = Machine(tmp_path)
 
@@ -75,7 +94,9 @@ def test_status_names_a_manual_pause_that_would_block_the_promotion(tmp_path, ca
         for command, is_named in (("pause", True), ("resume", False)):
             await machine(command)
             capsys.readouterr()
-            assert (await machine("status")).code is Exit.PAUSED
+            status = await machine("status")
+            assert status.code is Exit.PAUSED
+            assert ("bluegreen resume" in status.text, "bluegreen promote" in status.text) == (is_named, not is_named)
             assert ("resume" in capsys.readouterr().out) is is_named
 
     play(main(), machine)

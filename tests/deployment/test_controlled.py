@@ -1,6 +1,7 @@
 """How a command reads a controller's answer, in states that a real controller shows too briefly or not at all."""
 
 import asyncio
+import re
 from pathlib import Path
 from types import SimpleNamespace
 from unittest.mock import AsyncMock
@@ -10,6 +11,9 @@ from attrs import evolve
 
 from bluegreen.backends.kubernetes.client.kinds import JOB, ROLLOUT
 from bluegreen.cli.commands import promote
+from bluegreen.cli.options import CommonOptions
+from bluegreen.cli.output.formats import OutputFormat
+from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release import controlled
 from bluegreen.codec import dump_record
 from bluegreen.controller.declaration import fallback_rollout
@@ -162,3 +166,31 @@ def test_the_result_of_an_abort_says_once_where_the_traffic_is_even_if_the_spec_
     text = "\n".join(status_lines(seen(play, declared(play.rollout, status_now(play, wrong=wrong)))))
     assert text.count(f"all traffic is on revision {V1}") == 1
     assert not wrong or f"Degraded: InvalidSpec: {wrong}\n" in text
+
+
+def with_new_template(current):
+    """Return the object after a change of its template that the controller has not seen."""
+    metadata = {**current.body["metadata"], "generation": current.body["metadata"]["generation"] + 1}
+    spec = {**current.body["spec"], "template": {"spec": {"containers": [{"name": "shop", "image": "shop:v3"}]}}}
+    return evolve(current, body={**current.body, "metadata": metadata, "spec": spec})
+
+
+def test_retry_is_not_suggested_once_another_template_is_declared():
+    play = waiting()
+    play.command(commands.abort)
+    play.go(10)
+    (before,), (after,) = status_lines(seen(play)), status_lines(with_new_template(seen(play)))
+    assert "retry" in before
+    assert after.endswith(f"all traffic is on revision {V1}")
+
+
+def test_the_suggested_command_is_one_that_would_continue_the_release(capsys):
+    def suggested(current):
+        common = CommonOptions(None, OutputFormat.TEXT, debug=False)
+        controlled._print_hints(common, Screen(), SimpleNamespace(name="shop"), current)
+        return re.findall(r"To continue: bluegreen (\w+)", capsys.readouterr().out)
+
+    play = waiting()
+    assert suggested(seen(play)) == ["promote"]
+    assert suggested(seen(play, declared(play.rollout, status_now(play), paused=True))) == ["resume"]
+    assert suggested(with_new_template(seen(play))) == []

@@ -182,6 +182,15 @@ def test_a_gate_that_a_person_opens_has_two(capsys: pytest.CaptureFixture[str]) 
     assert ways(view(waiting(phase=spec)), capsys) == ["To continue: bluegreen resume shop"]
 
 
+def test_no_command_continues_a_release_that_is_about_to_be_replaced(capsys: pytest.CaptureFixture[str]) -> None:
+    assert ways(evolve(promoting(PauseReason.INCONCLUSIVE), declared="ccc"), capsys) == []
+
+
+def test_a_manual_pause_does_not_block_a_gate_after_the_switch(capsys: pytest.CaptureFixture[str]) -> None:
+    shown = promoting(PauseReason.INCONCLUSIVE)
+    assert ways(evolve(shown, paused=True), capsys) == ways(shown, capsys)
+
+
 def test_a_way_on_names_the_directories_it_needs(capsys: pytest.CaptureFixture[str], tmp_path: Any) -> None:
     common = CommonOptions(tmp_path / "state", OutputFormat.TEXT, debug=False, secrets=tmp_path / "my secrets")
     print_how_to_continue(common, Screen(), "shop", promoting(PauseReason.PERSON, "sign-off"))

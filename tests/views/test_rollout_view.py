@@ -4,6 +4,7 @@ import json
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
+import pytest
 from attrs import evolve
 from rich.console import Console
 
@@ -178,3 +179,20 @@ def test_a_live_revision_that_was_deleted_during_an_outage_gets_its_remedy() -> 
     assert view(down, deleted).message.count("promote --full") == 1
     reported = evolve(down, phase=evolve(down.phase, message=view(down, deleted).message))
     assert view(reported, deleted).message == reported.phase.message
+
+
+@pytest.mark.parametrize(
+    "advice",
+    [
+        "Use retry to start a new attempt, or apply a different pod template",
+        "Use abort to roll back, or promote --full to accept the new revision",
+        "Use promote --full to send traffic to revision bbb",
+        "Use promote to measure again, approve --gate check to continue, or abort to roll back",
+        "Use resume to send traffic to revision bbb",
+    ],
+)
+def test_a_message_keeps_its_facts_but_not_its_advice_once_another_revision_is_declared(advice: str) -> None:
+    message = f"a cause. {advice}; a router's error"
+    record = evolve(PAUSED, phase=evolve(PAUSED.phase, message=message))
+    assert view(record).message == message
+    assert view(record, look(OLD, state(OLD, 1), state(NEW, 2), declared=OLD)).message == "a cause; a router's error"

@@ -15,11 +15,11 @@ from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.retirement_notices import hook_notices
 from bluegreen.core.gate_names import AFTER_GATE_PREFIX, APPROVAL_GATE_PREFIX, UNFIT_GATE, WINDOW_GATE
 from bluegreen.core.gates import PROMOTION
-from bluegreen.core.record import Degraded, PauseReason, Reason, Record, WaiverKind
+from bluegreen.core.record import Degraded, Paused, PauseReason, Reason, Record, WaiverKind
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.engine.job.end_condition import Ending
 from bluegreen.errors import BluegreenError, driver_words
-from bluegreen.views.rollout import RevisionView, RolloutView, summary
+from bluegreen.views.rollout import RevisionView, RolloutView, summary, unstarted_notice
 from bluegreen.views.text import PENDING_PROMOTION, format_duration, format_time
 
 READ_S = 3.0
@@ -122,7 +122,10 @@ def failure_hints(common: CommonOptions, name: str, state: Record | RolloutView)
 
 def print_how_to_continue(common: CommonOptions, screen: Screen, name: str, view: RolloutView) -> None:
     """Print the command that continues a paused rollout. Also print how to measure again or abort, if applicable."""
-    pause = (str(view.current), view.reason, view.gate)
+    if unstarted_notice(view):  # the pause belongs to a release that is about to be replaced
+        return
+    reason = PauseReason.SPEC if view.paused and view.phase == Paused.__name__ else view.reason
+    pause = (str(view.current), reason, view.gate)
     for hint in continuation_hints(common, name, *pause, is_supervised=bool(view.driver), is_return=view.is_return):
         screen.echo(hint)
 
@@ -134,7 +137,7 @@ def continuation_hints(
     name = shlex.quote(name)
     revision = f" --revision {current}{common.flags}"
     approve = f"bluegreen approve {name} --gate {shlex.quote(gate.removeprefix(APPROVAL_GATE_PREFIX))}"
-    if reason == PauseReason.SPEC:
+    if reason == PauseReason.SPEC:  # callers give it precedence over a gate, because no other command ends it
         yield f"To continue: bluegreen resume {name}{common.flags}"
         return
     if gate == UNFIT_GATE:

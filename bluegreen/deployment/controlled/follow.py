@@ -29,6 +29,7 @@ from bluegreen.engine.job.exit_code import Exit
 from bluegreen.engine.job.job import with_retries
 from bluegreen.engine.job.signals import StopSignal
 from bluegreen.errors import BluegreenError
+from bluegreen.views.text import without_advice
 
 NOTICE_S: Final = 5.0
 """Seconds after which a command reports that no controller has recorded its request."""
@@ -129,11 +130,12 @@ def status_lines(current: RolloutObject) -> list[str]:
     phase = current.record.phase
     name = current.body["metadata"]["name"]
     if isinstance(phase, Paused | Promoting) and phase.reason and status.phase != Degraded.__name__:
-        return [hand_over.paused_line(name, phase)]
-    lines = [": ".join(filter(None, (name, status.phase, status.message)))]
+        lines = [hand_over.paused_line(name, phase)]
+    else:
+        lines = [": ".join(filter(None, (name, status.phase, status.message)))]
     if isinstance(phase, Degraded) and status.reason == INVALID_SPEC:
         lines.append(f"{name}: Degraded ({phase.reason}): {phase.message or phase.why}")
-    return lines
+    return lines if current.is_template_recorded else [without_advice(line) for line in lines]
 
 
 def ending_of(goal: Goal, current: RolloutObject) -> Ending:
