@@ -66,6 +66,7 @@ async def press(
     revision: RevisionId,
     attempt: int,
     reason: str,
+    flags: str,
 ) -> PressResult:
     """Send the command of a button that a page showed for this revision and attempt.
 
@@ -90,7 +91,9 @@ async def press(
         goal = Goal(revision=revision, rollback=button.command == "abort")
         if not goal.rollback and not handle.is_controlled:  # a missing secret must not block a rollback
             await handle.check_secrets(await handle.declared())
-        receipt = await send_command(handle, button.command, revision, attempt=attempt, gate=button.gate, reason=reason)
+        receipt = await send_command(
+            handle, button.command, revision, attempt=attempt, gate=button.gate, reason=reason, flags=flags
+        )
     result = await _carry_out(supervisor, handle, goal, receipt, _SENT[button.name])
     if button.name == "promote" and source.holds(namespace):
         cancel = "" if record and record.is_return else " To cancel it, use Abort on the rollout's page."

@@ -188,7 +188,7 @@ class _DashboardServer:
         if target[0].startswith(UNDO_PREFIX):
             command = press_undo(self._source, self.supervisor, namespace, name, *target, self._flags)
         else:
-            command = press(self._source, self.supervisor, namespace, name, *target, reason)
+            command = press(self._source, self.supervisor, namespace, name, *target, reason, self._flags)
         sending = asyncio.ensure_future(command)  # it must not be interrupted because the user has closed the tab
         try:
             result = await asyncio.shield(sending)

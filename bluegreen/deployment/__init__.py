@@ -6,6 +6,7 @@ order       releases several rollouts in the order of their `after` lists
 follow      reconciles the rollout, or follows the process that does and takes over when it exits
 hand_over   leaves the release to the controller, if the cluster has a Rollout object
 commands    sends promote, abort, approve and retry on any backend; `operator_command` defines them
+unstarted   refuses those commands while another revision is declared, but its release has not started
 controlled  the same commands for a Rollout object, as requests to its controller
 undo        plans and sends a rollback on any backend
 dependents  finds the rollouts that a rollback or a deletion may break

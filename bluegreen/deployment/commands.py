@@ -9,6 +9,7 @@ from bluegreen.core.record import Record
 from bluegreen.core.spec import RevisionId
 from bluegreen.deployment.operator_command import CommandName, OperatorCommand
 from bluegreen.deployment.stores.base import RolloutHandle
+from bluegreen.deployment.unstarted import must_have_started
 from bluegreen.engine.declaration import run_command
 from bluegreen.engine.engine import Engine, declare_again, driver_of
 
@@ -24,10 +25,12 @@ async def send_command(
     attempt: int | None = None,
     gate: str = "",
     reason: str = "",
+    flags: str = "",
 ) -> Receipt | None:
     """Send a command for `revision`, and return without following the release.
 
     `gate` is for `approve` and `reject`. The history records `reason` for those and for `abort`.
+    `flags` are options for the commands that a refusal suggests.
 
     For a Rollout object, this leaves a request for the controller, or creates a RolloutApproval if the gate has an
     approval rule, and returns a receipt. For any other rollout, it saves the command in the record and returns None.
@@ -42,7 +45,9 @@ async def send_command(
         return await send_to_controller(handle, order)
     rollout = await handle.declared()
     async with handle.connect(rollout) as backend:
-        await save_command(Engine(rollout, backend), order)
+        engine = Engine(rollout, backend)
+        await must_have_started(handle, engine, gate, flags)
+        await save_command(engine, order)
     return None
 
 

@@ -13,13 +13,13 @@ from bluegreen import Backend, Degraded, Engine, Healthy, Paused, Promoting, Rol
 from bluegreen.backends import memory
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.output.screen import Screen
-from bluegreen.cli.release.release_command import current_revision
 from bluegreen.core.gates import Answer, CannotSay, Gate, No, Release, Stage, WaitUntil, Yes
 from bluegreen.core.record import PauseReason
 from bluegreen.core.snapshot import Key, Outcome
 from bluegreen.core.spec import BlueGreen, Hook, HookPoint, RolloutPolicy
 from bluegreen.deployment.follow import CommandSession, run_or_follow
 from bluegreen.deployment.stores.base import RolloutHandle
+from bluegreen.deployment.unstarted import current_revision
 from bluegreen.engine.job.end_condition import Ending, Goal, Until
 from bluegreen.engine.job.signals import StopSignal
 from bluegreen.errors import IllegalCommand
@@ -284,7 +284,7 @@ def test_a_command_is_for_the_revision_that_was_declared_a_moment_ago() -> None:
 
 
 def test_a_command_for_what_nobody_begins_is_refused() -> None:
-    with pytest.raises(IllegalCommand, match="run bluegreen serve shop to start it"):
+    with pytest.raises(IllegalCommand, match="To start it: bluegreen serve shop"):
         run(asked_before_it_begins(held_by=None))
 
 

@@ -1,11 +1,15 @@
 """`status` and `list` long after the last command has exited, while no supervisor is running."""
 
 import asyncio
+import shlex
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 from attrs import evolve
 
 from bluegreen.cli.exit_codes import Exit
+from bluegreen.dashboard.commands import press
+from bluegreen.errors import IllegalCommand
 from tests.cli.in_memory import Machine, play
 
 MANUAL = {"autoPromotionEnabled": False, "previewService": "shop-preview"}
@@ -63,6 +67,52 @@ def test_a_release_that_was_declared_but_has_not_started_is_named(tmp_path, caps
         assert (warning.endswith("has not started yet"), "bluegreen serve" in remedy) == (True, True)
         assert (await machine("status")).code is Exit.TIMED_OUT
         assert "has not started" in capsys.readouterr().out
+
+    play(main(), machine)
+
+
+@pytest.mark.parametrize(
+    ("before", "command"),
+    [
+        (["promote"], ["abort"]),
+        ([], ["abort"]),
+        ([], ["promote"]),
+        ([], ["approve", "--gate", "promotion"]),
+        (["abort"], ["retry"]),
+        (["abort"], ["promote", "--full"]),
+    ],
+    ids=str,
+)
+@pytest.mark.parametrize("selection", [[], ["--revision", "2"]], ids=str)
+def test_a_command_for_the_earlier_release_does_not_start_the_declared_one(tmp_path, before, command, selection):
+    machine = Machine(tmp_path)
+
+    async def main():
+        await preview_and_then(machine, before)
+        world, live = machine.worlds["shop"], machine.live().id
+        world.stored = stored = evolve(world.stored, rollout=world.stored.rollout.with_image("shop:v3"))
+        refusal = await machine(*command, *selection)
+        assert (refusal.code, world.stored) == (Exit.BAD_INPUT, stored)
+
+        withdrawal = shlex.split(refusal.text.rpartition(": bluegreen ")[2])
+        assert (await machine(*withdrawal)).code is Exit.OK
+        assert machine.live().id == world.stored.record.current == live
+
+    play(main(), machine)
+
+
+def test_the_dashboards_rollback_button_is_refused_too(tmp_path):
+    machine = Machine(tmp_path)
+
+    async def main():
+        await preview_and_then(machine, ["promote"])
+        world, (handle,) = machine.worlds["shop"], await machine.all()
+        world.stored = stored = evolve(world.stored, rollout=world.stored.rollout.with_image("shop:v3"))
+        record = stored.record
+        source = Mock(find=AsyncMock(return_value=handle), watched_row=lambda _: None)
+        with pytest.raises(IllegalCommand, match=f"undo shop -n a --to-revision {record.stable}"):
+            await press(source, Mock(), "default", "shop", "rollback", record.current, record.attempt, "", " -n a")
+        assert world.stored == stored
 
     play(main(), machine)
 

@@ -13,7 +13,7 @@ from bluegreen.cli.lookup import backend_line, find_any
 from bluegreen.cli.options import CommonOptions, reconciling_command, timeout_option
 from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.dependents import warn_of_dependents
-from bluegreen.cli.release.release_command import current_revision, release_command, save_and_follow
+from bluegreen.cli.release.release_command import release_command, save_and_follow
 from bluegreen.core import commands
 from bluegreen.core.retirement import failed_hook
 from bluegreen.core.spec import RevisionId, revision_name
@@ -22,6 +22,7 @@ from bluegreen.deployment.operator_command import OperatorCommand, user
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.deployment.stores.observe import RolloutReader, read_state
 from bluegreen.deployment.undo import must_not_be_returning
+from bluegreen.deployment.unstarted import current_revision, must_have_started
 from bluegreen.engine import Engine
 from bluegreen.engine.clock import Clock
 from bluegreen.engine.job.end_condition import Goal, Until, is_holding_hook
@@ -224,7 +225,9 @@ async def _act(
     async def save(engine: Engine) -> RevisionId:
         nonlocal order
         order = order_for(target or await current_revision(handle, engine, common.flags))
-        if goal.rollback and not target:
+        if target:
+            await must_have_started(handle, engine, order.gate, common.flags)
+        elif goal.rollback:
             await must_not_be_returning(handle, common.flags)
         await save_command(engine, order)
         if is_holding_hook(order.gate):  # follow the revision that was waiting for the hook, if any
@@ -257,7 +260,7 @@ async def _is_accepted(
         return False
     if target is None and stored.record.is_return:
         return False  # an abort would be refused
-    if target is None and revision_name(stored.rollout.template) != stored.record.current:
+    if revision_name(stored.rollout.template) != stored.record.current:
         return False  # the template's release has not started, or the backend has its own names for revisions
     try:
         order_for(target or stored.record.current).apply(stored.rollout, stored.record, Clock().now())

@@ -14,7 +14,6 @@ from bluegreen.cli.options import CommonOptions
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.next_steps import continuation_hints, failure_hints
-from bluegreen.cli.release.release_command import BEGIN_S, must_not_be_queued
 from bluegreen.cli.release.retirement_notices import failure_notices
 from bluegreen.core.gate_names import UNFIT_GATE, WINDOW_GATE
 from bluegreen.core.record import Healthy, Paused, PauseReason, Promoting, Record, has_ended
@@ -27,6 +26,7 @@ from bluegreen.deployment.controlled.rollout_object import RolloutObject
 from bluegreen.deployment.operator_command import OperatorCommand
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.deployment.stores.observe import read_state
+from bluegreen.deployment.unstarted import BEGIN_S, must_not_be_queued
 from bluegreen.engine.follow import Countdown, PolledSource, follow
 from bluegreen.engine.job.end_condition import Ending, Goal, is_holding_hook
 from bluegreen.engine.job.signals import StopSignal
@@ -52,7 +52,7 @@ async def released_revision(handle: RolloutHandle, goal: Goal, flags: str) -> Re
             known = f", or select its current revision with --revision {revision}"
             raise IllegalCommand(
                 f"the controller has not acted on the latest spec of {handle.name}: check that the controller is "
-                f"running{known if revision else ''}"
+                f"running{known if revision and goal.rollback else ''}"
             )
         return None
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Awaitable, Callable
 from typing import TypeAlias
 
@@ -14,19 +13,13 @@ from bluegreen.cli.lookup import backend_line
 from bluegreen.cli.options import CommandFunction, CommonOptions, reconciling_command, timeout_option
 from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.next_steps import print_next_steps
-from bluegreen.core.record import Record
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.deployment.follow import run_or_follow
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.engine import Engine
-from bluegreen.engine.follow import Countdown, PolledSource, follow
-from bluegreen.engine.job.end_condition import Goal, Until, holding_hooks
+from bluegreen.engine.job.end_condition import Goal, Until
 from bluegreen.engine.job.signals import StopSignal
-from bluegreen.errors import IllegalCommand, driver_words
-from bluegreen.ports import Stored
-
-BEGIN_S = 3.0
-"""How long, in seconds, a command waits for the supervisor to start releasing a newly declared revision."""
+from bluegreen.errors import driver_words
 
 Save: TypeAlias = Callable[[Engine], Awaitable[RevisionId]]
 """A function that saves a command and returns the revision that the command applies to."""
@@ -128,37 +121,3 @@ def _confirm(screen: Screen, confirmation: str, driver: int | str | None) -> Non
         screen.echo(f"{confirmation}. The supervisor ({driver_words(driver)}) will act on it within a second.")
     else:
         screen.echo(f"{confirmation}. No supervisor is running, so this command runs the rollout.")
-
-
-def must_not_be_queued(handle: RolloutHandle, record: Record, flags: str) -> None:
-    """Raise `IllegalCommand` if the declared revision, whose release has not started, waits for a hook."""
-    target = f"{shlex.quote(handle.name)}{flags}"
-    for hook in holding_hooks(record):
-        raise IllegalCommand(
-            f"the release of the declared revision has not started: it waits for hook {hook} of revision "
-            f"{record.current}. To end the wait: bluegreen approve {target} --gate {shlex.quote(hook)}. "
-            f"To declare the stable revision instead: bluegreen undo {target}"
-        )
-
-
-async def current_revision(handle: RolloutHandle, engine: Engine, flags: str) -> RevisionId:
-    """Return the ID of the revision that is being released, which is the revision of the current pod template.
-
-    If the template has just changed and a supervisor is running, wait briefly for it to start the release. Raises
-    `IllegalCommand` if the release has not started.
-    """
-    begin = Countdown(BEGIN_S)
-
-    async def judge(stored: Stored) -> RevisionId | None:
-        template = (await engine.backend.workloads.observe(stored.rollout or engine.rollout)).template
-        if stored.record is not None and stored.record.current == template:
-            return template
-        if await handle.driver() is None or begin.is_over:
-            if stored.record is not None:
-                must_not_be_queued(handle, stored.record, flags)
-            problem = f"the rollout's pod template is now revision {template}, but its release has not started"
-            serve = f"bluegreen serve {shlex.quote(handle.name)}{flags}"
-            raise IllegalCommand(f"{problem}: run {serve} to start it, or select another revision with --revision")
-        return None
-
-    return await follow(PolledSource(engine.backend.records.load, interval_s=0.1), judge)

@@ -58,7 +58,7 @@ def test_the_promote_button_explains_what_happens_after_a_freeze(tmp_path, holds
         record = (await handle.stored()).record
         source = Mock(find=AsyncMock(return_value=handle), watched_row=lambda _: None, holds=lambda _: holds)
         supervisor = Mock(run_if_needed=AsyncMock(return_value=None))
-        result = await press(source, supervisor, "default", "shop", "promote", record.current, record.attempt, "")
+        result = await press(source, supervisor, "default", "shop", "promote", record.current, record.attempt, "", "")
         assert result.text.startswith("Promotion requested.")
         assert ("goes live by itself" in result.text) == ("use Abort" in result.text) == bool(holds)
 

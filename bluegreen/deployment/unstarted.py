@@ -1,0 +1,67 @@
+"""Refuses a command for a release that a newly declared revision is about to replace.
+
+Without a supervisor, the process that saves a command also runs the rollout. It would start the declared release, so
+even an abort could put the new revision live.
+"""
+
+from __future__ import annotations
+
+import shlex
+from contextlib import suppress
+
+from bluegreen.core.record import Record
+from bluegreen.core.spec import RevisionId
+from bluegreen.deployment.stores.base import RolloutHandle
+from bluegreen.engine import Engine
+from bluegreen.engine.follow import Countdown, PolledSource, follow
+from bluegreen.engine.job.end_condition import holding_hooks, is_holding_hook
+from bluegreen.errors import BackendError, IllegalCommand
+from bluegreen.ports import Stored
+
+BEGIN_S = 3.0
+"""How long, in seconds, a command waits for the supervisor to start releasing a newly declared revision."""
+
+
+async def current_revision(handle: RolloutHandle, engine: Engine, flags: str) -> RevisionId:
+    """Return the ID of the revision that is being released, which is the revision of the current pod template.
+
+    If the template has just changed and a supervisor is running, wait briefly for it to start the release. Raises
+    `IllegalCommand` if the release has not started.
+    """
+    begin = Countdown(BEGIN_S)
+
+    async def judge(stored: Stored) -> RevisionId | None:
+        template = (await engine.backend.workloads.observe(stored.rollout or engine.rollout)).template
+        record = stored.record
+        if record is not None and record.current == template:
+            return template
+        if await handle.driver() is not None and not begin.is_over:
+            return None
+        if record is not None:
+            must_not_be_queued(handle, record, flags)
+        target = f"{shlex.quote(handle.name)}{flags}"
+        problem = f"the rollout's pod template is now revision {template}, but its release has not started"
+        remedies = [f"To start it: bluegreen serve {target}"]
+        if record is not None and record.stable not in (None, template):
+            remedies.append(f"To withdraw it: bluegreen undo {target} --to-revision {record.stable}")
+        raise IllegalCommand(". ".join((problem, *remedies)))
+
+    return await follow(PolledSource(engine.backend.records.load, interval_s=0.1), judge)
+
+
+async def must_have_started(handle: RolloutHandle, engine: Engine, gate: str, flags: str) -> None:
+    """Raise `IllegalCommand` if the declared release has not started, unless `gate` is a hook that it may wait for."""
+    if not is_holding_hook(gate):
+        with suppress(BackendError):  # an abort must not depend on reading the workloads
+            await current_revision(handle, engine, flags)
+
+
+def must_not_be_queued(handle: RolloutHandle, record: Record, flags: str) -> None:
+    """Raise `IllegalCommand` if the declared revision, whose release has not started, waits for a hook."""
+    target = f"{shlex.quote(handle.name)}{flags}"
+    for hook in holding_hooks(record):
+        raise IllegalCommand(
+            f"the release of the declared revision has not started: it waits for hook {hook} of revision "
+            f"{record.current}. To end the wait: bluegreen approve {target} --gate {shlex.quote(hook)}. "
+            f"To declare the stable revision instead: bluegreen undo {target}"
+        )
