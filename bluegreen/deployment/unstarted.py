@@ -43,7 +43,8 @@ async def current_revision(handle: RolloutHandle, engine: Engine, flags: str) ->
         problem = f"the rollout's pod template is now revision {template}, but its release has not started"
         remedies = [f"To start it: bluegreen serve {target}"]
         if record is not None and record.stable not in (None, template):
-            remedies.append(f"To withdraw it: bluegreen undo {target} --to-revision {record.stable}")
+            undo = f"bluegreen undo {target} --to-revision {record.stable}"
+            remedies.append(f"To declare the stable revision instead: {undo}")
         raise IllegalCommand(". ".join((problem, *remedies)))
 
     return await follow(PolledSource(engine.backend.records.load, interval_s=0.1), judge)

@@ -2,13 +2,15 @@
 
 import asyncio
 import shlex
-from unittest.mock import AsyncMock, Mock
+from unittest.mock import Mock
 
 import pytest
 from attrs import evolve
 
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.dashboard.commands import press
+from bluegreen.dashboard.local import LocalSource
+from bluegreen.dashboard.rollout_page import RolloutPage
 from bluegreen.errors import IllegalCommand
 from tests.cli.in_memory import Machine, play
 
@@ -101,15 +103,17 @@ def test_a_command_for_the_earlier_release_does_not_start_the_declared_one(tmp_p
     play(main(), machine)
 
 
-def test_the_dashboards_rollback_button_is_refused_too(tmp_path):
+def test_the_dashboard_names_the_declared_release_and_refuses_its_rollback_button(tmp_path):
     machine = Machine(tmp_path)
 
     async def main():
         await preview_and_then(machine, ["promote"])
-        world, (handle,) = machine.worlds["shop"], await machine.all()
+        world = machine.worlds["shop"]
         world.stored = stored = evolve(world.stored, rollout=world.stored.rollout.with_image("shop:v3"))
         record = stored.record
-        source = Mock(find=AsyncMock(return_value=handle), watched_row=lambda _: None)
+        source = LocalSource(machine, tmp_path)
+        content = (await RolloutPage(source, "default", "shop", "/", "").layout())["content"]
+        assert "unstarted" in [fragment.id for fragment in content]
         with pytest.raises(IllegalCommand, match=f"undo shop -n a --to-revision {record.stable}"):
             await press(source, Mock(), "default", "shop", "rollback", record.current, record.attempt, "", " -n a")
         assert world.stored == stored

@@ -49,10 +49,13 @@ async def released_revision(handle: RolloutHandle, goal: Goal, flags: str) -> Re
         if revision and (current.is_template_recorded or is_safe):
             return revision
         if is_late:
-            known = f", or select its current revision with --revision {revision}"
+            anyway = (
+                f". --revision {revision} aborts the current revision anyway, but does not stop the release of a "
+                "newer pod template: use undo for that"
+            )
             raise IllegalCommand(
                 f"the controller has not acted on the latest spec of {handle.name}: check that the controller is "
-                f"running{known if revision and goal.rollback else ''}"
+                f"running{anyway if revision and goal.rollback else ''}"
             )
         return None
 

@@ -181,7 +181,8 @@ def _rollback_ending(goal: Goal, current: RolloutObject) -> Ending:
     record = current.record
     is_live = current.status.active == goal.revision
     if record.current != goal.revision:
-        return NOT_DONE if is_live else Ending(Exit.OK)
+        newer = f"The abort did not stop the release of revision {record.current}, which is declared now."
+        return NOT_DONE if is_live else Ending(Exit.OK, "" if record.is_return else newer)
     standing = standing_of(record, _serving(current))
     if standing not in FAILED:
         return Ending(Exit.DEGRADED, f"Revision {goal.revision} is being released, and is not being rolled back.")
