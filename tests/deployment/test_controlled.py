@@ -196,13 +196,16 @@ def test_the_suggested_command_is_one_that_would_continue_the_release(capsys):
     assert suggested(with_new_template(seen(play))) == []
 
 
-@pytest.mark.parametrize(("declared_next", "is_named"), [("v3", True), ("v1", False)])
-def test_an_abort_names_a_newer_revision_that_is_released_after_it(declared_next, is_named):
-    play = healthy(scale_down_delay_seconds=600)
+@pytest.mark.parametrize(
+    ("declared_next", "is_promoted", "code", "is_named"),
+    [("v3", True, Exit.DEGRADED, True), ("v3", False, Exit.OK, True), ("v1", True, Exit.OK, False)],
+)
+def test_an_abort_names_a_newer_revision_that_is_released_after_it(declared_next, is_promoted, code, is_named):
+    play = healthy(auto_promotion_enabled=is_promoted)
     play.apply("v2")
-    play.go(60)
+    play.go(10)
     play.command(commands.abort)
     play.apply(declared_next)
     play.go(60)
     ending = ending_of(Goal(revision=V2, rollback=True), seen(play))
-    assert (ending.code, play.memory.current in ending.reason) == (Exit.OK, is_named)
+    assert (ending.code, play.memory.current in ending.reason) == (code, is_named)

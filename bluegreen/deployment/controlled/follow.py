@@ -181,8 +181,7 @@ def _rollback_ending(goal: Goal, current: RolloutObject) -> Ending:
     record = current.record
     is_live = current.status.active == goal.revision
     if record.current != goal.revision:
-        newer = f"The abort did not stop the release of revision {record.current}, which is declared now."
-        return NOT_DONE if is_live else Ending(Exit.OK, "" if record.is_return else newer)
+        return NOT_DONE if is_live else _superseded_abort_ending(current)
     standing = standing_of(record, _serving(current))
     if standing not in FAILED:
         return Ending(Exit.DEGRADED, f"Revision {goal.revision} is being released, and is not being rolled back.")
@@ -192,6 +191,17 @@ def _rollback_ending(goal: Goal, current: RolloutObject) -> Ending:
         return Ending(Exit.DEGRADED, f"There is no stable revision, so revision {goal.revision} keeps the traffic.")
     is_done = record.stable is None or (standing is Standing.ROLLED_BACK and _is_available(current))
     return Ending(Exit.OK) if is_done else NOT_DONE
+
+
+def _superseded_abort_ending(current: RolloutObject) -> Ending:
+    """Return the ending of an abort whose revision has lost its traffic, when another attempt has started already."""
+    record = current.record
+    if record.is_return:
+        return Ending(Exit.OK)
+    newer = f"The abort did not stop the release of the declared revision {record.current}"
+    if current.status.active == record.current:
+        return Ending(Exit.DEGRADED, f"{newer}, which has the live traffic now. Use undo to roll back.")
+    return Ending(Exit.OK, f"{newer}, which continues. Use undo to stop it.")
 
 
 def _is_available(current: RolloutObject) -> bool:
