@@ -16,7 +16,7 @@ from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.next_steps import continuation_hints, failure_hints
 from bluegreen.cli.release.retirement_notices import failure_notices
 from bluegreen.core.gate_names import UNFIT_GATE, WINDOW_GATE
-from bluegreen.core.record import Healthy, Paused, PauseReason, Promoting, Record, has_ended
+from bluegreen.core.record import Healthy, Paused, Promoting, Record, has_ended
 from bluegreen.core.spec import RevisionId
 from bluegreen.core.standing import GIVEN_UP, standing_of
 from bluegreen.deployment.commands import send_command
@@ -185,10 +185,11 @@ def _print_hints(common: CommonOptions, screen: Screen, handle: RolloutHandle, c
     if not current.is_template_recorded:  # the pause belongs to a release that is about to be replaced
         return
     if phase.until is None or phase.gate == WINDOW_GATE:
-        is_paused = isinstance(phase, Paused) and current.body["spec"].get("paused")
-        pause = (phase.revision, PauseReason.SPEC if is_paused else phase.reason, phase.gate)
-        is_return = current.record.is_return
-        for hint in continuation_hints(common, handle.name, *pause, is_supervised=True, is_return=is_return):
+        pause = (phase.revision, type(phase).__name__, phase.reason, phase.gate)
+        is_paused = bool(current.body["spec"].get("paused"))
+        for hint in continuation_hints(
+            common, handle.name, *pause, is_paused=is_paused, is_supervised=True, is_return=current.record.is_return
+        ):
             screen.echo(hint)
 
 

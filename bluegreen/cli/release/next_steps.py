@@ -124,20 +124,33 @@ def print_how_to_continue(common: CommonOptions, screen: Screen, name: str, view
     """Print the command that continues a paused rollout. Also print how to measure again or abort, if applicable."""
     if unstarted_notice(view):  # the pause belongs to a release that is about to be replaced
         return
-    reason = PauseReason.SPEC if view.paused and view.phase == Paused.__name__ else view.reason
-    pause = (str(view.current), reason, view.gate)
-    for hint in continuation_hints(common, name, *pause, is_supervised=bool(view.driver), is_return=view.is_return):
+    pause = (str(view.current), view.phase, view.reason, view.gate)
+    for hint in continuation_hints(
+        common, name, *pause, is_paused=view.paused, is_supervised=bool(view.driver), is_return=view.is_return
+    ):
         screen.echo(hint)
 
 
 def continuation_hints(
-    common: CommonOptions, name: str, current: str, reason: str, gate: str, *, is_supervised: bool, is_return: bool
+    common: CommonOptions,
+    name: str,
+    current: str,
+    phase: str,
+    reason: str,
+    gate: str,
+    *,
+    is_paused: bool,
+    is_supervised: bool,
+    is_return: bool,
 ) -> Iterator[str]:
-    """Yield the lines of `print_how_to_continue`, for a pause with this `reason` at this `gate`."""
+    """Yield the lines of `print_how_to_continue`, for a pause with this `reason` at this `gate`.
+
+    `is_paused` is `spec.paused`. Before the switch, it blocks the release whichever gate is pending.
+    """
     name = shlex.quote(name)
     revision = f" --revision {current}{common.flags}"
     approve = f"bluegreen approve {name} --gate {shlex.quote(gate.removeprefix(APPROVAL_GATE_PREFIX))}"
-    if reason == PauseReason.SPEC:  # callers give it precedence over a gate, because no other command ends it
+    if reason == PauseReason.SPEC or (is_paused and phase == Paused.__name__):
         yield f"To continue: bluegreen resume {name}{common.flags}"
         return
     if gate == UNFIT_GATE:
