@@ -114,8 +114,11 @@ class RolloutPage:
             outline = evolve(outline, history=evolve(history, rows=history.rows[::-1]))
         sections = Element("div", id="sections")
         add_sections(sections, outline)
-        row = self._source.outages.dated(row_of_view(view, record), view.at)
-        buttons = [evolve(button, refusal=await self._source.refusal(handle, button)) for button in row.buttons]
+        row = self._source.outages.dated(row_of_view(view, record, is_controlled=handle.is_controlled), view.at)
+        buttons = [
+            evolve(button, refusal=button.refusal or await self._source.refusal(handle, button))
+            for button in row.buttons
+        ]
         summary = self._summary(evolve(row, buttons=tuple(buttons)), view, outline.traffic)
         kept = list[Fragment]()
         if record is not None and isinstance(workloads := state.observation.snapshot.workloads, Observed):

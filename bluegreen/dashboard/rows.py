@@ -17,7 +17,7 @@ from bluegreen.core.retirement import failed_hook
 from bluegreen.core.standing import AT_GATE, COMPLETED, FAILED, Standing, standing_of
 from bluegreen.dashboard.buttons import Button, buttons_for
 from bluegreen.errors import BluegreenError
-from bluegreen.views.rollout import RolloutView, outage_notice
+from bluegreen.views.rollout import RolloutView, outage_notice, unstarted_notice
 
 
 class RowGroup(StrEnum):
@@ -114,13 +114,15 @@ def row_of_record(namespace: str, name: str, record: Record | None, images: Mapp
     )
 
 
-def row_of_view(view: RolloutView, record: Record | None) -> RolloutRow:
+def row_of_view(view: RolloutView, record: Record | None, *, is_controlled: bool = False) -> RolloutRow:
     """Return the row for a complete observation, which can be worse than the record."""
     images = {revision.id: " ".join(revision.images) for revision in view.revisions}
     row = row_of_record(view.namespace, view.name, record, images)
     message = view.numbered(view.activity or (record and _inconclusive_text(record)) or "") or view.message_text()
     row = evolve(row, message=message, brief=view.numbered(row.brief))
-    row = evolve(row, buttons=buttons_for(record, view), lacks_supervisor=view.driver is None)
+    refusal = "" if is_controlled else unstarted_notice(view)  # `deployment.unstarted` would refuse the command
+    buttons = tuple(evolve(button, refusal=refusal) for button in buttons_for(record, view))
+    row = evolve(row, buttons=buttons, lacks_supervisor=view.driver is None)
     if view.driver is None and view.gate.startswith(AFTER_GATE_PREFIX):  # no process would notice that it passes
         row = evolve(row, group=RowGroup.ACTION)
     if notice := outage_notice(view):

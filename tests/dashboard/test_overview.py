@@ -152,6 +152,20 @@ def test_a_wait_for_a_dependency_needs_action_without_a_supervisor_and_skipping_
     assert "version of api that is too old" in row.buttons[0].warning
 
 
+def test_only_a_controller_takes_commands_while_a_declared_release_has_not_started() -> None:
+    def enabled(*, is_controlled: bool = False) -> dict[str, bool]:
+        row = row_of_view(view_in(play), play.record, is_controlled=is_controlled)
+        return {button.id: not button.refusal for button in row.buttons}
+
+    play = healthy(auto_promotion_enabled=False)
+    play.apply("v2")
+    play.go(30)
+    assert enabled() == {"promote": True, "abort": True}
+    play.apply("v3")
+    assert enabled() == {"promote": False, "abort": False}
+    assert enabled(is_controlled=True) == {"promote": True, "abort": True}
+
+
 def test_an_inconclusive_analysis_can_be_approved_or_repeated() -> None:
     play = Release(pre_promotion_analysis=analysis(metric(count=1, failure_condition="result[0] < 0.5"))).release("v2")
     assert shown(play) == ("In progress", "Checking", ["skip:prePromotionAnalysis", "abort"])
