@@ -13,6 +13,7 @@ INDENT = "    "
 """The prefix of a log line that is quoted in a message."""
 
 WINDOW_HINT = "Waiting for the window to open. To promote earlier, use bluegreen approve --gate window"
+PAUSED_NOTICE = "spec.paused is set: promotions are blocked until you resume the rollout"
 PENDING_PROMOTION = (
     "The promotion is pending: the release goes live by itself when the freeze or the closed window ends, "
     "if a supervisor or the controller is running."

@@ -1,13 +1,14 @@
 """`undo`, `pause`, `resume` and `set image` on a Rollout object, which the controller releases."""
 
 import asyncio
+import json
 import re
 import shlex
 from contextlib import AsyncExitStack
 
 import pytest
 import yaml
-from attrs import frozen
+from attrs import evolve, frozen
 from click.testing import CliRunner
 
 from bluegreen.backends.kubernetes.client.api import Api
@@ -25,7 +26,7 @@ from bluegreen.controller.install.rbac import user_roles
 from bluegreen.deployment.stores.cluster import ClusterRolloutStore
 from bluegreen.deployment.undo import plan_undo, send_undo
 from bluegreen.errors import StaleCommand
-from tests.controller.shop import template
+from tests.controller.shop import ACTIVE, template
 from tests.controller.world import RBAC
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(300)]
@@ -211,6 +212,24 @@ async def test_without_an_answer_from_the_controller_undo_never_goes_further_bac
     await shop.becomes("Healthy")
     await cli("undo", "shop", code=2)
     assert await shop.traffic() == ["v1", "v2"]
+
+
+async def test_status_waits_for_the_controller_to_observe_a_new_rollout(world, cli):
+    shop = await evolve(world, instance="no-controller").declare(template("v1"))
+    unobserved = await cli("status", "shop", "--timeout", "0", "-o", "json", code=5)
+    assert json.loads(unobserved[unobserved.index("{") :])["phase"] == "Unknown"
+    status = asyncio.create_task(cli("status", "shop"))
+    await shop.stays(1)
+    assert not status.done()
+    await mark(shop, labels={INSTANCE: world.instance})
+    assert "Healthy" in await status
+    assert await shop.live() == "v1"
+
+
+async def test_a_new_rollout_with_an_invalid_spec_is_degraded_and_every_command_names_the_cause(world, cli):
+    await world.declare(template("v1"), strategy={"previewService": ACTIVE})
+    for command, code in (("status", 3), ("undo", 2), ("abort", 2)):
+        assert "previewService" in await cli(command, "shop", code=code)
 
 
 async def test_an_aborted_return_is_started_again_by_naming_its_revision(world, cli):

@@ -94,7 +94,7 @@ def test_a_request_keeps_waiting_while_the_controller_can_only_report_an_invalid
 @pytest.mark.search
 def test_retry_makes_the_controller_run_a_failed_retirement_hook_again(monkeypatch):
     async def scene(play):
-        async def read(_handle):
+        async def read(_handle, **_):
             body = play.team.rollout(simulated.NAME)
             return RolloutObject(SimulatedApi(play.server), ROLLOUT, body, record_in(body))
 
@@ -194,6 +194,12 @@ def test_the_suggested_command_is_one_that_would_continue_the_release(capsys):
     assert suggested(seen(play)) == ["promote"]
     assert suggested(seen(play, declared(play.rollout, status_now(play), paused=True))) == ["resume"]
     assert suggested(with_new_template(seen(play))) == []
+
+
+def test_a_release_that_waits_at_a_gate_also_shows_a_manual_pause():
+    play = waiting()
+    paused = seen(play, declared(play.rollout, status_now(play), paused=True))
+    assert ["spec.paused" in "".join(status_lines(current)) for current in (seen(play), paused)] == [False, True]
 
 
 @pytest.mark.parametrize(

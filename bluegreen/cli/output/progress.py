@@ -17,11 +17,10 @@ from bluegreen.views.rollout import (
     silence_notice,
     unstarted_notice,
 )
-from bluegreen.views.text import WINDOW_HINT
+from bluegreen.views.text import PAUSED_NOTICE, WINDOW_HINT
 
 UNREADY_DELAY = timedelta(seconds=3)
 """How long a replica must be unready before the reason is shown. Every replica is unready briefly at startup."""
-PAUSED_NOTICE = "spec.paused is set: promotions are blocked until you resume the rollout"
 
 
 def no_supervisor_notice(flags: str = "", *, local: bool = True) -> str:

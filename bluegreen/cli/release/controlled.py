@@ -149,7 +149,8 @@ async def _follow(common: CommonOptions, screen: Screen, handle: RolloutHandle, 
 async def report_status(common: CommonOptions, screen: Screen, handle: RolloutHandle, timeout_s: float | None) -> Exit:
     """Wait for the result of the release, print it, and return its exit code."""
     with StopSignal(timeout_s) as stop:
-        ending, current = await until_goal(handle, await RolloutObject.read(handle), Goal(), None, stop)
+        first = await RolloutObject.read(handle, may_be_new=True)
+        ending, current = await until_goal(handle, first, Goal(), None, stop)
     screen.echo("\n".join(status_lines(current)))
     return await _conclude(common, screen, handle, current, ending)
 
@@ -186,9 +187,9 @@ def _print_hints(common: CommonOptions, screen: Screen, handle: RolloutHandle, c
         return
     if phase.until is None or phase.gate == WINDOW_GATE:
         pause = (phase.revision, type(phase).__name__, phase.reason, phase.gate)
-        is_paused = bool(current.body["spec"].get("paused"))
+        is_return = current.record.is_return
         for hint in continuation_hints(
-            common, handle.name, *pause, is_paused=is_paused, is_supervised=True, is_return=current.record.is_return
+            common, handle.name, *pause, is_paused=current.is_paused, is_supervised=True, is_return=is_return
         ):
             screen.echo(hint)
 

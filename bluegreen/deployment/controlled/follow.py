@@ -7,7 +7,7 @@ from functools import partial
 from typing import Final
 
 from bluegreen.backends.kubernetes.rollout_client import INVALID_SPEC, conditions_by_type
-from bluegreen.core.record import Degraded, Healthy, Paused, Promoting, Record, Rollback
+from bluegreen.core.record import Degraded, Healthy, Paused, PauseReason, Promoting, Record, Rollback
 from bluegreen.core.retirement import has_pending_hooks, is_hook_running, scheduled
 from bluegreen.core.standing import FAILED, Serving, Standing, standing_of
 from bluegreen.deployment import hand_over
@@ -29,7 +29,7 @@ from bluegreen.engine.job.exit_code import Exit
 from bluegreen.engine.job.job import with_retries
 from bluegreen.engine.job.signals import StopSignal
 from bluegreen.errors import BluegreenError
-from bluegreen.views.text import without_advice
+from bluegreen.views.text import PAUSED_NOTICE, without_advice
 
 NOTICE_S: Final = 5.0
 """Seconds after which a command reports that no controller has recorded its request."""
@@ -100,7 +100,7 @@ async def _follow_object(
     judge: Callable[[RolloutObject], Awaitable[Ending | None]],
     stop: StopSignal,
 ) -> tuple[Ending | None, RolloutObject]:
-    source = PolledSource(partial(with_retries, partial(RolloutObject.read, handle)), first)
+    source = PolledSource(partial(with_retries, partial(RolloutObject.read, handle, may_be_new=first.is_new)), first)
     try:
         ending = await follow(source, judge, stop)
     except (NoSuchRollout, NotManaged) as error:
@@ -131,6 +131,8 @@ def status_lines(current: RolloutObject) -> list[str]:
     name = current.body["metadata"]["name"]
     if isinstance(phase, Paused | Promoting) and phase.reason and status.phase != Degraded.__name__:
         lines = [hand_over.paused_line(name, phase)]
+        if current.is_paused and phase.reason is not PauseReason.SPEC:
+            lines.append(PAUSED_NOTICE)
     else:
         lines = [": ".join(filter(None, (name, status.phase, status.message)))]
     if isinstance(phase, Degraded) and status.reason == INVALID_SPEC:

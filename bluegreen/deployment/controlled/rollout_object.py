@@ -6,7 +6,7 @@ from contextlib import suppress
 from datetime import UTC, datetime
 from typing import Any
 
-from attrs import frozen
+from attrs import evolve, frozen
 
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import NotFound, NotInstalled
@@ -17,6 +17,7 @@ from bluegreen.backends.kubernetes.rollout_client import (
     is_written_by_argo,
     reason_in,
     record_in,
+    record_text,
     referenced_workload,
 )
 from bluegreen.backends.kubernetes.workloads.pod_template import revision_name, template_hash, template_text
@@ -45,8 +46,11 @@ class RolloutObject:
     workload: Object | None = None
 
     @staticmethod
-    async def read(handle: RolloutHandle) -> RolloutObject:
-        """Fetch the object. Raises `NoSuchRollout` if it is deleted, and `NotManaged` if it has no current record."""
+    async def read(handle: RolloutHandle, *, may_be_new: bool = False) -> RolloutObject:
+        """Fetch the object. Raises `NoSuchRollout` if it is deleted, and `NotManaged` if it has no current record.
+
+        With `may_be_new`, an object whose first release has not started gets the initial record instead.
+        """
         assert isinstance(handle, ControlledRollout)
         api = await handle.api()
         try:
@@ -58,6 +62,13 @@ class RolloutObject:
         if body is None or "deletionTimestamp" in body["metadata"]:
             raise NoSuchRollout(f"Rollout {handle.name} was deleted")
         record = record_in(body)
+        if record is None:
+            status = RolloutStatus.of(body)
+            is_invalid = status.reason == INVALID_SPEC  # the controller saves no record until the spec is valid
+            if may_be_new and (is_invalid or not status.phase):
+                record = Record.new(datetime.now(UTC))
+            elif is_invalid:
+                raise NotManaged(f"{handle.name} has had no release yet: {status.message}")
         if record is None or is_written_by_argo(body):
             argo = ", or use kubectl argo rollouts if Argo's controller manages it" if handle.has_plugin else ""
             problem = f"{handle.name} is a Rollout object that bluegreen's controller does not manage"
@@ -66,8 +77,19 @@ class RolloutObject:
 
     @property
     def status(self) -> RolloutStatus:
-        """The status fields that Argo defines."""
-        return RolloutStatus.of(self.body, self.workload)
+        """The status fields that Argo defines. The phase is `Unknown` until a controller has written one."""
+        status = RolloutStatus.of(self.body, self.workload)
+        return status if status.phase else evolve(status, phase="Unknown")
+
+    @property
+    def is_new(self) -> bool:
+        """True if the controller has not saved a record yet."""
+        return not record_text(self.body)
+
+    @property
+    def is_paused(self) -> bool:
+        """The value of `spec.paused`."""
+        return bool(self.body["spec"].get("paused"))
 
     @property
     def is_up_to_date(self) -> bool:
