@@ -45,6 +45,7 @@ class InspectedRollout(ControlledRollout):
         assert isinstance(handle, ControlledRollout)
         super().__init__(handle._cluster, handle.kind, handle.plain, handle.namespace)
         self._problems = ""
+        self._is_fallback = False
         self._silence = ""
         self._answer: Countdown | None = None
         self._renewed = ""
@@ -73,15 +74,25 @@ class InspectedRollout(ControlledRollout):
             return view
         message = "; ".join(filter(None, (self._problems, view.message)))
         view = evolve(view, phase=Degraded.__name__, reason=INVALID_SPEC, message=message, activity="", until=None)
-        return evolve(view, declared=None, policy={})  # the fallback's values are not what the user declared
+        if self._is_fallback:  # its values are not what the user declared
+            return evolve(view, declared=None, policy={})
+        return view
 
     async def _records(self) -> Records:
         api = await self.api()
         return StatusRecords(api, self.kind, self.namespace, self.plain, self._read_spec, lambda: datetime.now(UTC))
 
     async def _read_spec(self, body: Object) -> Rollout:
-        rollout, self._problems = await spec_in_effect(await self.api(), body)
+        rollout, problems = await spec_in_effect(await self.api(), body)
+        self._is_fallback = bool(problems)
+        self._problems = problems or _reported_problems(body)
         return rollout
+
+
+def _reported_problems(body: Object) -> str:
+    """Return what the controller has found wrong with the latest spec, such as a missing Service, or ""."""
+    status = RolloutStatus.of(body)
+    return status.message.removeprefix(f"{INVALID_SPEC}: ") if status.seen and status.reason == INVALID_SPEC else ""
 
 
 async def _lease_problem(api: Api, lease: str) -> tuple[str, str, float]:

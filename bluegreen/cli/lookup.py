@@ -12,7 +12,7 @@ from bluegreen.cli.options import KUBERNETES, CommonOptions
 from bluegreen.deployment.stores.base import NoSuchRollout, RolloutHandle, RolloutStore
 from bluegreen.deployment.stores.calendars import CalendarStore, LocalCalendarStore, hold_line
 from bluegreen.deployment.stores.selection import open_store
-from bluegreen.errors import BackendError, PermanentBackendError
+from bluegreen.errors import BackendError, BluegreenError, PermanentBackendError
 
 _CANNOT_LIST = "this account may not list ConfigMaps, so it cannot see rollouts that run without the controller"
 
@@ -86,7 +86,12 @@ async def all_rollouts(common: CommonOptions) -> tuple[list[RolloutHandle], str]
     if refusal and objects is None:
         raise refusal
     if objects:
-        known = sorted({handle.name: handle for handle in (*known, *objects)}.values(), key=lambda handle: handle.name)
+        handles = {handle.name: handle for handle in objects}
+        for handle in known:
+            with suppress(BluegreenError):  # the object's own row reports it
+                if handle.name not in handles or not await _is_managed(handles[handle.name]):
+                    handles[handle.name] = handle
+        known = [handles[name] for name in sorted(handles)]
     return known, f"note: {_CANNOT_LIST}" if refusal else ""
 
 
@@ -108,14 +113,21 @@ async def find_any(common: CommonOptions, name: str | None) -> RolloutHandle:
     controlled = await store.controlled(name) if name else None
     if controlled is None:
         return await find(common, name)
+    if not await _is_managed(controlled):
+        with suppress(PermanentBackendError):
+            return next((handle for handle in await store.all() if name in _names_of(handle)), controlled)
+    return controlled
+
+
+async def _is_managed(controlled: RolloutHandle) -> bool:
+    """Return False if the object has no current record. The rollout may then still be running without a controller."""
     from bluegreen.deployment.controlled.rollout_object import NotManaged, RolloutObject  # slow to import
 
     try:
         await RolloutObject.read(controlled)
-    except NotManaged:  # The rollout may still be running without a controller.
-        with suppress(PermanentBackendError):
-            return next((handle for handle in await store.all() if name in _names_of(handle)), controlled)
-    return controlled
+    except NotManaged:
+        return False
+    return True
 
 
 async def find(common: CommonOptions, name: str | None) -> RolloutHandle:

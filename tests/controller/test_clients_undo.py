@@ -11,6 +11,7 @@ import yaml
 from attrs import evolve, frozen
 from click.testing import CliRunner
 
+from bluegreen.backends.kubernetes import ConfigMapRecords
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.kinds import (
     HASH_LABEL,
@@ -23,6 +24,7 @@ from bluegreen.backends.kubernetes.client.kinds import (
 from bluegreen.backends.kubernetes.workloads.workload_ref import KINDS
 from bluegreen.cli.program import program
 from bluegreen.controller.install.rbac import user_roles
+from bluegreen.core.spec import BlueGreen, Rollout
 from bluegreen.deployment.stores.cluster import ClusterRolloutStore
 from bluegreen.deployment.undo import plan_undo, send_undo
 from bluegreen.errors import StaleCommand
@@ -68,6 +70,20 @@ async def released(world, *versions, **declared):
 
 async def mark(shop, **metadata):
     await shop.api.patch(shop.kind, shop.namespace, "shop", {"metadata": metadata})
+
+
+def first_object(output):
+    return json.JSONDecoder().raw_decode(output, output.index("{\n"))[0]
+
+
+async def result(cli, command):
+    """Return what `status`, `get` or `list` prints in JSON for a Degraded rollout."""
+    name = () if command == "list" else ("shop",)
+    return first_object(await cli(command, *name, "-o", "json", code=3 if command == "status" else 0))
+
+
+async def verdicts(cli, *commands):
+    return {(data["phase"], data["reason"]) for data in [await result(cli, command) for command in commands]}
 
 
 @pytest.mark.parametrize("kind", [ROLLOUT, OWN_ROLLOUT], ids=["argo", "own"])
@@ -216,8 +232,7 @@ async def test_without_an_answer_from_the_controller_undo_never_goes_further_bac
 
 async def test_status_waits_for_the_controller_to_observe_a_new_rollout(world, cli):
     shop = await evolve(world, instance="no-controller").declare(template("v1"))
-    unobserved = await cli("status", "shop", "--timeout", "0", "-o", "json", code=5)
-    assert json.loads(unobserved[unobserved.index("{") :])["phase"] == "Unknown"
+    assert first_object(await cli("status", "shop", "--timeout", "0", "-o", "json", code=5))["phase"] == "Unknown"
     status = asyncio.create_task(cli("status", "shop"))
     await shop.stays(1)
     assert not status.done()
@@ -230,6 +245,27 @@ async def test_a_new_rollout_with_an_invalid_spec_is_degraded_and_every_command_
     await world.declare(template("v1"), strategy={"previewService": ACTIVE})
     for command, code in (("status", 3), ("undo", 2), ("abort", 2)):
         assert "previewService" in await cli(command, "shop", code=code)
+    assert await verdicts(cli, "status", "list") == {("Degraded", "InvalidSpec")}
+
+
+async def test_every_command_shows_the_controllers_verdict_on_a_missing_service(world, cli):
+    await world.declare(template("v1"), strategy={"activeService": "missing"})
+    assert await verdicts(cli, "status", "list", "get") == {("Degraded", "InvalidSpec")}
+
+
+async def test_the_result_of_a_rollout_that_became_invalid_has_the_fields_of_get(world, cli):
+    shop = await released(world, "v1")
+    await shop.strategy(previewService=ACTIVE)
+    assert (await result(cli, "status")).keys() == (await result(cli, "get")).keys()
+
+
+async def test_a_new_object_with_an_invalid_spec_does_not_hide_the_rollout_that_runs_without_it(world, cli):
+    shop = await world.declare(template("v1"), strategy={"previewService": ACTIVE})
+    await shop.becomes("Degraded")
+    rollout = Rollout("shop", BlueGreen(ACTIVE), template("v1"), namespace=world.namespace)
+    records = ConfigMapRecords(world.api, None, "shop", world.namespace)
+    await records.save(None, rollout, if_version=(await records.load()).version)
+    assert (await result(cli, "list"))["driver"] is None
 
 
 async def test_an_aborted_return_is_started_again_by_naming_its_revision(world, cli):

@@ -29,7 +29,7 @@ from bluegreen.engine.follow import Countdown, PolledSource, follow
 from bluegreen.engine.job.end_condition import release_failed, status_ending
 from bluegreen.engine.job.signals import StopSignal
 from bluegreen.engine.job.state import RolloutState
-from bluegreen.errors import BluegreenError
+from bluegreen.errors import BluegreenError, SpecError
 from bluegreen.views.history import history_rows, history_table
 from bluegreen.views.rollout import (
     CONTROLLER,
@@ -214,11 +214,13 @@ async def _view_or_error(handle: RolloutHandle, inspected: InspectedRollout | No
 
 
 async def _row(handle: RolloutHandle, view: RolloutView | BluegreenError) -> dict[str, JSON]:
-    """Return the `list` row for a rollout. If the rollout cannot be read, its phase is `Unknown`."""
+    """Return the `list` row for a rollout. `view` is the error if the rollout cannot be read."""
     row: dict[str, JSON] = {"name": handle.name, "driver": await handle.driver()}
     if isinstance(view, BluegreenError):
-        unknown = {"phase": "Unknown", "current": None, "stable": None, "image": None, "message": str(view)}
-        return {**row, **unknown, "reason": "", "not_responding": "", **_availability(None)}
+        is_invalid = handle.is_controlled and isinstance(view, SpecError)  # and has no earlier spec to fall back on
+        phase, reason = ("Degraded", "InvalidSpec") if is_invalid else ("Unknown", "")
+        unknown = {"phase": phase, "current": None, "stable": None, "image": None, "message": str(view)}
+        return {**row, **unknown, "reason": reason, "not_responding": "", **_availability(None)}
     images = next((" ".join(revision.images) for revision in view.revisions if revision.id == view.current), None)
     return {
         **row,

@@ -9,6 +9,7 @@ from functools import partial
 from attrs import evolve
 
 from bluegreen.cli.exit_codes import Exit
+from bluegreen.cli.inspection import InspectedRollout
 from bluegreen.cli.lookup import backend_line, store_of
 from bluegreen.cli.options import CommonOptions
 from bluegreen.cli.output.formats import OutputFormat
@@ -200,10 +201,12 @@ async def _print_data(screen: Screen, handle: RolloutHandle, current: RolloutObj
         return
     status = current.status
     try:
-        view = (await read_state(handle)).view()
+        inspected = InspectedRollout(handle)
+        state = await read_state(inspected)
+        view = inspected.completed(state.view())
         is_unknown = view.phase == "Unknown"  # the user may be unable to read a router that the controller can
         screen.result(evolve(view, phase=status.phase, message=status.message) if is_unknown else view)
     except BluegreenError:
         names = {"name": handle.plain, "namespace": handle.namespace}
         revisions = {"current": current.record.current, "stable": current.record.stable}
-        screen.data({**names, "phase": status.phase, "message": status.message, **revisions})
+        screen.data({**names, "phase": status.phase, "reason": status.reason, "message": status.message, **revisions})

@@ -30,7 +30,13 @@ from bluegreen.backends.kubernetes.client.kinds import (
 )
 from bluegreen.backends.kubernetes.name_check import active_services, check_names
 from bluegreen.backends.kubernetes.preflight import object_warnings
-from bluegreen.backends.kubernetes.rollout_client import RolloutClient, is_written_by_argo, record_text
+from bluegreen.backends.kubernetes.rollout_client import (
+    INVALID_SPEC,
+    RolloutClient,
+    is_written_by_argo,
+    reason_in,
+    record_text,
+)
 from bluegreen.backends.kubernetes.services import creatable_fields, create_service, service_names
 from bluegreen.backends.kubernetes.workloads.pod_logs import read_log, shown_containers
 from bluegreen.backends.kubernetes.workloads.workload_ref import KINDS
@@ -222,8 +228,8 @@ class ClusterRolloutStore(RolloutStore):
 
 
 def _has_controller(body: Object) -> bool:
-    """Return True if bluegreen's controller manages this Rollout object."""
-    return bool(record_text(body)) and not is_written_by_argo(body)
+    """Return True if bluegreen's controller manages this Rollout object. It saves no record until the spec is valid."""
+    return bool(record_text(body) or reason_in(body) == INVALID_SPEC) and not is_written_by_argo(body)
 
 
 def _new_service(declared: ManifestObject, rollout: Rollout, stable: str) -> Object:
