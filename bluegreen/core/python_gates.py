@@ -38,6 +38,8 @@ CALLS_MAX: Final = 5
 """Number of times that a gate function may raise an exception in one attempt before the gate fails."""
 MUST_HOLD_SUFFIX: Final = " (must hold until promotion)"
 """Ends the stored reason of a `must_hold` gate that passes."""
+STAND_IN_NAMES: Final = {stage: f"declaration/{stage}" for stage in Stage}
+"""The name of the `StandInGate` for all gates of a stage. It cannot be approved, because that would skip them all."""
 
 
 @frozen

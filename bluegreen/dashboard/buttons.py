@@ -8,6 +8,7 @@ from attrs import frozen
 
 from bluegreen.core.gate_names import AFTER_GATE_PREFIX, APPROVAL_GATE_PREFIX, UNFIT_GATE, WINDOW_GATE
 from bluegreen.core.gates import PROMOTION
+from bluegreen.core.python_gates import STAND_IN_NAMES
 from bluegreen.core.record import Paused, PauseReason, Promoting, Record
 from bluegreen.core.retirement import failed_hook
 from bluegreen.core.standing import COMPLETED, GIVEN_UP, Standing, standing_of
@@ -86,7 +87,7 @@ def _risk_of_skipping(gate: str) -> str:
 
 
 def _gate_buttons(gate: str, reason: PauseReason | None) -> tuple[Button, ...]:
-    if not gate or reason is PauseReason.SPEC:
+    if not gate or reason is PauseReason.SPEC or gate in STAND_IN_NAMES.values():
         return ()
     if gate == PROMOTION:
         return (PROMOTE,)

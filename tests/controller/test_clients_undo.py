@@ -21,10 +21,12 @@ from bluegreen.backends.kubernetes.client.kinds import (
     ROLLOUT,
     Kind,
 )
+from bluegreen.backends.kubernetes.rollout_client import record_in
 from bluegreen.backends.kubernetes.workloads.workload_ref import KINDS
 from bluegreen.cli.program import program
 from bluegreen.controller.install.rbac import user_roles
 from bluegreen.core.spec import BlueGreen, Rollout
+from bluegreen.dashboard.buttons import buttons_for
 from bluegreen.deployment.stores.cluster import ClusterRolloutStore
 from bluegreen.deployment.undo import plan_undo, send_undo
 from bluegreen.errors import StaleCommand
@@ -251,6 +253,25 @@ async def test_a_new_rollout_with_an_invalid_spec_is_degraded_and_every_command_
 async def test_every_command_shows_the_controllers_verdict_on_a_missing_service(world, cli):
     await world.declare(template("v1"), strategy={"activeService": "missing"})
     assert await verdicts(cli, "status", "list", "get") == {("Degraded", "InvalidSpec")}
+    assert f"{world.namespace}/missing" in await cli("abort", "shop", code=2)
+
+
+async def test_only_a_full_promotion_passes_the_gates_that_an_invalid_spec_hides(world, cli):
+    shop = await released(world, "v1", strategy={**KEEP, "autoPromotionEnabled": False})
+    await cli("set", "image", "shop", "shop:v2", code=4)
+    await shop.strategy(previewService=ACTIVE)
+    gate = "declaration/prePromotion"
+    found = await shop.until(
+        ROLLOUT, lambda found: getattr(record_in(found["shop"]).phase, "gate", "") == gate, "the gate holds it"
+    )
+    assert [button.name for button in buttons_for(record_in(found["shop"]))] == ["abort"]
+    assert re.findall(r": bluegreen (\w+)", await cli("status", "shop", code=3)) == ["abort"]
+    assert "--full" in await cli("approve", "shop", "--gate", gate, code=2)
+    await cli("promote", "shop", code=3)
+    assert await shop.live() == "v1"
+    last_line = (await cli("promote", "shop", "--full", code=3)).splitlines()[-1]
+    assert (await shop.status())["currentPodHash"] in last_line
+    await shop.shows("v2")
 
 
 async def test_the_result_of_a_rollout_that_became_invalid_has_the_fields_of_get(world, cli):

@@ -49,6 +49,8 @@ async def released_revision(handle: RolloutHandle, goal: Goal, flags: str) -> Re
         is_safe = is_late and goal.rollback and not isinstance(current.record.phase, Healthy)
         if revision and (current.is_template_recorded or is_safe):
             return revision
+        if is_late and current.status.seen:  # for example, its active Service does not exist
+            raise IllegalCommand(f"{handle.name} has had no release yet: {current.status.message}")
         if is_late:
             anyway = (
                 f". --revision {revision} aborts the current revision anyway, but does not stop the release of a "

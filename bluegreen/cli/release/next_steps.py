@@ -15,6 +15,7 @@ from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.retirement_notices import hook_notices
 from bluegreen.core.gate_names import AFTER_GATE_PREFIX, APPROVAL_GATE_PREFIX, UNFIT_GATE, WINDOW_GATE
 from bluegreen.core.gates import PROMOTION
+from bluegreen.core.python_gates import STAND_IN_NAMES
 from bluegreen.core.record import Degraded, Paused, PauseReason, Reason, Record, WaiverKind
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.engine.job.end_condition import Ending
@@ -170,6 +171,8 @@ def continuation_hints(
         yield f"To check its name and state: bluegreen list{common.flags}"
         yield from () if is_supervised else (f"To promote when it is ready: bluegreen serve {name}{common.flags}",)
         yield f"To stop waiting for {other}: {approve} --why REASON{revision}"
+    elif gate in STAND_IN_NAMES.values():
+        yield "To continue: fix the cause, so that the controller can read the release's gates"
     elif gate == WINDOW_GATE:
         yield PENDING_PROMOTION
         yield f"To override the window: {approve} --why REASON{revision}"

@@ -24,7 +24,7 @@ from bluegreen.controller.declaration.object_names import ObjectNames, stored_na
 from bluegreen.controller.declaration.spec_reader import SpecReader, policy_specs
 from bluegreen.core.gate_names import AFTER_GATE_PREFIX, WINDOW_GATE
 from bluegreen.core.gates import CannotSay, OnDeadline, Release, Stage
-from bluegreen.core.python_gates import StandInGate
+from bluegreen.core.python_gates import STAND_IN_NAMES, StandInGate
 from bluegreen.core.record import Record
 from bluegreen.core.spec import JSON, NotifyRule, RevisionId, Rollout, Window, WindowKind
 from bluegreen.core.spec.notify import RULES_MAX
@@ -67,7 +67,7 @@ class ClosedGate(StandInGate):
     @property
     def name(self) -> str:
         """The gate's name: `declaration/` followed by the point in the release at which the gate blocks."""
-        return f"declaration/{self.stage}"
+        return STAND_IN_NAMES[self.stage]
 
     def answer(self, release: Release, now: datetime) -> CannotSay:
         """Always return `CannotSay` (neither passed nor failed), so that the release keeps waiting."""

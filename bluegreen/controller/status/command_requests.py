@@ -22,6 +22,7 @@ from bluegreen.core import commands
 from bluegreen.core.gate_names import WINDOW_GATE
 from bluegreen.core.gate_order import window_name
 from bluegreen.core.history import WHY_MAX
+from bluegreen.core.python_gates import STAND_IN_NAMES
 from bluegreen.core.record import Record
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.engine.validation import must_be_in_attempt, must_have_gate
@@ -82,6 +83,11 @@ class CommandRequest:
                 raise IllegalCommand("the request is malformed, or is for a newer controller")
 
     def _check_gate(self, rollout: Rollout | None, record: Record) -> None:
+        if self.gate in STAND_IN_NAMES.values():
+            raise IllegalCommand(
+                f"gate {self.gate} stands for all gates that cannot be read, so it cannot be approved: "
+                "fix the cause that the status names, or use promote --full to skip them all"
+            )
         if rollout is None:
             return
         has_rule = any(rule.gate == WINDOW_GATE for rule in rollout.policy.approvals)

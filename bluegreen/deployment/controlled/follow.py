@@ -7,7 +7,17 @@ from functools import partial
 from typing import Final
 
 from bluegreen.backends.kubernetes.rollout_client import INVALID_SPEC, conditions_by_type
-from bluegreen.core.record import Degraded, Healthy, Paused, PauseReason, Promoting, Record, Rollback
+from bluegreen.core.record import (
+    Degraded,
+    Healthy,
+    Paused,
+    PauseReason,
+    Promoting,
+    Record,
+    Rollback,
+    WaiverKind,
+    waiver_kind,
+)
 from bluegreen.core.retirement import has_pending_hooks, is_hook_running, scheduled
 from bluegreen.core.standing import FAILED, Serving, Standing, standing_of
 from bluegreen.deployment import hand_over
@@ -137,6 +147,9 @@ def status_lines(current: RolloutObject) -> list[str]:
         lines = [": ".join(filter(None, (name, status.phase, status.message)))]
     if isinstance(phase, Degraded) and status.reason == INVALID_SPEC:
         lines.append(f"{name}: Degraded ({phase.reason}): {phase.message or phase.why}")
+    elif status.reason == INVALID_SPEC and waiver_kind(current.record) is WaiverKind.PROMOTE_FULL:
+        release = f"the release of revision {phase.revision} is {type(phase).__name__}"
+        lines.append(f"{name}: promote --full does not wait for a valid spec, and {release}")
     return lines if current.is_template_recorded else [without_advice(line) for line in lines]
 
 
