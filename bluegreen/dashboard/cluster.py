@@ -31,7 +31,7 @@ from bluegreen.backends.kubernetes.client.kinds import (
     labels_of,
 )
 from bluegreen.backends.kubernetes.configmap_records import RECORD_LABEL
-from bluegreen.backends.kubernetes.rollout_client import is_written_by_argo
+from bluegreen.backends.kubernetes.rollout_client import has_controller, is_written_by_argo
 from bluegreen.codec import load_record
 from bluegreen.controller.status.parser import status_in
 from bluegreen.controller.status.record_condition import record_in
@@ -261,8 +261,8 @@ def _of_rollout_object(body: Object) -> _WatchedRollout:
         message = status.get("message", "")
         if record is None or is_written_by_argo(body):
             row = RolloutRow(namespace, name, RowGroup.UNKNOWN, "", is_foreign=True)
-            row = row.observed_as(phase, "; ".join(filter(None, (message, _NOT_MANAGED))))
-            return _WatchedRollout(row)
+            note = "" if has_controller(body) else _NOT_MANAGED
+            return _WatchedRollout(row.observed_as(phase, "; ".join(filter(None, (message, note)))))
         row = row_of_record(namespace, name, record, {})
         is_healthy = row.group is RowGroup.HEALTHY
         is_invalid = phase == "Degraded" and row.group is not RowGroup.DEGRADED  # such as an error in the spec

@@ -15,6 +15,7 @@ from bluegreen.core.gate_names import AFTER_GATE_PREFIX
 from bluegreen.core.json_values import encoded
 from bluegreen.core.python_gates import MUST_HOLD_SUFFIX
 from bluegreen.core.record import GateMemory, Healthy, Paused, Promoting, Record, has_failed
+from bluegreen.core.retirement import scheduled
 from bluegreen.core.runs import AnalysisRun, MetricResult
 from bluegreen.core.spec import JSON
 from bluegreen.views.hooks import hook_name, hooks_in
@@ -44,10 +45,12 @@ class GateView:
     """True if the gate is a hook that finished without an error. Used for text output only."""
     is_running: bool = attrs.field(default=False, eq=False)
     """True while the gate's hook or measurement runs. Used for text output only."""
+    is_skipped: bool = attrs.field(default=False, eq=False)
+    """True if the release has completed without the gate's answer. Used for text output only."""
 
     def data(self) -> dict[str, JSON]:
         """Return the gate as JSON values."""
-        included = attrs.filters.exclude("hook_succeeded", "is_running")
+        included = attrs.filters.exclude("hook_succeeded", "is_running", "is_skipped")
         data = attrs.asdict(self, recurse=False, filter=included, value_serializer=json_value)
         return {**data, "run": run_data(self.run) if self.run else None}
 
@@ -68,6 +71,7 @@ def gates_in(record: Record | None) -> tuple[GateView, ...]:
     succeeded = {name for name, hook in hooks_in(record).items() if hook.succeeded}
     current = [gate for gate in record.gates if (gate.revision, gate.attempt) == (record.current, record.attempt)]
     running = {key.run for key in record.asked}
+    is_finished = isinstance(record.phase, Healthy) and not scheduled(record)
     return tuple(
         GateView(
             gate.gate,
@@ -77,6 +81,7 @@ def gates_in(record: Record | None) -> tuple[GateView, ...]:
             gate.run,
             hook_succeeded=gate.gate in succeeded,
             is_running=gate.gate in running,
+            is_skipped=is_finished and not gate.answer,
         )
         for gate in sorted(current, key=lambda gate: gate.asked_at)
     )

@@ -25,12 +25,14 @@ from bluegreen.backends.kubernetes.rollout_client import record_in
 from bluegreen.backends.kubernetes.workloads.workload_ref import KINDS
 from bluegreen.cli.program import program
 from bluegreen.controller.install.rbac import user_roles
+from bluegreen.core.record import has_ended
 from bluegreen.core.spec import BlueGreen, Rollout
 from bluegreen.dashboard.buttons import buttons_for
+from bluegreen.dashboard.cluster import _of_rollout_object
 from bluegreen.deployment.stores.cluster import ClusterRolloutStore
 from bluegreen.deployment.undo import plan_undo, send_undo
 from bluegreen.errors import StaleCommand
-from tests.controller.shop import ACTIVE, template
+from tests.controller.shop import ACTIVE, PREVIEW, template
 from tests.controller.world import RBAC
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(300)]
@@ -244,10 +246,12 @@ async def test_status_waits_for_the_controller_to_observe_a_new_rollout(world, c
 
 
 async def test_a_new_rollout_with_an_invalid_spec_is_degraded_and_every_command_names_the_cause(world, cli):
-    await world.declare(template("v1"), strategy={"previewService": ACTIVE})
+    shop = await world.declare(template("v1"), strategy={"previewService": ACTIVE})
     for command, code in (("status", 3), ("undo", 2), ("abort", 2)):
         assert "previewService" in await cli(command, "shop", code=code)
     assert await verdicts(cli, "status", "list") == {("Degraded", "InvalidSpec")}
+    body = await shop.get()
+    assert _of_rollout_object(body).row.message == body["status"]["message"]
 
 
 async def test_every_command_shows_the_controllers_verdict_on_a_missing_service(world, cli):
@@ -272,6 +276,21 @@ async def test_only_a_full_promotion_passes_the_gates_that_an_invalid_spec_hides
     last_line = (await cli("promote", "shop", "--full", code=3)).splitlines()[-1]
     assert (await shop.status())["currentPodHash"] in last_line
     await shop.shows("v2")
+    await shop.until(ROLLOUT, lambda found: has_ended(record_in(found["shop"])), "the release completes")
+    assert dict(re.findall(r"gate (\S+)  (\w+)", await cli("get", "shop"))) == {"promotion": "skipped", gate: "skipped"}
+
+
+async def test_status_suggests_no_command_that_must_wait_for_a_valid_spec(world, cli):
+    shop = await released(world, "v1", strategy={**KEEP, "autoPromotionEnabled": False})
+    await cli("set", "image", "shop", "shop:v2", code=4)
+    await shop.strategy(previewService=ACTIVE)
+    await shop.becomes("Degraded")
+    await cli("abort", "shop")
+    assert "bluegreen undo" not in await cli("status", "shop", code=3)
+    output = await cli("retry", "shop", code=3)
+    assert ("Use retry" in output, "new attempt was requested" in output) == (False, True)
+    await shop.strategy(previewService=PREVIEW)
+    await shop.becomes("Paused")
 
 
 async def test_the_result_of_a_rollout_that_became_invalid_has_the_fields_of_get(world, cli):

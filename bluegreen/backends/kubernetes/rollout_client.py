@@ -155,6 +155,11 @@ def is_written_by_argo(obj: Object) -> bool:
     return updated_at.get("Progressing", "") > updated_at.get(RECORD_CONDITION, "")
 
 
+def has_controller(body: Object) -> bool:
+    """Return True if bluegreen's controller manages this Rollout object. It saves no record until the spec is valid."""
+    return bool(record_text(body) or reason_in(body) == INVALID_SPEC) and not is_written_by_argo(body)
+
+
 def _held(record: Record | None) -> Paused | None:
     prefixes = (APPROVAL_GATE_PREFIX, AFTER_GATE_PREFIX)
     phase = record.phase if record else None

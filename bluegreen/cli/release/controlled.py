@@ -8,6 +8,7 @@ from functools import partial
 
 from attrs import evolve
 
+from bluegreen.backends.kubernetes.rollout_client import INVALID_SPEC
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.inspection import InspectedRollout
 from bluegreen.cli.lookup import backend_line, store_of
@@ -174,7 +175,8 @@ async def _conclude(
     _print_hints(common, screen, handle, current)
     for notice in failure_notices(common, handle.name, current.record):
         screen.echo(notice)
-    if ending.code is Exit.DEGRADED and standing_of(current.record) in GIVEN_UP and not ending.reason:
+    can_restart = standing_of(current.record) in GIVEN_UP and current.status.reason != INVALID_SPEC
+    if ending.code is Exit.DEGRADED and can_restart and not ending.reason:
         screen.echo(failure_hints(common, handle.name, current.record))
     if current.record.is_return and isinstance(phase := current.record.phase, Healthy) and current.is_up_to_date:
         screen.echo(f"The rollback has completed: live traffic is on revision {phase.revision}.")

@@ -147,10 +147,13 @@ def status_lines(current: RolloutObject) -> list[str]:
         lines = [": ".join(filter(None, (name, status.phase, status.message)))]
     if isinstance(phase, Degraded) and status.reason == INVALID_SPEC:
         lines.append(f"{name}: Degraded ({phase.reason}): {phase.message or phase.why}")
+        if current.record.request:
+            lines.append(f"{name}: a new attempt was requested, and starts by itself once the spec is valid")
     elif status.reason == INVALID_SPEC and waiver_kind(current.record) is WaiverKind.PROMOTE_FULL:
         release = f"the release of revision {phase.revision} is {type(phase).__name__}"
         lines.append(f"{name}: promote --full does not wait for a valid spec, and {release}")
-    return lines if current.is_template_recorded else [without_advice(line) for line in lines]
+    is_advice_stale = current.record.request or not current.is_template_recorded
+    return [without_advice(line) for line in lines] if is_advice_stale else lines
 
 
 def ending_of(goal: Goal, current: RolloutObject) -> Ending:

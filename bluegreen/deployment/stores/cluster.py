@@ -30,13 +30,7 @@ from bluegreen.backends.kubernetes.client.kinds import (
 )
 from bluegreen.backends.kubernetes.name_check import active_services, check_names
 from bluegreen.backends.kubernetes.preflight import object_warnings
-from bluegreen.backends.kubernetes.rollout_client import (
-    INVALID_SPEC,
-    RolloutClient,
-    is_written_by_argo,
-    reason_in,
-    record_text,
-)
+from bluegreen.backends.kubernetes.rollout_client import RolloutClient, has_controller
 from bluegreen.backends.kubernetes.services import creatable_fields, create_service, service_names
 from bluegreen.backends.kubernetes.workloads.pod_logs import read_log, shown_containers
 from bluegreen.backends.kubernetes.workloads.workload_ref import KINDS
@@ -111,7 +105,7 @@ class ClusterRolloutStore(RolloutStore):
         for kind in ROLLOUTS:
             with suppress(NotFound, Forbidden):
                 bodies, _ = await api.list(kind, namespace)
-                found = {body["metadata"]["name"]: kind for body in bodies if _has_controller(body)}
+                found = {body["metadata"]["name"]: kind for body in bodies if has_controller(body)}
                 kinds = found | (kinds or {})  # the first kind wins, as in `controlled`
         if kinds is None:
             return None
@@ -225,11 +219,6 @@ class ClusterRolloutStore(RolloutStore):
         local = evolve(rollout.policy.local, folder="")  # A local directory has no meaning in a cluster.
         rollout = evolve(rollout, policy=evolve(rollout.policy, local=local))
         return evolve(rollout, namespace=await self.namespace()) if rollout.namespace == DEFAULT else rollout
-
-
-def _has_controller(body: Object) -> bool:
-    """Return True if bluegreen's controller manages this Rollout object. It saves no record until the spec is valid."""
-    return bool(record_text(body) or reason_in(body) == INVALID_SPEC) and not is_written_by_argo(body)
 
 
 def _new_service(declared: ManifestObject, rollout: Rollout, stable: str) -> Object:
