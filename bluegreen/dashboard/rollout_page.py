@@ -34,7 +34,7 @@ from bluegreen.dashboard.rows import RolloutRow, error_message, row_of_view, unr
 from bluegreen.dashboard.source import READ_TIMEOUT_S, RolloutSource
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.deployment.stores.observe import read_state
-from bluegreen.errors import BackendError, IllegalCommand
+from bluegreen.errors import BackendError, IllegalCommand, SpecError
 from bluegreen.reports.gates import NOT_REACHED, GateSection, Grade
 from bluegreen.reports.html import add_message, add_sections, page_text
 from bluegreen.reports.latest import latest_attempt
@@ -72,7 +72,8 @@ class RolloutPage:
             if watched is None:
                 return {"content": [self._summary(unreadable_row(self._namespace, self._name, error))]}
             text = f"Cannot observe this rollout, so only its last reported state is shown: {error_message(error)}"
-            undo = notice("undo", "quiet", "To roll back, run ")
+            if_invalid = "To roll back, use Abort or Roll back if it is offered. Otherwise fix the spec, and run "
+            undo = notice("undo", "quiet", if_invalid if isinstance(error, SpecError) else "To roll back, run ")
             add(undo.element, "code", undo_command(self._namespace, self._name, None, self._flags), "command")
             return {"content": [notice("unobserved", "bad", text), self._summary(watched), undo]}
 

@@ -225,7 +225,8 @@ def view_of(
     older = older_dependencies(rollout, record, snapshot) if record else {}
     unsaved = (warning for need, warning in older.items() if record and need not in record.findings.unmet_needs)
     message = "; ".join(filter(None, (message, *unsaved)))
-    if record and state and state.template not in (None, record.current):
+    is_replaced = record and state and state.template not in (None, record.current)
+    if is_replaced or (record and record.request):
         message = without_advice(message)
     layers = tuple(_layer(layer) for layer in snapshot.layers)
     routine = record is not None and not replica_shortfall(rollout, record, snapshot)

@@ -75,7 +75,7 @@ def with_indented_log(message: str, cause: str) -> str:
 
 
 def without_advice(message: str) -> str:
-    """Remove the commands that a phase's message suggests. They do not apply once another revision is declared."""
+    """Remove the commands that a phase's message suggests. They do not apply once another attempt is due."""
     return _ADVICE.sub("", message)
 
 

@@ -289,6 +289,7 @@ async def test_status_suggests_no_command_that_must_wait_for_a_valid_spec(world,
     assert "bluegreen undo" not in await cli("status", "shop", code=3)
     output = await cli("retry", "shop", code=3)
     assert ("Use retry" in output, "new attempt was requested" in output) == (False, True)
+    assert "Use retry" not in await cli("get", "shop")
     await shop.strategy(previewService=PREVIEW)
     await shop.becomes("Paused")
 
