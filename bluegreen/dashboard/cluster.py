@@ -48,6 +48,7 @@ from bluegreen.errors import BackendError, RecordDamaged, SpecError
 from bluegreen.manifests.calendars import calendar_of, first_problem
 from bluegreen.manifests.kinds.windows import DeclaredCalendar
 from bluegreen.views.rollout import images_of
+from bluegreen.views.text import with_request
 
 _NOT_MANAGED: Final = "not managed by the bluegreen controller"
 _REVIEW_CACHE_S: Final = 30.0
@@ -267,7 +268,7 @@ def _of_rollout_object(body: Object) -> _WatchedRollout:
         is_healthy = row.group is RowGroup.HEALTHY
         is_invalid = phase == "Degraded" and row.group is not RowGroup.DEGRADED  # such as an error in the spec
         if is_invalid or (is_healthy and phase != "Healthy"):
-            row = row.observed_as(phase, message)
+            row = row.observed_as(phase, with_request(message, record))
         elif is_healthy and str(status.get("observedGeneration")) != str(body["metadata"]["generation"]):
             row = row.observed_as("Progressing", "the controller has not processed the latest change yet")
         return _WatchedRollout(row, _serving(record), outage_saved_at(record))

@@ -41,7 +41,14 @@ from bluegreen.core.standing import Serving, Standing, confirmed_live, standing_
 from bluegreen.core.units import plural
 from bluegreen.views.activity import activity_of
 from bluegreen.views.analysis import GateView, gates_in, json_value
-from bluegreen.views.text import one_line, with_indented_log, with_revision_numbers, without_advice, without_log
+from bluegreen.views.text import (
+    one_line,
+    with_indented_log,
+    with_request,
+    with_revision_numbers,
+    without_advice,
+    without_log,
+)
 
 CONTROLLER = "its controller"
 """The value of `RolloutView.driver` for a Rollout object. It does not imply that a controller is running."""
@@ -224,9 +231,8 @@ def view_of(
     name, message = _observed_phase(rollout, record, snapshot)
     older = older_dependencies(rollout, record, snapshot) if record else {}
     unsaved = (warning for need, warning in older.items() if record and need not in record.findings.unmet_needs)
-    message = "; ".join(filter(None, (message, *unsaved)))
-    is_replaced = record and state and state.template not in (None, record.current)
-    if is_replaced or (record and record.request):
+    message = with_request("; ".join(filter(None, (message, *unsaved))), record)
+    if record and state and state.template not in (None, record.current):
         message = without_advice(message)
     layers = tuple(_layer(layer) for layer in snapshot.layers)
     routine = record is not None and not replica_shortfall(rollout, record, snapshot)

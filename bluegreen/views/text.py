@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from datetime import datetime
 from itertools import dropwhile
 
+from bluegreen.core.record import Record
 from bluegreen.core.units import split_duration
 
 INDENT = "    "
@@ -77,6 +78,13 @@ def with_indented_log(message: str, cause: str) -> str:
 def without_advice(message: str) -> str:
     """Remove the commands that a phase's message suggests. They do not apply once another attempt is due."""
     return _ADVICE.sub("", message)
+
+
+def with_request(message: str, record: Record | None) -> str:
+    """Return a phase's message. If a request such as a retry waits, that is named in place of the advice."""
+    if record is None or record.request is None:
+        return message
+    return "; ".join(filter(None, (without_advice(message), "a new attempt was requested, and has not started yet")))
 
 
 def without_log(message: str) -> str:

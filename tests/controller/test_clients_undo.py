@@ -287,9 +287,9 @@ async def test_status_suggests_no_command_that_must_wait_for_a_valid_spec(world,
     await shop.becomes("Degraded")
     await cli("abort", "shop")
     assert "bluegreen undo" not in await cli("status", "shop", code=3)
-    output = await cli("retry", "shop", code=3)
-    assert ("Use retry" in output, "new attempt was requested" in output) == (False, True)
-    assert "Use retry" not in await cli("get", "shop")
+    outputs = [await cli("retry", "shop", code=3), await cli("get", "shop")]
+    for output in (*outputs, _of_rollout_object(await shop.get()).row.message):
+        assert ("Use retry" in output, "new attempt was requested" in output) == (False, True)
     await shop.strategy(previewService=PREVIEW)
     await shop.becomes("Paused")
 

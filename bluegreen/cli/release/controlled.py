@@ -24,7 +24,7 @@ from bluegreen.core.standing import GIVEN_UP, standing_of
 from bluegreen.deployment.commands import send_command
 from bluegreen.deployment.controlled.follow import status_lines, until_goal, until_recorded
 from bluegreen.deployment.controlled.receipt import ApprovalReceipt, Receipt, RequestReceipt, SpecReceipt
-from bluegreen.deployment.controlled.rollout_object import RolloutObject
+from bluegreen.deployment.controlled.rollout_object import RolloutObject, no_release_yet
 from bluegreen.deployment.operator_command import OperatorCommand
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.deployment.stores.observe import read_state
@@ -51,7 +51,7 @@ async def released_revision(handle: RolloutHandle, goal: Goal, flags: str) -> Re
         if revision and (current.is_template_recorded or is_safe):
             return revision
         if is_late and current.status.seen:  # for example, its active Service does not exist
-            raise IllegalCommand(f"{handle.name} has had no release yet: {current.status.message}")
+            raise IllegalCommand(no_release_yet(handle, current.status))
         if is_late:
             anyway = (
                 f". --revision {revision} aborts the current revision anyway, but does not stop the release of a "

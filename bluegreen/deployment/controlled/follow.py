@@ -39,7 +39,7 @@ from bluegreen.engine.job.exit_code import Exit
 from bluegreen.engine.job.job import with_retries
 from bluegreen.engine.job.signals import StopSignal
 from bluegreen.errors import BluegreenError
-from bluegreen.views.text import PAUSED_NOTICE, without_advice
+from bluegreen.views.text import PAUSED_NOTICE, with_request, without_advice
 
 NOTICE_S: Final = 5.0
 """Seconds after which a command reports that no controller has recorded its request."""
@@ -147,13 +147,11 @@ def status_lines(current: RolloutObject) -> list[str]:
         lines = [": ".join(filter(None, (name, status.phase, status.message)))]
     if isinstance(phase, Degraded) and status.reason == INVALID_SPEC:
         lines.append(f"{name}: Degraded ({phase.reason}): {phase.message or phase.why}")
-        if current.record.request:
-            lines.append(f"{name}: a new attempt was requested, and starts by itself once the spec is valid")
     elif status.reason == INVALID_SPEC and waiver_kind(current.record) is WaiverKind.PROMOTE_FULL:
         release = f"the release of revision {phase.revision} is {type(phase).__name__}"
         lines.append(f"{name}: promote --full does not wait for a valid spec, and {release}")
-    is_advice_stale = current.record.request or not current.is_template_recorded
-    return [without_advice(line) for line in lines] if is_advice_stale else lines
+    lines[-1] = with_request(lines[-1], current.record)
+    return lines if current.is_template_recorded else [without_advice(line) for line in lines]
 
 
 def ending_of(goal: Goal, current: RolloutObject) -> Ending:

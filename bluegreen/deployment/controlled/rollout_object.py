@@ -68,7 +68,7 @@ class RolloutObject:
             if may_be_new and (is_invalid or not status.phase):
                 record = Record.new(datetime.now(UTC))
             elif is_invalid:
-                raise NotManaged(f"{handle.name} has had no release yet: {status.message}")
+                raise NotManaged(no_release_yet(handle, status))
         if record is None or is_written_by_argo(body):
             argo = ", or use kubectl argo rollouts if Argo's controller manages it" if handle.has_plugin else ""
             problem = f"{handle.name} is a Rollout object that bluegreen's controller does not manage"
@@ -118,6 +118,11 @@ async def watched_workload(api: Api, body: Object) -> Object | None:
         if reason_in(body) != INVALID_SPEC:
             return await referenced_workload(api, body["metadata"]["namespace"], body)
     return None
+
+
+def no_release_yet(handle: RolloutHandle, status: RolloutStatus) -> str:
+    """Return the refusal of a command for a Rollout whose first release the controller cannot start."""
+    return f"{handle.name} has had no release yet: {status.message}"
 
 
 def server_message(error: PermanentBackendError) -> str:
