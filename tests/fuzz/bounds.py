@@ -11,6 +11,7 @@ from types import FrameType
 from typing import Any
 
 CPU_MAX_S = 20.0
+RETRY_S = 0.05
 
 
 class TookTooLong(BaseException):
@@ -27,6 +28,15 @@ def bounded(cpu_s: float = CPU_MAX_S) -> Generator[None]:
     def late(_number: int, _frame: FrameType | None) -> None:
         raise TookTooLong(f"more than {cpu_s:g} s of CPU time")
 
+    def raise_again(ignored: sys.UnraisableHookArgs) -> None:
+        # The timer can expire in a finalizer, such as that of a collected generator, where Python ignores exceptions.
+        if ignored.exc_type is TookTooLong:
+            signal.setitimer(signal.ITIMER_VIRTUAL, RETRY_S)
+        else:
+            hook_before(ignored)
+
+    hook_before = sys.unraisablehook
+    sys.unraisablehook = raise_again
     before = signal.signal(signal.SIGVTALRM, late)
     signal.setitimer(signal.ITIMER_VIRTUAL, cpu_s)
     try:
@@ -34,6 +44,7 @@ def bounded(cpu_s: float = CPU_MAX_S) -> Generator[None]:
     finally:
         signal.setitimer(signal.ITIMER_VIRTUAL, 0)
         signal.signal(signal.SIGVTALRM, before)
+        sys.unraisablehook = hook_before
 
 
 def peak_mib(work: Callable[[], object]) -> float:
