@@ -18,8 +18,6 @@ from bluegreen.core.gates import Gate, Stage
 from bluegreen.core.record import (
     EntryKind,
     Healthy,
-    Paused,
-    Promoting,
     Record,
     WaiverKind,
     elapsed,
@@ -27,9 +25,9 @@ from bluegreen.core.record import (
 )
 from bluegreen.core.retirement import failed_hook, scheduled
 from bluegreen.core.runs import AnalysisPhase, AnalysisRun, Measurement, MetricResult
-from bluegreen.core.spec import HookPoint, Metric
-from bluegreen.views.analysis import GateView, gates_in, measurement_counts
-from bluegreen.views.hooks import hook_name, hooks_in
+from bluegreen.core.spec import Metric
+from bluegreen.views.analysis import GateView, gates_in, measurement_counts, waits_at
+from bluegreen.views.hooks import follows_attempt, hook_name, hooks_in
 from bluegreen.views.report_content import ReportContent
 
 
@@ -203,13 +201,11 @@ def _gate_verdict(content: ReportContent, record: Record, view: GateView) -> tup
         hook_failed = hook is not None and hook.outcome is not None and not hook.succeeded
         ignored = hook_failed or any(memory.gate == view.name and memory.late for memory in record.gates)
         return Grade.IGNORED if ignored else Grade.PASSED, view.why
-    if hook_name(view.name) and view.name.startswith((Stage.ON_ABORT, HookPoint.AFTER_RETIREMENT)):
+    if follows_attempt(view.name):
         return Grade.PENDING, "the hook has not finished"
-    waits_here = isinstance(record.phase, Paused | Promoting) and record.phase.gate == view.name
-    is_skipped = record.waived() and not waits_here  # a waiver does not end the wait for an approval
-    if has_ended(record) or is_skipped or content.reason == "superseded":
+    if view.is_stopped or content.reason == "superseded":
         return Grade.STOPPED, "the release moved on or ended before this gate had a result"
-    why = record.phase.message.removeprefix(f"{view.name}: ") if waits_here else "no result yet"
+    why = record.phase.message.removeprefix(f"{view.name}: ") if waits_at(record, view.name) else "no result yet"
     return Grade.INCONCLUSIVE if view.run and view.run.phase is AnalysisPhase.INCONCLUSIVE else Grade.PENDING, why
 
 

@@ -14,11 +14,10 @@ from bluegreen.core.added_fields import opens_old_pickles
 from bluegreen.core.gate_names import AFTER_GATE_PREFIX
 from bluegreen.core.json_values import encoded
 from bluegreen.core.python_gates import MUST_HOLD_SUFFIX
-from bluegreen.core.record import GateMemory, Healthy, Paused, Promoting, Record, has_failed
-from bluegreen.core.retirement import scheduled
+from bluegreen.core.record import GateMemory, Healthy, Paused, Promoting, Record, has_ended, has_failed
 from bluegreen.core.runs import AnalysisRun, MetricResult
 from bluegreen.core.spec import JSON
-from bluegreen.views.hooks import hook_name, hooks_in
+from bluegreen.views.hooks import follows_attempt, hook_name, hooks_in
 
 MEASUREMENTS_SHOWN = 3
 """How many of a metric's latest measurements text output shows. JSON output has all recorded measurements."""
@@ -45,12 +44,12 @@ class GateView:
     """True if the gate is a hook that finished without an error. Used for text output only."""
     is_running: bool = attrs.field(default=False, eq=False)
     """True while the gate's hook or measurement runs. Used for text output only."""
-    is_skipped: bool = attrs.field(default=False, eq=False)
-    """True if the release has completed without the gate's answer. Used for text output only."""
+    is_stopped: bool = attrs.field(default=False, eq=False)
+    """True if the attempt ended or moved on before the gate had a result. Used for text output and reports only."""
 
     def data(self) -> dict[str, JSON]:
         """Return the gate as JSON values."""
-        included = attrs.filters.exclude("hook_succeeded", "is_running", "is_skipped")
+        included = attrs.filters.exclude("hook_succeeded", "is_running", "is_stopped")
         data = attrs.asdict(self, recurse=False, filter=included, value_serializer=json_value)
         return {**data, "run": run_data(self.run) if self.run else None}
 
@@ -71,7 +70,6 @@ def gates_in(record: Record | None) -> tuple[GateView, ...]:
     succeeded = {name for name, hook in hooks_in(record).items() if hook.succeeded}
     current = [gate for gate in record.gates if (gate.revision, gate.attempt) == (record.current, record.attempt)]
     running = {key.run for key in record.asked}
-    is_finished = isinstance(record.phase, Healthy) and not scheduled(record)
     return tuple(
         GateView(
             gate.gate,
@@ -81,10 +79,23 @@ def gates_in(record: Record | None) -> tuple[GateView, ...]:
             gate.run,
             hook_succeeded=gate.gate in succeeded,
             is_running=gate.gate in running,
-            is_skipped=is_finished and not gate.answer,
+            is_stopped=_is_stopped(record, gate),
         )
         for gate in sorted(current, key=lambda gate: gate.asked_at)
     )
+
+
+def waits_at(record: Record, gate: str) -> bool:
+    """Return True if the phase names this gate as the one that holds the attempt."""
+    return isinstance(record.phase, Paused | Promoting) and record.phase.gate == gate
+
+
+def _is_stopped(record: Record, gate: GateMemory) -> bool:
+    if gate.answer or follows_attempt(gate.gate):
+        return False
+    if has_ended(record):  # a custom gate's stage is not stored, but one that follows the attempt is asked after it
+        return gate.asked_at < record.phase.since
+    return bool(record.waived()) and not waits_at(record, gate.gate)  # a waiver does not end the wait for an approval
 
 
 def _reason(record: Record, gate: GateMemory) -> str:

@@ -33,6 +33,11 @@ def hook_name(gate: str) -> str:
     return name if point in tuple(HookPoint) else ""
 
 
+def follows_attempt(gate: str) -> bool:
+    """Return True if the gate is a hook that runs after its attempt has ended."""
+    return gate.startswith((f"{HookPoint.ON_ABORT}/", f"{HookPoint.AFTER_RETIREMENT}/"))
+
+
 def hooks_in(record: Record | None) -> dict[str, HookView]:
     """Return the hooks that the current attempt has started, by full name, in the order in which they started."""
     if record is None:

@@ -277,7 +277,7 @@ async def test_only_a_full_promotion_passes_the_gates_that_an_invalid_spec_hides
     assert (await shop.status())["currentPodHash"] in last_line
     await shop.shows("v2")
     await shop.until(ROLLOUT, lambda found: has_ended(record_in(found["shop"])), "the release completes")
-    assert dict(re.findall(r"gate (\S+)  (\w+)", await cli("get", "shop"))) == {"promotion": "skipped", gate: "skipped"}
+    assert dict(re.findall(r"gate (\S+)  (\w+)", await cli("get", "shop"))) == {"promotion": "stopped", gate: "stopped"}
 
 
 async def test_status_suggests_no_command_that_must_wait_for_a_valid_spec(world, cli):

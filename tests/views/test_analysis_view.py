@@ -105,6 +105,21 @@ def test_what_gates_said_is_shown_with_why() -> None:
     assert text.index("migrate") < text.index("success-rate")
 
 
+@pytest.mark.parametrize(
+    ("name", "asked_s", "result"),
+    [
+        ("promotion", 0, "stopped"),
+        ("beforePreview/migrate", 0, "stopped"),
+        ("onAbort/revert", 60, "pending"),
+        ("a-custom-gate-after-the-abort", 60, "pending"),
+    ],
+)
+def test_after_an_abort_only_the_gates_that_follow_it_are_pending(name: str, asked_s: int, result: str) -> None:
+    aborted = Degraded(NEW, NOW + timedelta(seconds=60), Reason.ABORTED, "aborted")
+    gate = evolve(asked(name=name), asked_at=NOW + timedelta(seconds=asked_s))
+    assert f" {name}  {result}" in drawn(view(waiting(gate, phase=aborted)))
+
+
 def test_gates_of_another_attempt_are_history() -> None:
     shown = view(waiting(evolve(asked(TWO), attempt=1), evolve(asked(TWO), revision=OLD)))
     assert shown.gates == ()

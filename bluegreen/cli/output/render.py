@@ -130,8 +130,8 @@ def _gate(view: RolloutView, gate: GateView) -> Text:
     line = Text(f"{'hook' if hook_name(gate.name) else 'gate'} {gate.name}", style="bold")
     if gate.answer == "yes" and gate.hook_succeeded:
         return line.append("  succeeded", style="not bold green")
-    if gate.is_skipped:
-        return line.append("  skipped", style="not bold dim")
+    if gate.is_stopped:
+        return line.append("  stopped", style="not bold dim")
     unanswered = "running" if gate.is_running and hook_name(gate.name) else "pending"
     result, color = _GATE_RESULTS.get(gate.answer, (unanswered, "yellow"))
     line.append(f"  {result}", style=f"not bold {color}")
