@@ -210,7 +210,7 @@ def _gate_verdict(content: ReportContent, record: Record, view: GateView) -> tup
 
 
 def _ended_at(content: ReportContent, record: Record, view: GateView) -> datetime:
-    """Return when the gate got its result, or else the end of the attempt or of the report."""
+    """Return when the gate got its result, or else when it was stopped or last observed."""
     if view.run and view.run.finished_at:
         return view.run.finished_at
     results = (EntryKind.GATE_PASSED, EntryKind.GATE_FAILED)
@@ -219,7 +219,10 @@ def _ended_at(content: ReportContent, record: Record, view: GateView) -> datetim
             return entry.at
     if view.answer == "yes":
         return view.asked_at  # the history has dropped the entry, so the duration is unknown
-    return record.phase.since if has_ended(record) else content.finished_at
+    if not has_ended(record):
+        return content.finished_at
+    outlasts_attempt = not view.answer and not view.is_stopped
+    return content.status.at if outlasts_attempt and content.status else record.phase.since
 
 
 def _metric(run: AnalysisRun, result: MetricResult, declared: Metric | None, gate: GateView) -> MetricSection:

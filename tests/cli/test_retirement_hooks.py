@@ -160,6 +160,18 @@ def test_a_failed_hook_is_a_warning_and_a_failed_case_in_the_report(released, ru
     assert {case.name: case.is_passed for case in suite} == {"release": True, GATE: False}
 
 
+def test_a_report_counts_the_time_of_a_hook_that_is_still_running(released, runner: Runner, capsys) -> None:
+    @released
+    async def _(machine: Machine) -> None:
+        await machine("run", "-f", with_contract(machine), "--timeout", "60")
+        ((started_s, _),) = runner.runs.values()
+        capsys.readouterr()
+        await machine("report", "--format", "junit")
+        (suite,) = JUnitXml.fromstring(capsys.readouterr().out.encode())
+        (hook,) = (case for case in suite if case.name == GATE)
+        assert 10 < hook.time == pytest.approx(asyncio.get_running_loop().time() - started_s, abs=1)
+
+
 def test_an_approved_hook_is_skipped_and_leaves_undo_possible(released, runner: Runner) -> None:
     @released
     async def _(machine: Machine) -> None:
