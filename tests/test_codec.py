@@ -15,12 +15,14 @@ from bluegreen.core.json_values import encoded
 from bluegreen.core.python_gates import MissingGate
 from bluegreen.core.record import (
     SCHEMA,
+    CalledOff,
     DeadlineTime,
     DependencyNeed,
     FreedCapacity,
     Hold,
     Phase,
     Request,
+    TrafficMove,
     Waiver,
     Write,
 )
@@ -75,6 +77,9 @@ def lived() -> list[Record]:
     records.append(evolve(late.memory, interrupted=True, freed=FreedCapacity(V1, START, retried=True), needs=needs))
     records.append(evolve(late.memory, deadline_time=DeadlineTime(START, 5, 9)))
     records.append(evolve(late.memory, is_return=True, hold=Hold(START)))
+    move = TrafficMove(V1, 2, ("afterPromotion/purge",))
+    records.append(evolve(late.memory, queued=V1, called_off=CalledOff(V1, "ann", interrupted=True), move=move))
+    records.append(evolve(late.memory, preview_hooks=("beforePreview/migrate",)))
     return [*records, started().memory]
 
 

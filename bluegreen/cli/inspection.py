@@ -20,6 +20,7 @@ from bluegreen.backends.kubernetes.rollout_client import (
 from bluegreen.controller.declaration.object_names import stored_names
 from bluegreen.controller.reconcilers.rollout.status_records import StatusRecords, spec_in_effect
 from bluegreen.controller.status.client_requests import carry_out_requests
+from bluegreen.core.hook_runs import waits_for_hooks
 from bluegreen.core.record import Degraded
 from bluegreen.core.spec import Rollout
 from bluegreen.deployment.controlled.follow import NOTICE_S
@@ -27,7 +28,6 @@ from bluegreen.deployment.controlled.rollout_object import watched_workload
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.deployment.stores.cluster import ControlledRollout
 from bluegreen.engine.follow import Countdown
-from bluegreen.engine.job.end_condition import holding_hooks
 from bluegreen.errors import BackendError
 from bluegreen.ports import Records
 from bluegreen.views.rollout import RolloutView
@@ -118,6 +118,6 @@ async def _unanswered(api: Api, body: Object) -> str:
     record = None if is_written_by_argo(body) else record_in(body)
     if record and carry_out_requests(body, record, datetime.now(UTC))[1]:
         return "it has not recorded a request, such as an abort"
-    if RolloutStatus.of(body, await watched_workload(api, body)).seen or (record and holding_hooks(record)):
+    if RolloutStatus.of(body, await watched_workload(api, body)).seen or (record and waits_for_hooks(record)):
         return ""
     return "it has not acted on the latest spec"

@@ -16,9 +16,11 @@ from bluegreen.core.gates import PROMOTION
 from bluegreen.core.history import note_declaration as note_declaration
 from bluegreen.core.history import noted as noted
 from bluegreen.core.history import with_entry
+from bluegreen.core.hook_runs import follows_move
 from bluegreen.core.record import (
     Approval,
     ApprovalKind,
+    CalledOff,
     Degraded,
     EntryKind,
     Findings,
@@ -96,7 +98,9 @@ def _may_still_run(record: Record, gate: str) -> bool:
     if not has_ended(record):
         return True
     answers = {memory.gate: memory.answer for memory in record.gates}
-    if gate.startswith(f"{HookPoint.ON_ABORT}/") and gate in answers:
+    if follows_move(gate):
+        return answers.get(gate) == ""
+    if gate.startswith(f"{HookPoint.ON_ABORT}/") and (gate in answers or record.findings.hooks_due):
         return True
     if not (due := scheduled(record)):  # only `afterRetirement` hooks, and the gates before them, run after that
         return False
@@ -106,7 +110,8 @@ def _may_still_run(record: Record, gate: str) -> bool:
 def promote_full(record: Record, revision: RevisionId, by: str, now: datetime) -> Record:
     """Return the record with the gates of this attempt skipped, except approvals, `after` and windows.
 
-    The history notes who requested it (`by`).
+    Except in a return, a running hook finishes, and the `beforePreview` hooks that have no result still run. The
+    history notes who requested it (`by`).
 
     If the attempt has already failed (Degraded), this requests a new attempt without gates. In both cases, traffic
     moves to the revision only once its replicas are available.
@@ -125,6 +130,7 @@ def promote_full(record: Record, revision: RevisionId, by: str, now: datetime) -
         record = record.ended_runs(now, f"skipped by {by}")
         record = evolve(record, waiver=Waiver(revision, record.attempt, full.value, by, now, kind=full))
     why = "this attempt skips all gates but approvals, dependencies and windows"
+    why += "; beforePreview hooks without a result still run" if record.preview_hooks and not record.is_return else ""
     return with_entry(record, EntryKind.PROMOTED_FULLY, now, by=by, why=why)
 
 
@@ -147,8 +153,12 @@ def abort(record: Record, revision: RevisionId, by: str, now: datetime, *, why: 
     During a release, traffic returns to the stable revision. After the release has completed (Healthy), traffic returns
     to the revision that was stable before. Raises `IllegalCommand` if that revision is no longer running, or if the
     completed release was itself a rollback.
+
+    A newer revision that waits for a hook is aborted too. Otherwise the abort would start its release.
     """
     _must_be_current(record, revision, "abort")
+    if record.queued and not record.called_off:
+        record = evolve(record, called_off=CalledOff(record.queued, by))
     if is_given_up(record):
         return evolve(record, request=None) if record.request else record
     if isinstance(record.phase, Healthy) and record.is_return:

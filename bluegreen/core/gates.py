@@ -17,10 +17,10 @@ from datetime import datetime, timedelta
 from enum import StrEnum
 from typing import Final, Protocol, TypeAlias
 
-from attrs import field, frozen
+from attrs import evolve, field, frozen
 
 from bluegreen.core.actions import RunHook, Task
-from bluegreen.core.record import Approval, PauseReason, elapsed
+from bluegreen.core.record import Approval, PauseReason, TrafficMove, elapsed
 from bluegreen.core.release_variables import image_fields
 from bluegreen.core.runs import AnalysisRun
 from bluegreen.core.snapshot import Key, Outcome
@@ -223,7 +223,7 @@ class ClockGate:
         return WaitUntil(when, f"automatic promotion at {when:%H:%M:%S} UTC", pause=PauseReason.CLOCK)
 
 
-_STAGES = {
+HOOK_STAGES: Final = {
     HookPoint.BEFORE_PREVIEW: Stage.PRE_PREVIEW,
     HookPoint.BEFORE_PROMOTION: Stage.PRE_PROMOTION,
     HookPoint.AFTER_PROMOTION: Stage.POST_PROMOTION,
@@ -255,7 +255,7 @@ class HookGate:
     @property
     def stage(self) -> Stage:
         """When in the release this gate is evaluated, such as `PRE_PREVIEW` for a `beforePreview` hook."""
-        return _STAGES[self.hook.point]
+        return HOOK_STAGES[self.hook.point]
 
     @property
     def deadline_seconds(self) -> int | None:
@@ -323,3 +323,20 @@ class HookGate:
         held = self.hook.on_deadline is OnDeadline.HOLD  # it may finish late, so a timeout must not fail it
         limit_s = math.inf if held else self.hook.deadline_seconds + _GRACE_S
         return RunHook(key, hook, limit_s, self.hook.secrets)
+
+
+@frozen
+class MoveHookGate(HookGate):
+    """The gate of an `always` hook that runs outside a promotion, as after a rollback."""
+
+    move: TrafficMove
+
+    @property
+    def name(self) -> str:
+        """The hook's gate name with the number of the move, because one attempt may move traffic several times."""
+        return f"{HookGate(self.hook).name}.{self.move.number}"
+
+    def _task(self, release: Release, number: int, now: datetime) -> RunHook:
+        task = super()._task(release, number, now)
+        moved = {"revision": self.move.revision, "hook": HookGate(self.hook).name, "move": self.move.number}
+        return evolve(task, hook={**task.hook, "release": {**task.hook["release"], **moved}})

@@ -199,7 +199,12 @@ class RolloutPage:
             cancel = " To cancel it, use Abort." if any(button.name == "abort" for button in row.buttons) else ""
             add(card, "p", PENDING_PROMOTION + cancel, "why pending")
         if view.waived and view.phase != "Healthy":
-            add(card, "p", f"Gates are waived, except approvals, dependencies and windows: {view.waived}", "why waived")
+            add(
+                card,
+                "p",
+                f"Gates are waived, except approvals, dependencies, windows and some hooks: {view.waived}",
+                "why waived",
+            )
         pair = add(card, "div", css="pair")
         is_unknown = any(layer.error for layer in view.layers)
         for revision in sorted(view.revisions, key=lambda revision: (not revision.live_on, revision.id != view.stable)):

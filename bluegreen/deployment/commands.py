@@ -46,7 +46,7 @@ async def send_command(
     rollout = await handle.declared()
     async with handle.connect(rollout) as backend:
         engine = Engine(rollout, backend)
-        await must_have_started(handle, engine, gate, flags)
+        await must_have_started(handle, engine, order, flags)
         await save_command(engine, order)
     return None
 

@@ -130,7 +130,7 @@ class HandOver:
             return self._with_cause(outcome, stopped)
         if self._is_rollback_overdue(outcome):
             return _incomplete(status, stopped)
-        if status.runs_retirement_hook:  # the controller does not start a release meanwhile
+        if status.hook_wait:  # the controller does not start a release meanwhile
             answer.restart()
         if self._was_seen or not answer.is_over:
             return None
@@ -150,8 +150,8 @@ class HandOver:
             line = f"{name}: {status.phase}" + (f": {status.message}" if status.message else "")
             if status.held and status.phase != "Degraded":
                 line = paused_line(name, status.held)
-        elif not status.seen and status.runs_retirement_hook:
-            line = f"{name}: waiting for an afterRetirement hook to finish"
+        elif not status.seen and status.hook_wait:
+            line = f"{name}: {status.hook_wait}"
         if line != self._shown:
             self._shown = line
             progress.echo(line)

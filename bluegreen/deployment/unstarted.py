@@ -1,7 +1,8 @@
 """Refuses a command for a release that a newly declared revision is about to replace.
 
 Without a supervisor, the process that saves a command also runs the rollout. It would start the declared release, so
-even an abort could put the new revision live.
+even an abort could put the new revision live. The exception is a revision that waits for a hook,
+which an abort stops too.
 """
 
 from __future__ import annotations
@@ -9,12 +10,15 @@ from __future__ import annotations
 import shlex
 from contextlib import suppress
 
+from bluegreen.core.hook_runs import holding_hooks
 from bluegreen.core.record import Record
+from bluegreen.core.retirement import unfinished_hooks
 from bluegreen.core.spec import RevisionId
+from bluegreen.deployment.operator_command import OperatorCommand
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.engine import Engine
 from bluegreen.engine.follow import Countdown, PolledSource, follow
-from bluegreen.engine.job.end_condition import holding_hooks, is_holding_hook
+from bluegreen.engine.job.end_condition import is_holding_hook
 from bluegreen.errors import BackendError, IllegalCommand
 from bluegreen.ports import Stored
 
@@ -22,11 +26,11 @@ BEGIN_S = 3.0
 """How long, in seconds, a command waits for the supervisor to start releasing a newly declared revision."""
 
 
-async def current_revision(handle: RolloutHandle, engine: Engine, flags: str) -> RevisionId:
+async def current_revision(handle: RolloutHandle, engine: Engine, flags: str, *, aborts: bool = False) -> RevisionId:
     """Return the ID of the revision that is being released, which is the revision of the current pod template.
 
     If the template has just changed and a supervisor is running, wait briefly for it to start the release. Raises
-    `IllegalCommand` if the release has not started.
+    `IllegalCommand` if the release has not started, unless the command `aborts` the release that it waits for.
     """
     begin = Countdown(BEGIN_S)
 
@@ -35,6 +39,8 @@ async def current_revision(handle: RolloutHandle, engine: Engine, flags: str) ->
         record = stored.record
         if record is not None and record.current == template:
             return template
+        if aborts and record is not None and record.queued == template and may_abort_both(record):
+            return record.current
         if await handle.driver() is not None and not begin.is_over:
             return None
         if record is not None:
@@ -50,11 +56,16 @@ async def current_revision(handle: RolloutHandle, engine: Engine, flags: str) ->
     return await follow(PolledSource(engine.backend.records.load, interval_s=0.1), judge)
 
 
-async def must_have_started(handle: RolloutHandle, engine: Engine, gate: str, flags: str) -> None:
-    """Raise `IllegalCommand` if the declared release has not started, unless `gate` is a hook that it may wait for."""
-    if not is_holding_hook(gate):
+async def must_have_started(handle: RolloutHandle, engine: Engine, order: OperatorCommand, flags: str) -> None:
+    """Raise `IllegalCommand` if the declared release has not started, unless `order` may end its wait for a hook."""
+    if not is_holding_hook(order.gate):
         with suppress(BackendError):  # an abort must not depend on reading the workloads
-            await current_revision(handle, engine, flags)
+            await current_revision(handle, engine, flags, aborts=order.name == "abort")
+
+
+def may_abort_both(record: Record) -> bool:
+    """Return True if a revision waits for a hook of a release that can be aborted. The abort then stops both."""
+    return record.queued is not None and not unfinished_hooks(record)
 
 
 def must_not_be_queued(handle: RolloutHandle, record: Record, flags: str) -> None:

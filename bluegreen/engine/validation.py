@@ -14,10 +14,10 @@ from typing import Any, Final
 from bluegreen.core.gate_names import UNFIT_GATE
 from bluegreen.core.gate_order import gates_of, window_name
 from bluegreen.core.gates import PROMOTION, Stage
+from bluegreen.core.hook_runs import point_of
 from bluegreen.core.placeholders import filled, unfilled
 from bluegreen.core.python_gates import FunctionGate
 from bluegreen.core.record import Record
-from bluegreen.core.retirement import unfinished_hooks
 from bluegreen.core.spec import Analysis, Metric, OnDeadline, Rollout
 from bluegreen.core.spec.check import POST_ANALYSIS, PRE_ANALYSIS
 from bluegreen.core.spec.identity import unverifiable_approvals
@@ -205,10 +205,10 @@ def must_be_in_attempt(record: Record, revision: str, attempt: int | None) -> No
 def must_have_gate(rollout: Rollout, gate: str, record: Record | None = None) -> None:
     """Raise `IllegalCommand` if the rollout has no gate with this name.
 
-    Any rollout may get `window` or `unfit`. `record` adds the running hooks that were removed from the policy.
+    Any rollout may get `window` or `unfit`. `record` adds the hooks that the policy no longer shows.
     """
     known = [candidate.name for stage in Stage for candidate in gates_of(rollout, stage)]
-    running = unfinished_hooks(record) if record else []
+    running = [*record.preview_hooks, *(hook.gate for hook in record.gates if point_of(hook.gate))] if record else []
     if gate not in (*known, *running, PROMOTION, UNFIT_GATE, window_name(rollout)):
         near = get_close_matches(gate, known, 1)
         hint = f"did you mean {near[0]}?" if near else f"available gates: {', '.join(known) or 'none'}"

@@ -233,9 +233,10 @@ def _same_origin_url(url: URL, location: str) -> URL | None:
 def idempotency_key(release: Mapping[str, Any]) -> str:
     """Return the `Idempotency-Key` for a webhook: a hash of namespace, rollout, revision, attempt and hook name.
 
-    Retries of the hook within one attempt therefore send the same key.
+    Retries of the hook within one attempt therefore send the same key. After a rollback, the number of the traffic
+    move counts too, because an `always` hook can run twice for the stable revision in one attempt.
     """
-    names = ("namespace", "rollout", "revision", "attempt", "hook")
+    names = ("namespace", "rollout", "revision", "attempt", "hook", *(["move"] if "move" in release else ()))
     text = json.dumps([release.get(name) for name in names])
     return hashlib.sha256(text.encode()).hexdigest()[:32]
 

@@ -14,7 +14,7 @@ from bluegreen.core.analysis.run import definition_of
 from bluegreen.core.check_gate import check_gate_named
 from bluegreen.core.gate_names import WINDOW_GATE
 from bluegreen.core.gate_order import declared_restrictions, gates_of
-from bluegreen.core.gates import Gate, Stage
+from bluegreen.core.gates import Gate, HookGate, Stage
 from bluegreen.core.record import (
     EntryKind,
     Healthy,
@@ -144,6 +144,10 @@ def _is_waived(record: Record | None, gate: Gate | None, *, is_restriction: bool
         return False
     if waiver.kind is WaiverKind.FIRST_DEPLOYMENT and gate.stage is Stage.PRE_PREVIEW:
         return False
+    if isinstance(gate, HookGate) and gate.hook.always:
+        return False
+    if isinstance(gate, HookGate) and gate.stage is Stage.PRE_PREVIEW and record and not record.is_return:
+        return gate.name in (*waiver.passed_hooks, *waiver.failed_hooks)
     return not is_restriction or waiver.kind is WaiverKind.FAST_TRACK
 
 

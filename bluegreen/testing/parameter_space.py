@@ -81,7 +81,12 @@ def hook(point: HookPoint) -> Choices:
     """
     may_hold = point not in (HookPoint.ON_ABORT, HookPoint.AFTER_RETIREMENT)
     on_deadline = tuple(action for action in OnDeadline if may_hold or action is not OnDeadline.HOLD)
-    return {"deadline_seconds": (600, 5, 60), "on_deadline": on_deadline, "on_failure": (None, None, *OnHookFailure)}
+    return {
+        "deadline_seconds": (600, 5, 60),
+        "on_deadline": on_deadline,
+        "on_failure": (None, None, *OnHookFailure),
+        "always": (False, True) if point is HookPoint.AFTER_PROMOTION else (False,),
+    }
 
 
 def metric(count: int, streak: int) -> Choices:

@@ -6,7 +6,7 @@ from datetime import datetime, timedelta
 
 from bluegreen.core.gate_order import gates_of
 from bluegreen.core.gates import Stage
-from bluegreen.core.record import Paused, PauseReason, Progressing, Promoting, Record, elapsed
+from bluegreen.core.record import Paused, PauseReason, Progressing, Promoting, Record, WaiverKind, elapsed, waiver_kind
 from bluegreen.core.snapshot import Observed, RouterState, Snapshot, WorkloadsState
 from bluegreen.core.spec import Rollout
 from bluegreen.views.hooks import hooks_in
@@ -27,6 +27,8 @@ def activity_of(rollout: Rollout, record: Record, snapshot: Snapshot, now: datet
         return ""
     expected = record.current if isinstance(phase, Promoting) else record.stable
     if expected is not None and any(router.active != expected for router in routers):
+        return ""
+    if record.queued or waiver_kind(record) is WaiverKind.PROMOTE_FULL:  # the message says how to end the wait
         return ""
     if isinstance(phase, Paused | Promoting) and phase.reason is PauseReason.GATE:
         return f"Running hook {phase.gate}" if _hook_is_running(rollout, record, phase.gate, now) else ""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from attrs import frozen
 
+from bluegreen.core.hook_runs import follows_move, point_of
 from bluegreen.core.record import Record
 from bluegreen.core.snapshot import Key, Outcome
 from bluegreen.core.spec import HookPoint
@@ -29,13 +30,12 @@ class HookView:
 
 def hook_name(gate: str) -> str:
     """Return `migrate` for the gate `beforePreview/migrate`, or an empty string if the gate is not a hook."""
-    point, _, name = gate.partition("/")
-    return name if point in tuple(HookPoint) else ""
+    return gate.partition("/")[2].partition(".")[0] if point_of(gate) else ""
 
 
 def follows_attempt(gate: str) -> bool:
     """Return True if the gate is a hook that runs after its attempt has ended."""
-    return gate.startswith((f"{HookPoint.ON_ABORT}/", f"{HookPoint.AFTER_RETIREMENT}/"))
+    return point_of(gate) in (HookPoint.ON_ABORT, HookPoint.AFTER_RETIREMENT) or follows_move(gate)
 
 
 def hooks_in(record: Record | None) -> dict[str, HookView]:

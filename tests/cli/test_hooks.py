@@ -188,3 +188,26 @@ def test_a_hook_after_retirement_outlives_its_supervisor_and_is_not_repeated(
     (tmp_path / "go").touch()
     cli("run", "-f", file)
     assert (ran.read_text(), cli("logs", "--hook", "afterRetirement/step").stdout) == ("shop:v1\n", "dropped\n")
+
+
+def test_a_push_waits_for_a_hook_and_an_abort_stops_both(cli: Cli, manifest: Manifest, tmp_path: Path) -> None:
+    log = tmp_path / "log"
+    hooks = {
+        "afterPromotion": [
+            hook(f"echo purge $BLUEGREEN_IMAGE >> {log}", name="purge", always=True),
+            hook(f"echo smoke $BLUEGREEN_IMAGE >> {log}; [ $BLUEGREEN_IMAGE = shop:v3 ] || sleep 100"),
+        ],
+        "onAbort": [hook(f"echo revert $BLUEGREEN_IMAGE >> {log}")],
+    }
+    cli("run", "-f", manifest.write(policy={"hooks": hooks}))
+    second = cli.start("set", "image", "shop:v2")
+    until_blocking(lambda: "smoke" in log.read_text())
+    second.kill()
+    second.wait()
+    third = cli.start("set", "image", "shop:v3")
+    read_until(third, "approve --gate afterPromotion/step")
+    assert "retry" in cli("abort").stdout
+    assert (third.wait(60), manifest.live()) == (Exit.DEGRADED, "shop:v1")
+    cli("retry")
+    runs = log.read_text().replace("shop:", "").splitlines()
+    assert runs == ["purge v1", "purge v2", "smoke v2", "purge v1", "revert v2", "purge v3", "smoke v3"]

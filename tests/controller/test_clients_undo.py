@@ -16,6 +16,7 @@ from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.kinds import (
     HASH_LABEL,
     INSTANCE,
+    JOB,
     OWN_ROLLOUT,
     REPLICA_SET,
     ROLLOUT,
@@ -362,7 +363,7 @@ async def test_a_revision_from_before_a_retirement_hook_needs_force(world, cli):
     assert await shop.traffic() == ["v1", "v2", "v1"]
 
 
-async def test_an_abort_does_not_pass_over_a_release_that_waits_for_an_abort_hook(world, cli):
+async def test_a_retry_does_not_pass_over_a_release_that_waits_for_an_abort_hook(world, cli):
     pod = {"restartPolicy": "Never", "containers": [{"name": "revert", "image": "shop:v2"}]}
     pods = {"metadata": {"annotations": {"test.bluegreen.dev/after": "600s"}}, "spec": pod}
     hooks = {"onAbort": [{"name": "revert", "job": {"spec": {"template": pods}}}]}
@@ -371,9 +372,30 @@ async def test_an_abort_does_not_pass_over_a_release_that_waits_for_an_abort_hoo
     await shop.abort()
     await shop.becomes("Degraded", "onAbort/revert")
     await shop.release("v3")
-    refusal = await cli("abort", "shop", code=2)
+    refusal = await cli("retry", "shop", code=2)
     await cli("undo", "shop", "--timeout", "1", code=5)
     await cli.hint(refusal, "approve")
+    assert await shop.traffic() == ["v1", "v2", "v1"]
+
+
+async def test_an_abort_rolls_back_while_a_push_waits_for_a_hook_and_stops_that_push(world, cli):
+    def job(duration):
+        pod = {"restartPolicy": "Never", "containers": [{"name": "step"}]}
+        return {
+            "spec": {"template": {"metadata": {"annotations": {"test.bluegreen.dev/after": duration}}, "spec": pod}}
+        }
+
+    hooks = [{"name": "purge", "always": True, "job": job("0s")}, {"name": "smoke", "job": job("600s")}]
+    shop = await released(world, "v1", kind=OWN_ROLLOUT)
+    await shop.declare(policy={**(await shop.get())["spec"]["policy"], "hooks": {"afterPromotion": hooks}})
+    await shop.release("v2")
+    await shop.becomes("Progressing", "afterPromotion/smoke")
+    await shop.release("v3")
+    await cli("abort", "shop")
+    await cli("status", "shop", code=3)
+    jobs, _ = await world.api.list(JOB, world.namespace)
+    purges = [job["spec"]["template"]["spec"] for job in jobs if "purge" in job["metadata"]["name"]]
+    assert sorted(pod["containers"][0]["image"] for pod in purges) == ["shop:v1", "shop:v2"]
     assert await shop.traffic() == ["v1", "v2", "v1"]
 
 

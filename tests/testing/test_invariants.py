@@ -24,6 +24,7 @@ from bluegreen.testing.trace import Trace
 from tests.support.drill import Drill
 from tests.support.plants import plant
 from tests.support.worlds import V1, V2, rollout
+from tests.testing.explorer.test_hooks_are_work import HOOK_BUGS
 from tests.testing.test_cluster_invariants import CLUSTER_BUGS
 from tests.testing.test_rollback_invariants import ROLLBACK_BUGS
 from tests.testing.test_simulated_dependencies import RETIREMENT_AND_PREVIEW_BUGS
@@ -375,7 +376,7 @@ def test_a_planted_bug_is_told_of(number: int, scenario: Callable[[], Awaitable[
 
 
 def test_every_invariant_has_two_planted_bugs_at_least() -> None:
-    numbers = [case[0] for case in (*PLANTED, *CLUSTER_BUGS, *RETIREMENT_AND_PREVIEW_BUGS, *ROLLBACK_BUGS)]
+    numbers = [case[0] for case in (*PLANTED, *CLUSTER_BUGS, *RETIREMENT_AND_PREVIEW_BUGS, *ROLLBACK_BUGS, *HOOK_BUGS)]
     assert [number for number in invariants.INVARIANTS if numbers.count(number) < 2] == []
 
 

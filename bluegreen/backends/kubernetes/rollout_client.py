@@ -15,8 +15,8 @@ from bluegreen.backends.kubernetes.workloads.pod_template import template_hash, 
 from bluegreen.backends.kubernetes.workloads.workload_ref import KINDS
 from bluegreen.codec import load_record
 from bluegreen.core.gate_names import AFTER_GATE_PREFIX, APPROVAL_GATE_PREFIX, UNFIT_GATE, WINDOW_GATE
+from bluegreen.core.hook_runs import holding_hooks, waits_for_hooks
 from bluegreen.core.record import RECOVERING, Paused, Record
-from bluegreen.core.retirement import is_hook_running
 from bluegreen.core.spec import JSON, Rollout
 from bluegreen.core.standing import Standing
 from bluegreen.errors import CommandError, RecordError
@@ -53,7 +53,8 @@ class RolloutStatus:
     uid: str
     held: Paused | None = None
     has_old_replicas: bool = False
-    runs_retirement_hook: bool = False
+    hook_wait: str = ""
+    """Which hook a new pod template has to wait for, as a sentence. It is empty if there is none."""
     reason: str = ""
     """Why the rollout is in its phase, such as `InvalidSpec` or `ProgressDeadlineExceeded`."""
 
@@ -100,7 +101,7 @@ class RolloutStatus:
             version=str(obj["metadata"]["resourceVersion"]),
             uid=str(obj["metadata"]["uid"]),
             held=_held(record),
-            runs_retirement_hook=record is not None and is_hook_running(record),
+            hook_wait=_hook_wait(record),
             has_old_replicas=status.get("replicas", 0) > status.get("updatedReplicas", 0),
             reason=reason_in(obj),
         )
@@ -158,6 +159,14 @@ def is_written_by_argo(obj: Object) -> bool:
 def has_controller(body: Object) -> bool:
     """Return True if bluegreen's controller manages this Rollout object. It saves no record until the spec is valid."""
     return bool(record_text(body) or reason_in(body) == INVALID_SPEC) and not is_written_by_argo(body)
+
+
+def _hook_wait(record: Record | None) -> str:
+    if record is None or not waits_for_hooks(record):
+        return ""
+    for hook in holding_hooks(record):
+        return f"waiting for hook {hook} of the previous release to finish; approve --gate {hook} ends the wait"
+    return "waiting for the hooks of the previous release"
 
 
 def _held(record: Record | None) -> Paused | None:

@@ -55,9 +55,10 @@ async def promote(
 ) -> Exit:
     """Promote a paused release to live traffic.
 
-    This ends the pause before promotion, for the current attempt only. With --full, analyses, hooks and custom gates
-    are skipped too, but approvals, dependencies (`after`), release windows and the gate `unfit` are not. Traffic still
-    moves only to available replicas. The history records your user name.
+    This ends the pause before promotion, for the current attempt only. With --full, analyses and custom gates are
+    skipped too, but approvals, dependencies (`after`), release windows and the gate `unfit` are not. Except in a
+    rollback, a running hook finishes, and `beforePreview` hooks without a result run. Other hooks are skipped, unless
+    they have `always`. Traffic still moves only to available replicas. The history records your user name.
 
     Example: bluegreen promote shop
     """
@@ -112,7 +113,8 @@ async def abort(
     """Stop a release, and return live traffic to the stable revision immediately.
 
     After a release has finished, traffic returns to the previous revision, if that revision is still running. Unlike
-    `undo`, this needs no permission to edit the spec, and leaves the rollout Degraded.
+    `undo`, this needs no permission to edit the spec, and leaves the rollout Degraded. A newer revision that waits for
+    a hook of the release is aborted too.
 
     The abort of an undo or a revert would return traffic to the revision that was undone. It needs --revision while
     that rollback is in progress, and is refused once it has completed.
@@ -224,9 +226,9 @@ async def _act(
 
     async def save(engine: Engine) -> RevisionId:
         nonlocal order
-        order = order_for(target or await current_revision(handle, engine, common.flags))
+        order = order_for(target or await current_revision(handle, engine, common.flags, aborts=goal.rollback))
         if target:
-            await must_have_started(handle, engine, order.gate, common.flags)
+            await must_have_started(handle, engine, order, common.flags)
         elif goal.rollback:
             await must_not_be_returning(handle, common.flags)
         await save_command(engine, order)

@@ -38,6 +38,13 @@ Safety rules
          window holds promote-full while the stable revision has nothing available.
        - An `afterRetirement` hook starts only for the newest revision, when no other has a replica, even a terminating
          one. From then on, an older revision has no fast track, and starts only if an operator forces that.
+       - Checks can be skipped; work cannot. A hook is work. Only an abort, a return, its approval or its deadline cuts
+         it short. Any other declaration waits for it, and the superseded attempt starts nothing more.
+       - No hook starts while another runs or has not confirmed its cancellation, except that `onAbort` hooks run
+         together. A rollback of traffic waits for neither.
+       - Except in a return, promote-full runs the `beforePreview` hooks that have no result for the revision.
+       - An `always` hook runs once each time all routers have settled on another revision. After a rollback it runs
+         before the `onAbort` hooks, and its failure is ignored.
     5. An abort rolls traffic back, subject to rule 1. A return (see `core.undo`) that has completed cannot be aborted:
        the revision that it left gets traffic again only by a declaration, or because the live revision has died.
     6. All routers route to the same revision, or are being moved to it. If a split has to be kept, the rollout is
@@ -89,6 +96,9 @@ Modules
     suspension                  how checks wait while the rollout is scaled to zero
     restrictions                when approvals, dependencies and windows apply
     gates                       which gates an attempt skips, and evaluating the others
+    hook_rules                  which hooks an attempt must run or let finish, and when one may start
+    queued_release              when the next attempt waits for a hook
+    always_hooks                when hooks with `always` run
     retirement_hooks            when `afterRetirement` hooks run
     images                      which container images a revision has
     traffic                     which revision each router sends live traffic to
@@ -121,6 +131,7 @@ from bluegreen.core.decide.images import remember_images
 from bluegreen.core.decide.moments import clamped
 from bluegreen.core.decide.phases import run_phase
 from bluegreen.core.decide.preview_route import point_preview
+from bluegreen.core.decide.queued_release import report_hooks
 from bluegreen.core.decide.release_lifecycle import adopt, follow_template
 from bluegreen.core.decide.replicas import ensure_replicas, forget_oldest, prepare_layers, retire_expired
 from bluegreen.core.decide.restrictions import closed_window as closed_window
@@ -181,6 +192,8 @@ def _catch_up(plan: Plan) -> None:
 
 def _advance_release(plan: Plan, *, keeps_time: bool) -> None:
     """Start an attempt if one is due, and run its phase. Only this stage moves live traffic."""
+    if keeps_time and plan.record.asked:
+        remember_images(plan)  # for the hooks that `follow_template` resumes
     if plan.record.current is None and plan.workloads is None:
         plan.set_message("cannot observe the workloads yet")
     elif follow_template(plan):
@@ -196,6 +209,7 @@ def _warn(plan: Plan) -> None:
     report_fast_track(plan)
     report_dependencies(plan)
     report_unfit(plan)
+    report_hooks(plan)
 
 
 def _fit_revisions(plan: Plan) -> None:

@@ -106,6 +106,11 @@ class Plan:
         """
         return is_given_up(self.record)
 
+    @property
+    def is_superseded(self) -> bool:
+        """Whether another revision than that of the current attempt is declared, or was when that was last observed."""
+        return self.workloads.template != self.record.current if self.workloads else self.record.queued is not None
+
     def pending(self, kind: str, name: str) -> bool:
         """Return True if an earlier traffic switch or scale-down of the named object may still take effect.
 

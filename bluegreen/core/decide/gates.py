@@ -7,8 +7,15 @@ from typing import assert_never
 
 from attrs import evolve
 
-from bluegreen.core.actions import Cancel, Task, task_label
+from bluegreen.core.actions import Cancel, RunHook, Task, task_label
 from bluegreen.core.decide.decision import Plan
+from bluegreen.core.decide.hook_rules import (
+    are_hooks_unknown,
+    hook_gates,
+    hook_in_the_way,
+    started_hooks,
+    unwaived_hooks,
+)
 from bluegreen.core.decide.images import gate_images
 from bluegreen.core.decide.moments import clamped
 from bluegreen.core.decide.restrictions import needs_verified_approval, restrictions, why_unfit
@@ -28,8 +35,19 @@ from bluegreen.core.gates import (
     Yes,
     must_hold,
 )
-from bluegreen.core.python_gates import MUST_HOLD_SUFFIX, MissingGate
-from bluegreen.core.record import EntryKind, GateMemory, Healthy, Reason, WaiverKind, has_failed, is_frozen, waiver_kind
+from bluegreen.core.hook_runs import follows_move, has_passed, point_of
+from bluegreen.core.python_gates import MUST_HOLD_SUFFIX, MissingGate, StandInGate
+from bluegreen.core.record import (
+    EntryKind,
+    GateMemory,
+    Healthy,
+    Reason,
+    WaiverKind,
+    has_failed,
+    is_called_off,
+    is_frozen,
+    waiver_kind,
+)
 from bluegreen.core.restrictions.approvals import ApprovalGate
 from bluegreen.core.restrictions.unfit import UnfitGate
 from bluegreen.core.retirement import unfinished_hooks
@@ -68,7 +86,20 @@ def cancel_unwanted(plan: Plan) -> None:
     """
     for key in plan.record.asked:
         if not _is_awaited(plan, key):
+            plan.actions = [
+                action for action in plan.actions if not (isinstance(action, RunHook) and action.key == key)
+            ]
             plan.act(Cancel(key))
+
+
+def follow_started_hooks(plan: Plan) -> None:
+    """Store the results of the hooks that have started, and apply their deadlines, whatever the phase waits for."""
+    for gate in started_hooks(plan):
+        if are_hooks_unknown(plan) and not (plan.is_superseded or has_passed(plan.record, gate.name)):
+            continue  # only the policy can say what a failure or a missed deadline means
+        answer = _evaluate(plan, gate, _ensure_memory(plan, gate))
+        if isinstance(answer, No) and (plan.is_superseded or plan.given_up):  # otherwise it fails the attempt
+            plan.note(EntryKind.GATE_FAILED, gate=gate.name, why=answer.reason)
 
 
 def _is_awaited(plan: Plan, key: Key) -> bool:
@@ -76,13 +107,13 @@ def _is_awaited(plan: Plan, key: Key) -> bool:
     record = plan.record
     if (key.revision, key.attempt) != (record.current, record.attempt):
         return False
+    if point_of(key.run) and not any(_belongs_to(key, gate) for gate in plan.rollout.gates):
+        return key.run in (*unfinished_hooks(record), *(gate.name for gate in started_hooks(plan)))
     stages = _open_stages(plan)
     for stage in Stage:
         for gate in gates_of(plan.rollout, stage):
             if _belongs_to(key, gate) and not isinstance(gate, MissingGate):
                 return stage in stages and _is_undecided(plan, gate) and key in plan.awaited.get(gate.name, (key,))
-    if key.run in unfinished_hooks(record):  # it was removed from the policy, or the policy cannot be read
-        return True
     return bool(stages.difference(_AFTER_ATTEMPT))  # a custom gate may give its tasks any name
 
 
@@ -104,7 +135,7 @@ def _open_stages(plan: Plan) -> set[Stage]:
 def _is_waived(plan: Plan, stage: Stage) -> bool:
     """Return True if the attempt skips the gates of `stage`, which is one of the stages before the attempt ends.
 
-    The gates after an abort are never skipped. `restrictions` and `retirement_hooks` have rules of their own.
+    The gates after an abort are never skipped. `restrictions` and hooks have rules of their own.
     """
     if stage is Stage.PRE_PREVIEW and waiver_kind(plan.record) is WaiverKind.FIRST_DEPLOYMENT:
         return False  # a first revision needs its migrations too
@@ -113,8 +144,23 @@ def _is_waived(plan: Plan, stage: Stage) -> bool:
 
 def _required_gates(plan: Plan, stage: Stage) -> tuple[Gate, ...]:
     """Return the gates of `stage` that the current attempt must pass, including those whose code is missing."""
+    started = {gate.name: gate for gate in started_hooks(plan) if gate.stage is stage and not follows_move(gate.name)}
+    if plan.is_superseded and started_hooks(plan):  # the attempt only lets its hook finish
+        is_later = any(gate.stage is Stage.PRE_PROMOTION for gate in started_hooks(plan))
+        return () if stage is Stage.PRE_PREVIEW and is_later else started_hooks(plan)
     restricting = restrictions(plan) if stage is Stage.PRE_PROMOTION else ()
-    gates = restricting if _is_waived(plan, stage) else in_order(plan.rollout, stage, restricting, with_missing=True)
+    hooks = hook_gates(plan)
+    if _is_waived(plan, stage):
+        owed = [*started, *unwaived_hooks(plan, stage)]
+        gates = (*restricting, *(gate for name, gate in hooks.items() if name in owed))
+    else:
+        owed = [*started]
+        declared = in_order(plan.rollout, stage, restricting, with_missing=True)
+        gates = tuple(hooks.get(gate.name, gate) for gate in declared)
+    if owed and are_hooks_unknown(plan):
+        gates = (*gates, *(gate for gate in plan.rollout.gates if isinstance(gate, StandInGate)))
+    else:
+        gates = (*(gate for name, gate in started.items() if name not in hooks), *gates)
     reason = why_unfit(plan) if stage is Stage.PRE_PREVIEW else ""
     return (UnfitGate(reason), *gates) if reason else gates
 
@@ -149,6 +195,8 @@ def ask(
             if stage is Stage.PRE_PREVIEW and _has_preview(plan):
                 continue
             return gate, gate.answer(None, plan.now)  # nothing is stored, or the real gate's deadline would start
+        if delay := _delay(plan, gate):
+            return gate, delay
         memory = _ensure_memory(plan, gate)
         if memory.answer == "yes" and not (stage is Stage.PRE_PROMOTION and must_hold(gate)):
             continue
@@ -160,6 +208,14 @@ def ask(
         if memory.answer == "yes" or must_hold(gate):
             plan.wake(answer.until or plan.now + timedelta(minutes=1))
     return None
+
+
+def _delay(plan: Plan, gate: Gate) -> CannotSay | None:
+    """Return the answer for a hook that may not start yet, or None. Nothing is stored, so its deadline does not run."""
+    if not isinstance(gate, HookGate) or _find_memory(plan, gate) or plan.record.approved(gate.name):
+        return None
+    other = hook_in_the_way(plan, gate.name)
+    return CannotSay(f"hook {gate.name} starts when hook {other} has stopped") if other else None
 
 
 def _is_unresolved(plan: Plan, gate: MissingGate, stage: Stage) -> bool:
@@ -195,17 +251,17 @@ def waiting_message(gate: Gate, reason: str) -> str:
     return reason if isinstance(gate, HookGate) else f"{gate.name}: {reason}"
 
 
-def ask_after_abort(plan: Plan) -> str:
+def ask_after_abort(plan: Plan, *, may_start_hooks: bool) -> str:
     """Evaluate the gates that run after an abort, such as `onAbort` hooks. None of them waits for another.
 
     Return a description of the gates that are still pending, or "" if there are none.
     """
     waits: list[str] = []
-    for gate in gates_of(plan.rollout, Stage.ON_ABORT):
-        memory = _ensure_memory(plan, gate)
-        if memory.answer:
+    started = {gate.name: gate for gate in started_hooks(plan)}
+    for gate in _pending_abort_gates(plan):
+        if isinstance(gate, HookGate) and not (may_start_hooks or plan.record.approved(gate.name)):
             continue
-        answer = _evaluate(plan, gate, memory)
+        answer = _delay(plan, gate) or _evaluate(plan, started.get(gate.name, gate), _ensure_memory(plan, gate))
         if isinstance(answer, No):
             plan.note(EntryKind.GATE_FAILED, gate=gate.name, why=answer.reason)
         elif not isinstance(answer, Yes):
@@ -213,9 +269,14 @@ def ask_after_abort(plan: Plan) -> str:
     return "; ".join(waits)
 
 
-def after_abort_pending(plan: Plan) -> bool:
-    """Return True if any on-abort gate has neither passed nor failed yet."""
-    return any(_is_undecided(plan, gate) for gate in gates_of(plan.rollout, Stage.ON_ABORT))
+def after_abort_pending(plan: Plan, *, only_hooks: bool) -> bool:
+    """Return True if any on-abort gate, or any `onAbort` hook, has neither passed nor failed yet."""
+    return any(isinstance(gate, HookGate) or not only_hooks for gate in _pending_abort_gates(plan))
+
+
+def _pending_abort_gates(plan: Plan) -> list[Gate]:
+    gates = () if is_called_off(plan.record) else gates_of(plan.rollout, Stage.ON_ABORT)
+    return [gate for gate in gates if _is_undecided(plan, gate)]
 
 
 def _evaluate(plan: Plan, gate: Gate, memory: GateMemory) -> Answer:
@@ -304,7 +365,8 @@ def _ensure_memory(plan: Plan, gate: Gate) -> GateMemory:
     if memory := _find_memory(plan, gate):
         return memory
     assert plan.record.current is not None  # gates are evaluated only during an attempt
-    memory = GateMemory(gate.name, plan.record.current, plan.record.attempt, plan.now)
+    deadline_s = gate.deadline_seconds if isinstance(gate, HookGate) else None
+    memory = GateMemory(gate.name, plan.record.current, plan.record.attempt, plan.now, deadline_seconds=deadline_s)
     _store_memory(plan, memory)
     return memory
 
@@ -312,6 +374,9 @@ def _ensure_memory(plan: Plan, gate: Gate) -> GateMemory:
 def _store_memory(plan: Plan, memory: GateMemory) -> None:
     others = tuple(other for other in plan.record.gates if other.gate != memory.gate and _is_current(plan, other))
     plan.remember(gates=(*others, memory))
+    if memory.answer and (move := plan.record.move):
+        due = tuple(name for name in move.due if memory.gate not in (name, f"{name}.{move.number}"))
+        plan.remember(move=evolve(move, due=due))
 
 
 def _answer(plan: Plan, gate: Gate, memory: GateMemory) -> Answer:
@@ -366,6 +431,8 @@ def _start_tasks(plan: Plan, tasks: tuple[Task, ...]) -> None:
         if task.key in finished:
             continue
         if task.key not in plan.record.asked:
+            if isinstance(task, RunHook) and hook_in_the_way(plan, task.key.run):  # a retry, or a custom gate's hook
+                continue
             plan.remember(asked=(*plan.record.asked, task.key))
         if task.key not in plan.snapshot.running:
             plan.act(task)

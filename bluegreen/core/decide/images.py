@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from bluegreen.core.decide.decision import Plan
-from bluegreen.core.gates import Gate, HookGate
+from bluegreen.core.gates import Gate, HookGate, MoveHookGate
 from bluegreen.core.record import AttemptImages, ContainerImage
 from bluegreen.core.release_variables import container_images
 from bluegreen.core.spec import RevisionId
@@ -43,7 +43,8 @@ def gate_images(plan: Plan, gate: Gate) -> tuple[Mapping[str, str], Mapping[str,
     inherited = record.images.inherited if record.images and record.images.attempt == record.attempt else ()
     if isinstance(gate, HookGate) and gate.hook.kind == "webhook" and gate.name in inherited:
         return {}, {}
-    return revision_images(plan, record.current), revision_images(plan, record.stable)
+    revision = gate.move.revision if isinstance(gate, MoveHookGate) else record.current
+    return revision_images(plan, revision), revision_images(plan, record.stable)
 
 
 def revision_images(plan: Plan, revision: RevisionId | None) -> Mapping[str, str]:

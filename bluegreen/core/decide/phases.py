@@ -5,8 +5,16 @@ from __future__ import annotations
 from typing import assert_never
 
 from bluegreen.core.decide.advice import frozen_message, report_rollback, report_stranded
+from bluegreen.core.decide.always_hooks import note_move, run_always_hooks
 from bluegreen.core.decide.decision import Plan
-from bluegreen.core.decide.gates import ask, ask_after_abort, failure_message, reason_of, waiting_message
+from bluegreen.core.decide.gates import (
+    after_abort_pending,
+    ask,
+    ask_after_abort,
+    failure_message,
+    reason_of,
+    waiting_message,
+)
 from bluegreen.core.decide.progressing_phase import progressing
 from bluegreen.core.decide.refusals import concerns_router, postpone_deadline, refusal
 from bluegreen.core.decide.release_lifecycle import complete, fail
@@ -71,6 +79,7 @@ def promoting(plan: Plan) -> None:
     assert current is not None  # every attempt has a revision
     plan.preparing = True
     track(plan, current, in_turn=True)
+    note_move(plan, current)
     if _is_suspended(plan, current):
         _suspend_promotion(plan, current)
         return
@@ -144,7 +153,9 @@ def _is_suspended(plan: Plan, current: RevisionId) -> bool:
 
 
 def _has_post_gates(plan: Plan) -> bool:
-    return bool(gates_of(plan.rollout, Stage.POST_PROMOTION)) and not plan.record.waived()
+    if plan.record.waived():
+        return any(hook.always for hook in plan.rollout.policy.hooks)
+    return bool(gates_of(plan.rollout, Stage.POST_PROMOTION))
 
 
 def _suspend_promotion(plan: Plan, current: RevisionId) -> None:
@@ -228,6 +239,7 @@ def healthy(plan: Plan) -> None:
     unobserved += ["the workloads"] if plan.workloads is None else []
     plan.set_message(f"cannot observe {', '.join(unobserved)}, so scale-downs are on hold" if unobserved else "")
     report_stranded(plan, stable)
+    plan.add_message(run_always_hooks(plan, stable))
     _watch_rollback_window(plan, stable, plan.record.previous)
 
 
@@ -257,12 +269,17 @@ def degraded(plan: Plan) -> None:
         assert plan.record.current is not None  # every attempt has a revision
         hold(plan, plan.record.current)
         plan.set_message(frozen_message(phase))
+        if all_followed(plan, plan.record.current):
+            plan.add_message(run_always_hooks(plan, plan.record.current))
         return
     stable = plan.record.stable
-    pending_gates = ask_after_abort(plan)
+    pending_hook = ""
     if stable is not None:
         track(plan, stable)
         bring_back(plan, stable)
+        pending_hook = run_always_hooks(plan, stable)
+    pending_gates = ask_after_abort(plan, may_start_hooks=not pending_hook)
     report_rollback(plan, phase)
-    if pending_gates:
-        plan.add_message(pending_gates)
+    plan.add_message(pending_hook)
+    plan.add_message(pending_gates)
+    plan.found(hooks_due=bool(pending_hook) or after_abort_pending(plan, only_hooks=True))

@@ -7,8 +7,10 @@ from typing import assert_never
 
 from bluegreen.core.actions import PREPARE_LABEL, Ensure, revision_label, reworded, router_names
 from bluegreen.core.decide.advice import awaited_route, report_stranded
+from bluegreen.core.decide.always_hooks import run_always_hooks
 from bluegreen.core.decide.decision import Plan
 from bluegreen.core.decide.gates import ask, checks_due, failure_message, gates_asked, reason_of
+from bluegreen.core.decide.hook_rules import remember_preview_hooks
 from bluegreen.core.decide.preview_route import preview_behind
 from bluegreen.core.decide.refusals import refused_backend
 from bluegreen.core.decide.release_lifecycle import fail
@@ -76,6 +78,7 @@ def _advance(plan: Plan) -> None:
         _return_to_stable(plan, current)
         return
     note_decisions(plan)
+    remember_preview_hooks(plan)
     if _gates_passed(plan, Stage.PRE_PROMOTION, rejected_gates(plan)) and _may_start(plan, current, stable, forced):
         _start(plan, current, stable, forced)
     if forced and stable is not None and not (plan.given_up or isinstance(plan.record.phase, Promoting)):
@@ -91,6 +94,10 @@ def _may_start(plan: Plan, current: RevisionId, stable: RevisionId | None, force
         return False
     if stable is None and plan.record.waived() is None and (routers := _routers_that_bypass_gates(plan, current)):
         _wait_for_stable(plan, current, routers)
+        return False
+    pending_hook = run_always_hooks(plan, stable) if stable else ""
+    if pending_hook and not (forced or plan.record.is_return) and set(plan.record.may_show) == {stable}:
+        _keep_progressing(plan, pending_hook, working=False)
         return False
     if not _gates_passed(plan, Stage.PRE_PREVIEW):
         return False
@@ -401,9 +408,13 @@ def _return_to_stable(plan: Plan, stable: RevisionId) -> None:
     """Route traffic back to the stable revision, without gates, when the pod template has been reverted to it."""
     plan.preparing = True
     phase = plan.record.phase
+    pending_hook = run_always_hooks(plan, stable)
     if all_followed(plan, stable) and plan.is_fully_available(stable) and not plan.pending_layers():
         if isinstance(phase, Degraded):
             plan.enter(Progressing(stable, plan.now))
+            return
+        if pending_hook:
+            plan.set_message(f"all traffic is on revision {stable}; {pending_hook}")
             return
         plan.enter(Healthy(stable, plan.now))
         plan.note(EntryKind.COMPLETED, stable=stable, why="the declared template is the stable revision")

@@ -3,19 +3,23 @@
 from __future__ import annotations
 
 import math
+from datetime import timedelta
 
 from attrs import evolve
 
-from bluegreen.core.commands import failed, marked_failed
+from bluegreen.core.commands import abort, failed, marked_failed
 from bluegreen.core.decide.advice import awaited_route, frozen_message
 from bluegreen.core.decide.connection_draining import is_unserved, mark_unserved
 from bluegreen.core.decide.decision import Plan
-from bluegreen.core.decide.gates import after_abort_pending
+from bluegreen.core.decide.gates import follow_started_hooks
+from bluegreen.core.decide.hook_rules import started_hooks
 from bluegreen.core.decide.lost_record import find_stable, has_rival, is_first_deployment, may_be_restored
+from bluegreen.core.decide.queued_release import must_wait_for_hooks, note_queued, returns
 from bluegreen.core.decide.restrictions import may_be_another_template
-from bluegreen.core.decide.retirement_hooks import close_hooks
+from bluegreen.core.decide.retirement_hooks import NEXT_RELEASE_S, close_hooks
 from bluegreen.core.decide.rollback_window import is_held
-from bluegreen.core.decide.traffic import bring_back, end_all_pending
+from bluegreen.core.decide.traffic import all_followed, bring_back, end_all_pending
+from bluegreen.core.hook_runs import preview_results
 from bluegreen.core.record import (
     HISTORY_LIMIT,
     Degraded,
@@ -29,18 +33,19 @@ from bluegreen.core.record import (
     Rollback,
     Waiver,
     WaiverKind,
+    has_ended,
     is_frozen,
     requests_full_promotion,
     waiver_kind,
 )
-from bluegreen.core.retirement import failed_hook, unfinished_hooks, unfit_reason
+from bluegreen.core.retirement import failed_hook, unfit_reason
 from bluegreen.core.spec import OnFailure, RevisionId
 from bluegreen.core.undo import is_return
 
 _SKIPPED = "gates and hooks are skipped"
 _STILL_APPLY: dict[WaiverKind | None, str] = {
     WaiverKind.FIRST_DEPLOYMENT: ": only beforePreview hooks, approvals, dependencies and windows apply",
-    WaiverKind.PROMOTE_FULL: ": only approvals, dependencies and windows apply",
+    WaiverKind.PROMOTE_FULL: ": only beforePreview hooks, approvals, dependencies and windows apply",
 }
 
 
@@ -92,7 +97,11 @@ def follow_template(plan: Plan) -> bool:
     take effect. This function then adds actions to cancel that switch, and the caller must do nothing else in this
     decision. Otherwise return True.
     """
+    follow_started_hooks(plan)
     record = plan.record
+    if plan.workloads is None and record.queued and not (has_ended(record) or started_hooks(plan)):
+        plan.set_message(f"cannot observe the workloads, so revision {record.queued} cannot start yet")
+        return False
     template = plan.workloads.template if plan.workloads else record.current
     request = record.request
     has_failed = isinstance(record.phase, Degraded) or failed_hook(record)
@@ -100,22 +109,47 @@ def follow_template(plan: Plan) -> bool:
         plan.remember(request=None)
         request = None
     if template is None or (template == record.current and request is None):
+        note_queued(plan, template, waits=False)
         return True
-    skips_gates = requests_full_promotion(plan.record)
-    if plan.given_up and after_abort_pending(plan) and not skips_gates:
-        return True  # on-abort gates finish before the next attempt starts; traffic is rolled back meanwhile
-    if unfinished_hooks(record) and plan.rollout.forced_revision != template:
-        return True  # only a forced undo interrupts an afterRetirement hook; any other rollback would be held anyway
+    waits = must_wait_for_hooks(plan, template) or _complete_waived(plan)
+    note_queued(plan, template, waits=waits)
+    if waits:
+        return True
     if record.stable is not None and plan.pending_layers():
         _close_attempt(plan, template)
         return False
     waiver = None
-    if template == record.current and request and skips_gates:
+    if template == record.current and request and requests_full_promotion(record):
         waiver = Waiver(
             template, record.attempt + 1, request.what, request.by, request.at, kind=WaiverKind.PROMOTE_FULL
         )
+        passed_hooks, failed_hooks = preview_results(record)
+        waiver = evolve(waiver, passed_hooks=passed_hooks, failed_hooks=failed_hooks)
+    called_off = plan.record.called_off
     close_hooks(plan, is_retry=template == record.current and failed_hook(record) is not None)
     begin(plan, template, waiver)
+    if called_off and called_off.revision == template != record.current:
+        why = f"the release was waiting for a hook of revision {record.current}"
+        plan.record = abort(plan.record, template, called_off.by, plan.now, why=why)
+        plan.remember(called_off=called_off, interrupted=called_off.interrupted)
+    return True
+
+
+def _complete_waived(plan: Plan) -> bool:
+    """Complete a superseded attempt that has all traffic, and that only hooks have kept open. Return True if so.
+
+    The next attempt would otherwise send traffic back to the revision that an undo or promote-full has just left.
+    """
+    record = plan.record
+    if not (isinstance(record.phase, Promoting) and record.waived() and (record.move or record.queued)):
+        return False
+    has_failure = not record.is_return and any(memory.answer == "no" for memory in record.gates)
+    is_serving = plan.available(record.current) and all_followed(plan, record.phase.revision)
+    if has_failure or returns(plan) or plan.pending_layers() or not is_serving:
+        return False
+    complete(plan)
+    plan.remember(due_hooks=None)  # the declared `afterRetirement` hooks belong to the next release
+    plan.wake(plan.now + timedelta(seconds=NEXT_RELEASE_S))
     return True
 
 
@@ -163,6 +197,8 @@ def begin(plan: Plan, revision: RevisionId, waiver: Waiver | None = None) -> Non
         attempt=attempt,
         waiver=waiver,
         request=None,
+        queued=None,
+        called_off=None,
         gates=(),
         approvals=(),
         outcomes=(),
@@ -175,6 +211,8 @@ def begin(plan: Plan, revision: RevisionId, waiver: Waiver | None = None) -> Non
         plan.note(EntryKind.STARTED)
     else:
         why = waiver.why + _STILL_APPLY.get(waiver.kind, "")
+        why += "; hooks with always run too" if any(hook.always for hook in plan.rollout.policy.hooks) else ""
+        why += "".join(f"; the failed hook {name} is not repeated" for name in waiver.failed_hooks)
         plan.note(EntryKind.STARTED, by=waiver.by, why=why, waiver=waiver.kind)
 
 

@@ -94,7 +94,7 @@ def run_retirement_hooks(plan: Plan) -> None:
     if has_pending_hooks(plan.rollout, plan.record):
         _advance(plan)
         cancel_unwanted(plan)
-        if _is_superseded(plan) and not unfinished_hooks(plan.record):
+        if plan.is_superseded and not unfinished_hooks(plan.record):
             plan.wake(plan.now + timedelta(seconds=NEXT_RELEASE_S))
     if failure := failed_hook(plan.record):
         plan.add_message(f"{failure.gate} failed, but the release is complete and is not rolled back: {failure.why}")
@@ -130,12 +130,8 @@ def _advance(plan: Plan) -> None:
     plan.add_message(waiting_message(gate, answer.reason))
     if is_hook_running(plan.record):
         _mark_unfit(plan, gate.name)
-    if _is_superseded(plan):
+    if plan.is_superseded:
         plan.add_message("the next release starts when the hook has finished")
-
-
-def _is_superseded(plan: Plan) -> bool:
-    return plan.workloads is not None and plan.workloads.template != plan.record.current
 
 
 def _only_stable_remains(plan: Plan) -> bool:

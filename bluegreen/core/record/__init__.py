@@ -29,10 +29,12 @@ from bluegreen.core.record.notes import DueHooks as DueHooks
 from bluegreen.core.record.notes import FreedCapacity as FreedCapacity
 from bluegreen.core.record.notes import Hold as Hold
 from bluegreen.core.record.notes import TimerStart as TimerStart
+from bluegreen.core.record.notes import TrafficMove as TrafficMove
 from bluegreen.core.record.notes import UnfitMark as UnfitMark
 from bluegreen.core.record.parts import NO_REVISION as NO_REVISION
 from bluegreen.core.record.parts import Approval as Approval
 from bluegreen.core.record.parts import ApprovalKind as ApprovalKind
+from bluegreen.core.record.parts import CalledOff as CalledOff
 from bluegreen.core.record.parts import Entry as Entry
 from bluegreen.core.record.parts import EntryKind as EntryKind
 from bluegreen.core.record.parts import GateMemory as GateMemory
@@ -93,6 +95,10 @@ class Record:
     - `unserved`: the revisions that no router has routed to since they last had zero replicas.
     - `hold`, `freed`, `deadline_time`, `timer_starts`, `images`, `due_hooks`, `unfit`, `needs`: notes that parts of the
       state machine keep for later decisions. Their classes describe them.
+    - `queued`: the declared revision, while its attempt waits for a hook.
+    - `called_off`: the abort of a revision that was queued. Its attempt fails at once, without `onAbort` hooks.
+    - `preview_hooks`: the `beforePreview` hooks that the policy had when a release last read it.
+    - `move`: where live traffic last settled, for `always` hooks.
     - `schema`: the stored format. Only `decide` raises it, and only with a change that has to be saved anyway, because
       older versions refuse a newer format. While it is 1, the constructor derives the newer fields from the older.
     """
@@ -133,6 +139,10 @@ class Record:
     failed: tuple[RevisionId, ...] = field(default=(), metadata=SINCE_SCHEMA_2)
     is_return: bool = field(default=False, metadata=SINCE_SCHEMA_2)
     hold: Hold | None = field(default=None, metadata=SINCE_SCHEMA_2)
+    queued: RevisionId | None = field(default=None, metadata=SINCE_SCHEMA_2)
+    called_off: CalledOff | None = field(default=None, metadata=SINCE_SCHEMA_2)
+    preview_hooks: tuple[str, ...] = field(default=(), metadata=SINCE_SCHEMA_2)
+    move: TrafficMove | None = field(default=None, metadata=SINCE_SCHEMA_2)
 
     def __attrs_post_init__(self) -> None:
         # Here, so that it covers every way to get a record: the codec, a pickle, a command, and a program's own store.
@@ -203,6 +213,11 @@ def is_given_up(record: Record) -> bool:
 def has_ended(record: Record) -> bool:
     """Return True if the current attempt has completed or failed."""
     return isinstance(record.phase, Healthy) or has_failed(record)
+
+
+def is_called_off(record: Record) -> bool:
+    """Return True if the current attempt was aborted before it could start."""
+    return record.called_off is not None and record.called_off.revision == record.current
 
 
 def is_switching(record: Record) -> bool:

@@ -98,6 +98,18 @@ class DueHooks:
 
 
 @frozen
+class TrafficMove:
+    """The revision on which all routers last settled. Only a rollout that has had `always` hooks stores it.
+
+    `number` counts such moves. `due` names the hooks that have no result for this one yet.
+    """
+
+    revision: RevisionId | None
+    number: int = 0
+    due: tuple[str, ...] = ()
+
+
+@frozen
 class UnfitMark:
     """A revision that may no longer work, because the `afterRetirement` hook of a later revision has started."""
 

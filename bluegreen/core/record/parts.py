@@ -30,6 +30,7 @@ class GateMemory:
     - `late`: the gate missed its deadline, and the answer is that of its `on_deadline`.
     - `must_hold`: the answer is valid only while the gate keeps passing, so a process without its code cannot use it.
     - `suspended`: the gate is not evaluated, because the rollout is scaled to zero.
+    - `deadline_seconds`: the time limit with which a hook started. The policy may change while the hook runs.
     """
 
     gate: str
@@ -42,6 +43,7 @@ class GateMemory:
     late: bool = field(default=False, kw_only=True, metadata=SINCE_SCHEMA_2)
     must_hold: bool = field(default=False, kw_only=True, metadata=SINCE_SCHEMA_2)
     suspended: bool = field(default=False, kw_only=True, metadata=SINCE_SCHEMA_2)
+    deadline_seconds: int | None = field(default=None, kw_only=True, metadata=SINCE_SCHEMA_2)
 
 
 class ApprovalKind(StrEnum):
@@ -82,7 +84,7 @@ class WaiverKind(StrEnum):
 
     - `FIRST_DEPLOYMENT`: there is no live traffic yet, so the gates that evaluate traffic are skipped.
     - `PROMOTE_FULL`: an operator ran `promote --full`.
-    - `FAST_TRACK`: the revision served traffic recently, so all gates and hooks are skipped.
+    - `FAST_TRACK`: the revision served traffic recently, so all gates are skipped, except `always` hooks.
     """
 
     FIRST_DEPLOYMENT = "first deployment"
@@ -96,6 +98,8 @@ class Waiver:
     """Why an attempt skips its gates: a first deployment, promote-full, or a rollback to a recent revision.
 
     `may_be_restored` is True if the revision of a first deployment had replicas before the record existed.
+    `passed_hooks` and `failed_hooks` are the `beforePreview` hooks that have a result from an earlier attempt, so that
+    promote-full does not repeat them.
     """
 
     revision: RevisionId
@@ -105,6 +109,8 @@ class Waiver:
     at: datetime
     kind: WaiverKind | None = field(default=None, kw_only=True, eq=False, metadata=SINCE_SCHEMA_2)
     may_be_restored: bool = field(default=False, kw_only=True, metadata=SINCE_SCHEMA_2)
+    passed_hooks: tuple[str, ...] = field(default=(), kw_only=True, metadata=SINCE_SCHEMA_2)
+    failed_hooks: tuple[str, ...] = field(default=(), kw_only=True, metadata=SINCE_SCHEMA_2)
 
 
 @frozen
@@ -115,6 +121,15 @@ class Request:
     revision: RevisionId
     by: str
     at: datetime
+
+
+@frozen
+class CalledOff:
+    """The abort of a revision whose attempt was waiting for a hook. `interrupted` is as in `Record`."""
+
+    revision: RevisionId
+    by: str
+    interrupted: bool = False
 
 
 @frozen

@@ -147,6 +147,7 @@ class Findings:
     - `window_opens`: the release waits for a window that opens at the phase's `until`.
     - `backend_retries`: the backend is retrying an update of the workloads.
     - `unmet_needs`: the dependencies that are missing, or older than a live revision needs.
+    - `hooks_due`: a hook that follows the failure of the attempt is running, or has yet to start.
     """
 
     outage: bool = False
@@ -157,6 +158,7 @@ class Findings:
     window_opens: bool = False
     backend_retries: bool = False
     unmet_needs: tuple[UnmetNeed, ...] = ()
+    hooks_due: bool = False
 
 
 NO_FINDINGS: Final = Findings()

@@ -1,27 +1,31 @@
-"""The gate of an `afterRetirement` hook that was removed from the policy while it was running."""
+"""The gate of a hook that was removed from the policy while it was running."""
 
 from __future__ import annotations
 
 from datetime import datetime, timedelta
-from typing import ClassVar
 
 from attrs import frozen
 
-from bluegreen.core.gates import HOOK_SUCCEEDED, Answer, CannotSay, No, OnDeadline, Release, Stage
+from bluegreen.core.gates import HOOK_SUCCEEDED, Answer, CannotSay, No, OnDeadline, Release, Stage, Yes
 
 
 @frozen
 class RemovedHookGate:
     """A gate that waits for the hook's result until the hook's deadline, so that the hook is not interrupted.
 
-    Without the hook's definition, an engine cannot retry it, or find it again after a restart.
+    Without the hook's definition, an engine cannot retry it, or find it again after a restart. If it is
+    `harmless`, the gate passes even if the hook fails.
     """
 
     name: str
     deadline_seconds: int
+    stage: Stage = Stage.POST_RETIREMENT
+    harmless: bool = False
 
-    stage: ClassVar[Stage] = Stage.POST_RETIREMENT
-    on_deadline: ClassVar[OnDeadline] = OnDeadline.ABORT
+    @property
+    def on_deadline(self) -> OnDeadline:
+        """The action at the deadline, which counts as a failure of the hook."""
+        return OnDeadline.CONTINUE if self.harmless else OnDeadline.ABORT
 
     def answer(self, release: Release, now: datetime) -> Answer:
         """Pass or fail as the hook did, or keep waiting."""
@@ -32,4 +36,6 @@ class RemovedHookGate:
                 f"the hook was removed from the policy while it was running; waiting until {deadline:%H:%M:%S} UTC for "
                 f"its result. If it has finished, declare it again or use approve --gate {self.name}"
             )
-        return No(outcomes[-1].error) if outcomes[-1].error else HOOK_SUCCEEDED
+        if not (error := outcomes[-1].error):
+            return HOOK_SUCCEEDED
+        return Yes(f"hook failed, but it is no longer in the policy: {error}") if self.harmless else No(error)

@@ -293,5 +293,8 @@ def hook_problems(hooks: Sequence[Hook], path: Sequence[str | int]) -> list[Prob
             if point in (HookPoint.ON_ABORT, HookPoint.AFTER_RETIREMENT) and hook.on_deadline is OnDeadline.HOLD:
                 message = f"an {point} hook cannot use hold: a hook that never finishes would block the next release"
                 errors.append(Problem((*item_path, "onDeadline"), message, "set onDeadline to abort or continue"))
+            if hook.always and point is not HookPoint.AFTER_PROMOTION:
+                message = f"always is valid only for an afterPromotion hook, not for {point}"
+                errors.append(Problem((*item_path, "always"), message, "remove always, or move the hook"))
             seen.append(hook.name)
     return errors

@@ -7,6 +7,7 @@ from enum import StrEnum
 
 from attrs import field, frozen
 
+from bluegreen.core.added_fields import opens_old_pickles
 from bluegreen.core.spec.analysis import SecretKeyRef
 from bluegreen.core.spec.dependencies import Dependency
 from bluegreen.core.spec.notify import NotifyRule, as_tuple
@@ -103,6 +104,7 @@ class HookPoint(StrEnum):
     AFTER_RETIREMENT = "afterRetirement"
 
 
+@opens_old_pickles
 @frozen(field_transformer=convert_enums)
 class Hook:
     """An extra step of a release, such as a migration. It runs once per attempt, even if the engine restarts.
@@ -113,6 +115,9 @@ class Hook:
     `on_deadline` applies if the hook has no result after `deadline_seconds`; `abort` counts the hook as failed. If
     `on_failure` is None, a failure aborts the release. The exception is an `afterPromotion` webhook, which is treated
     as a notification: its failure is ignored. A failed `afterRetirement` hook rolls nothing back, but stops the next.
+
+    An `afterPromotion` hook with `always` runs each time all routers have settled on another revision: also after a
+    first deployment, promote-full or a rollback. It cannot fail a rollback.
     """
 
     name: str
@@ -123,6 +128,7 @@ class Hook:
     deadline_seconds: int = 600
     on_deadline: OnDeadline = OnDeadline.ABORT
     on_failure: OnHookFailure | None = None
+    always: bool = field(default=False, kw_only=True)
 
 
 @frozen

@@ -7,6 +7,7 @@ from functools import partial
 from typing import Final
 
 from bluegreen.backends.kubernetes.rollout_client import INVALID_SPEC, conditions_by_type
+from bluegreen.core.hook_runs import waits_for_hooks
 from bluegreen.core.record import (
     Degraded,
     Healthy,
@@ -16,6 +17,7 @@ from bluegreen.core.record import (
     Record,
     Rollback,
     WaiverKind,
+    is_called_off,
     waiver_kind,
 )
 from bluegreen.core.retirement import has_pending_hooks, is_hook_running, scheduled
@@ -31,8 +33,8 @@ from bluegreen.engine.job.end_condition import (
     Ending,
     Goal,
     Until,
+    called_off_notice,
     exit_code_of,
-    holding_hooks,
     runs_abort_hooks,
 )
 from bluegreen.engine.job.exit_code import Exit
@@ -79,7 +81,7 @@ async def until_goal(
     shown: list[str] = []
 
     def is_answered(current: RolloutObject) -> bool:
-        return current.is_up_to_date or goal.rollback or bool(holding_hooks(current.record))
+        return current.is_up_to_date or goal.rollback or waits_for_hooks(current.record)
 
     async def judge(current: RolloutObject) -> Ending | None:
         lines = status_lines(current)
@@ -196,7 +198,7 @@ def _serving(current: RolloutObject) -> Serving:
 def _rollback_ending(goal: Goal, current: RolloutObject) -> Ending:
     record = current.record
     is_live = current.status.active == goal.revision
-    if record.current != goal.revision:
+    if record.current != goal.revision and not is_called_off(record):
         return NOT_DONE if is_live else _superseded_abort_ending(current)
     standing = standing_of(record, _serving(current))
     if standing not in FAILED:
@@ -206,7 +208,7 @@ def _rollback_ending(goal: Goal, current: RolloutObject) -> Ending:
     if record.stable is None and is_live:
         return Ending(Exit.DEGRADED, f"There is no stable revision, so revision {goal.revision} keeps the traffic.")
     is_done = record.stable is None or (standing is Standing.ROLLED_BACK and _is_available(current))
-    return Ending(Exit.OK) if is_done else NOT_DONE
+    return Ending(Exit.OK, called_off_notice(record)) if is_done else NOT_DONE
 
 
 def _superseded_abort_ending(current: RolloutObject) -> Ending:

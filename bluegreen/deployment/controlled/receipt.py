@@ -14,10 +14,10 @@ from bluegreen.backends.kubernetes.rollout_client import conditions_in, record_t
 from bluegreen.controller.status.client_requests import carry_out_requests
 from bluegreen.controller.status.command_requests import REQUEST_PREFIX, request_types
 from bluegreen.core.gate_names import APPROVER_PREFIX, WINDOW_GATE
+from bluegreen.core.hook_runs import waits_for_hooks
 from bluegreen.core.record import ApprovalKind, Record, has_ended
 from bluegreen.core.spec import RevisionId
 from bluegreen.deployment.controlled.rollout_object import RolloutObject
-from bluegreen.engine.job.end_condition import holding_hooks
 from bluegreen.errors import Conflict, IllegalCommand
 
 _RECORDED = "The controller has recorded the request."
@@ -154,7 +154,7 @@ class SpecReceipt:
         is_observed = observed.isdecimal() and int(observed) >= self.generation > 0
         # Older API servers give a PodTemplate no generation.
         has_started = self.revision == record.current and (record.attempt > self.attempt or not self.generation)
-        is_held = not current.status.seen and holding_hooks(record)
+        is_held = not current.status.seen and waits_for_hooks(record)
         return "" if is_observed or has_started or is_held else None
 
     def delay_notice(self, current: RolloutObject) -> str:

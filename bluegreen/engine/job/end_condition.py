@@ -27,6 +27,7 @@ from attrs import evolve, frozen
 from bluegreen.core.actions import Cancel, Forget, Point, Retire, RunHook, router_names
 from bluegreen.core.decide import Decision
 from bluegreen.core.gate_order import window_name
+from bluegreen.core.hook_runs import holding_hooks, point_of
 from bluegreen.core.outages import unknown_live_revision
 from bluegreen.core.preview import must_be_closed
 from bluegreen.core.record import (
@@ -36,11 +37,12 @@ from bluegreen.core.record import (
     Promoting,
     Record,
     Retained,
+    is_given_up,
     is_switching,
 )
 from bluegreen.core.retirement import declared_hooks, scheduled, unfinished_hooks
 from bluegreen.core.snapshot import NOTHING, Observed, Slot, Snapshot
-from bluegreen.core.spec import HookPoint, RevisionId, Rollout
+from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.core.standing import FAILED, Serving, Standing, confirmed_live, standing_of
 from bluegreen.engine.job.exit_code import Exit
 from bluegreen.engine.job.state import RolloutState
@@ -219,7 +221,7 @@ def _release_ending(until: Until, rollout: Rollout, decision: Decision, snapshot
         return Ending(Exit.DEGRADED)
     if record.asked or _is_busy(until, decision):
         return NOT_DONE
-    if standing in FAILED and _abort_hook_pending(decision):
+    if runs_abort_hooks(record):
         return NOT_DONE
     if isinstance(phase, Paused) and phase.gate == window_name(rollout) and awaits_calendars(snapshot):
         return NOT_DONE  # the window may turn out to be open
@@ -276,9 +278,9 @@ def _rollback_ending(goal: Goal, decision: Decision, snapshot: Snapshot) -> Endi
     active = {layer.seen.value.active for layer in snapshot.layers if isinstance(layer.seen, Observed)}
     has_succeeded = goal.revision not in active and stable in (None, confirmed_live(snapshot))
     if runs_abort_hooks(record):
-        return Ending(None, "the rollback is complete, but an onAbort hook is still running" if has_succeeded else "")
+        return Ending(None, "the rollback is complete, but a hook has not finished" if has_succeeded else "")
     if has_succeeded:
-        return Ending(Exit.OK)
+        return Ending(Exit.OK, called_off_notice(record))
     if stable is None:
         reason = f"there is no stable revision to roll back to, so revision {goal.revision} keeps the live traffic"
         return Ending(Exit.DEGRADED, reason)
@@ -287,28 +289,21 @@ def _rollback_ending(goal: Goal, decision: Decision, snapshot: Snapshot) -> Endi
     return NOT_DONE
 
 
+def called_off_notice(record: Record) -> str:
+    """Return the notice that an abort has also stopped a revision that was waiting for a hook, or ""."""
+    if record.called_off is None:
+        return ""
+    return f"Revision {record.called_off.revision} was waiting for a hook, and is aborted too. Use retry to release it."
+
+
 def is_holding_hook(gate: str) -> bool:
-    """Return True for the gate of an `onAbort` or `afterRetirement` hook. The next attempt waits for those."""
-    return gate.startswith((f"{HookPoint.ON_ABORT}/", f"{HookPoint.AFTER_RETIREMENT}/"))
-
-
-def holding_hooks(record: Record) -> list[str]:
-    """Return the hooks that must finish first. A working controller does not report a new template before that."""
-    on_abort = (memory for memory in record.gates if memory.gate.startswith(f"{HookPoint.ON_ABORT}/"))
-    return [*unfinished_hooks(record), *(memory.gate for memory in on_abort if not memory.answer)]
+    """Return True for the gate of a hook. The next attempt may be waiting for it."""
+    return point_of(gate) is not None
 
 
 def runs_abort_hooks(record: Record) -> bool:
-    """Return True if an onAbort hook is running."""
-    return any(key.run.startswith(f"{HookPoint.ON_ABORT}/") for key in record.asked)
-
-
-def _abort_hook_pending(decision: Decision) -> bool:
-    """Return True if an onAbort hook has not finished and will be retried."""
-    record = decision.record
-    prefix = f"{HookPoint.ON_ABORT}/"
-    gates = [gate for gate in record.gates if (gate.revision, gate.attempt) == (record.current, record.attempt)]
-    return decision.wake_at is not None and any(gate.gate.startswith(prefix) and not gate.answer for gate in gates)
+    """Return True if a hook of an aborted attempt is running, is being stopped, or has yet to start."""
+    return is_given_up(record) and (record.findings.hooks_due or any(point_of(key.run) for key in record.asked))
 
 
 def _scale_down_ending(code: Exit, rollout: Rollout, decision: Decision, snapshot: Snapshot, now: datetime) -> Ending:

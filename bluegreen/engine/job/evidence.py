@@ -165,6 +165,8 @@ class JobEvidence:
             status = f"the rollout is {type(record.phase).__name__}{message}; {traffic}"
             if not self.applied:
                 status = f"{_UNCONFIRMED}; {status}"
+            elif record.called_off and record.called_off.revision == self.revision:
+                status += "; the revision stays declared, but is not released"
             elif record.current != self.revision or record.request:
                 status += "; the revision is declared, and is released as soon as an engine runs"
         if self.last_error:

@@ -15,14 +15,14 @@ from bluegreen.codec import dump_rollout
 from bluegreen.core import commands
 from bluegreen.core.check_gate import CheckGate, without_hold
 from bluegreen.core.gates import PROMOTION
-from bluegreen.core.record import Degraded, Healthy, Paused, Promoting, Record
+from bluegreen.core.record import CalledOff, Degraded, Healthy, Paused, Promoting, Record
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.engine.clock import Clock
 from bluegreen.engine.declaration import revision_to_apply, run_command, update_stored
 from bluegreen.engine.engine import Engine, apply_with_hold, driver_of
 from bluegreen.engine.job import check as checks
 from bluegreen.engine.job.check import Check
-from bluegreen.engine.job.end_condition import NOT_DONE, Ending, Goal, Until
+from bluegreen.engine.job.end_condition import NOT_DONE, Ending, Goal, Until, runs_abort_hooks
 from bluegreen.engine.job.evidence import STOP_TEXTS, JobEvidence
 from bluegreen.engine.job.exit_code import Exit
 from bluegreen.engine.job.order import PlaceInOrder
@@ -130,6 +130,8 @@ class ReleaseJob:
         if self.retried:
             self._attempt += 1
             await run_command(driver_of(engine), lambda record, now: self._retry(record, revision, now))
+        elif before.record and before.record.queued == revision:
+            await run_command(driver_of(engine), lambda record, _now: _queued_again(record))
         evidence.applied = True
 
     def _retry(self, record: Record, revision: RevisionId, now: datetime) -> Record:
@@ -246,7 +248,8 @@ class ReleaseJob:
             ending = Goal(self.options.until, revision).ending(state) if state.is_saved else NOT_DONE
             return self.options.order.ending(ending, state)
         if is_rolling_back(revision, record):  # wait for the routers and for the onAbort hooks
-            return Ending(outcome.code) if outcome is not None and (overdue or not record.asked) else NOT_DONE
+            is_busy = record.asked or runs_abort_hooks(record)
+            return Ending(outcome.code) if outcome is not None and (overdue or not is_busy) else NOT_DONE
         return Ending(outcome.code if outcome is not None else evidence.stopped)
 
     def _abort_stalled(self, record: Record, revision: RevisionId) -> None:
@@ -320,9 +323,12 @@ class ReleaseJob:
         def abort(record: Record, _rollout: Rollout, now: datetime) -> Record:
             nonlocal started
             started = record.attempt >= self._attempt
+            if record.queued == revision and not record.called_off:  # the hook that it waits for may outlast this job
+                return evolve(record, called_off=CalledOff(revision, self._by, interrupted))
             if not self._may_abort(record, revision):
                 return record
-            return evolve(commands.abort(record, revision, self._by, now, why=why), interrupted=interrupted)
+            aborted = commands.abort(record, revision, self._by, now, why=why)
+            return evolve(aborted, interrupted=interrupted, called_off=None)  # a queued revision is another job's
 
         while not started:
             try:
@@ -353,6 +359,12 @@ class ReleaseJob:
     @property
     def _by(self) -> str:
         return self.options.by or "release"
+
+
+def _queued_again(record: Record) -> Record:
+    """Return the record without the abort of the queued revision, if only a stopped job caused that."""
+    is_interrupted = record.queued and record.called_off and record.called_off.interrupted
+    return evolve(record, called_off=None) if is_interrupted else record
 
 
 def _as_stored(rollout: Rollout) -> object:

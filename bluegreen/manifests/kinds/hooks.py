@@ -137,6 +137,7 @@ _WEBHOOK = Table(
         "The action when the hook fails.",
         default="abort, but continue for an afterPromotion webhook",
     ),
+    FieldRow("always", boolean, "Whether an afterPromotion hook runs after every move of traffic, even a rollback."),
     model=Hook,
     description="A hook. Set exactly one of command, webhook and job.",
 )

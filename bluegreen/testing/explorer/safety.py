@@ -19,7 +19,7 @@ from bluegreen.testing.invariants.trace_queries import Facts
 from bluegreen.testing.invariants.traffic import BACK_AFTER_S, EARLY_ROLLBACK
 from bluegreen.testing.trace import Landed, Moment, Trace, TrueLayer, TrueRevision, Truth, Turn
 
-BY_TURN: Final = (1, 2, 3, 4, 5, 6, 8, 13, 14)
+BY_TURN: Final = (1, 2, 3, 4, 5, 6, 8, 13, 14, 17, 18, 19)
 """The invariants that a single observation and its decision can violate, regardless of history."""
 AT_THE_END: Final = (5, 6, 7, 14)
 """The numbers of the invariants that are checked on the final state, once the engine has nothing left to do."""

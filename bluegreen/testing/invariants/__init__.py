@@ -3,7 +3,7 @@
     invariants.check(trace)
 
 Invariants 1 to 8 are the safety rules in `bluegreen.core.decide`. One example is that live traffic is routed only to an
-available revision. Invariants 9 to 16 cover a lost record, limited capacity, the status, `afterRetirement` hooks,
+available revision. Invariants 9 to 19 cover a lost record, limited capacity, the status, hooks,
 `closePreview` and rollbacks.
 
 An engine's action is checked against the snapshot that the engine saw, not against the actual state. This is because
@@ -23,6 +23,7 @@ from bluegreen.testing.invariants.capacity import check_capacity_is_freed
 from bluegreen.testing.invariants.convergence import check_abort_rolls_back, check_rollout_finishes, check_routers_agree
 from bluegreen.testing.invariants.determinism import check_decisions_deterministic
 from bluegreen.testing.invariants.hold import check_hold
+from bluegreen.testing.invariants.hooks import check_hooks_do_not_overlap, check_hooks_finish, check_no_work_is_skipped
 from bluegreen.testing.invariants.lost_record import check_lost_record_skips_no_gate
 from bluegreen.testing.invariants.preview import check_preview_is_closed
 from bluegreen.testing.invariants.promotion import check_all_gates_passed
@@ -55,6 +56,9 @@ INVARIANTS: Final[dict[int, tuple[str, Invariant]]] = {
     14: ("with closePreview, the preview reaches nothing between releases", check_preview_is_closed),
     15: ("only a declaration or an outage reverses a completed return", check_returns_are_final),
     16: ("the previous revision is kept during a hold, and takes over only from a dead one", check_hold),
+    17: ("no hook starts while another runs or is being stopped", check_hooks_do_not_overlap),
+    18: ("only an abort, a return, an approval or its deadline cuts a hook short", check_hooks_finish),
+    19: ("an attempt that skips its checks skips no work", check_no_work_is_skipped),
 }
 """The description and the check function of each invariant, by number."""
 
@@ -86,7 +90,7 @@ def check(trace: Trace) -> None:
 def _violations_with_moments(trace: Trace, *numbers: int) -> Iterator[tuple[int, str]]:
     """Yield (index of the trace entry, message) for each invariant violation in the trace.
 
-    `numbers` selects the invariants to check, from 1 to 16. By default, all are checked.
+    `numbers` selects the invariants to check, from 1 to 19. By default, all are checked.
     """
     facts = Facts.of(trace)
     for number in numbers or INVARIANTS:

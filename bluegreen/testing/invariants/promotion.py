@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from bluegreen.core.actions import Point
 from bluegreen.core.gate_order import declared_restrictions, gates_of
-from bluegreen.core.gates import OnDeadline, Release, Stage, Yes
+from bluegreen.core.gates import HookGate, OnDeadline, Release, Stage, Yes
 from bluegreen.core.record import Degraded, Healthy, Reason, Record, WaiverKind
 from bluegreen.core.snapshot import Nothing
 from bluegreen.core.spec import RevisionId, Rollout
@@ -101,6 +101,8 @@ def _check_passes_justified(turn: Turn) -> Iterator[Broken]:
         if memory.answer != "yes" or (memory.gate, memory.attempt) in already_passed or memory.gate not in gates:
             continue
         gate = gates[memory.gate]
+        if isinstance(gate, HookGate) and gate.hook.always and record.is_return:  # it cannot fail a rollback
+            continue
         attempt_key = (memory.revision, memory.attempt)
         approvals = [
             approval

@@ -213,7 +213,8 @@ def _hook(hook: Hook) -> dict[str, JSON]:
     else:
         headers = _non_empty({"headers": _pairs(hook, options.get("headers", {}))})
         entry = {"webhook": {**_plain(options), **headers}}
-    return {"name": hook.name, **entry, **_non_defaults(hook, "deadline_seconds", "on_deadline", "on_failure")}
+    settings = _non_defaults(hook, "deadline_seconds", "on_deadline", "on_failure", "always")
+    return {"name": hook.name, **entry, **settings}
 
 
 def _pairs(hook: Hook, pairs: Mapping[str, str]) -> list[dict[str, JSON]]:

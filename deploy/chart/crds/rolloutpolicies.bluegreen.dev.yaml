@@ -493,6 +493,8 @@ spec:
                           nullable: true}
                         onFailure: {description: 'The action when the hook fails. Default: abort, but continue for an afterPromotion
                             webhook.', x-kubernetes-preserve-unknown-fields: true, nullable: true}
+                        always: {description: 'Whether an afterPromotion hook runs after every move of traffic, even a rollback.
+                            Default: false.', x-kubernetes-preserve-unknown-fields: true, nullable: true}
                   beforePromotion:
                     description: Hooks that run after all other gates have passed, before traffic moves.
                     x-kubernetes-preserve-unknown-fields: true
@@ -584,6 +586,8 @@ spec:
                           nullable: true}
                         onFailure: {description: 'The action when the hook fails. Default: abort, but continue for an afterPromotion
                             webhook.', x-kubernetes-preserve-unknown-fields: true, nullable: true}
+                        always: {description: 'Whether an afterPromotion hook runs after every move of traffic, even a rollback.
+                            Default: false.', x-kubernetes-preserve-unknown-fields: true, nullable: true}
                   afterPromotion:
                     description: Hooks that run after live traffic has moved.
                     x-kubernetes-preserve-unknown-fields: true
@@ -675,6 +679,8 @@ spec:
                           nullable: true}
                         onFailure: {description: 'The action when the hook fails. Default: abort, but continue for an afterPromotion
                             webhook.', x-kubernetes-preserve-unknown-fields: true, nullable: true}
+                        always: {description: 'Whether an afterPromotion hook runs after every move of traffic, even a rollback.
+                            Default: false.', x-kubernetes-preserve-unknown-fields: true, nullable: true}
                   onAbort:
                     description: Hooks that run after an attempt has failed. The rollback does not wait for them.
                     x-kubernetes-preserve-unknown-fields: true
@@ -766,6 +772,8 @@ spec:
                           nullable: true}
                         onFailure: {description: 'The action when the hook fails. Default: abort, but continue for an afterPromotion
                             webhook.', x-kubernetes-preserve-unknown-fields: true, nullable: true}
+                        always: {description: 'Whether an afterPromotion hook runs after every move of traffic, even a rollback.
+                            Default: false.', x-kubernetes-preserve-unknown-fields: true, nullable: true}
                   afterRetirement:
                     description: Hooks that run once no older revision is left, such as dropping a column.
                     x-kubernetes-preserve-unknown-fields: true
@@ -857,6 +865,8 @@ spec:
                           nullable: true}
                         onFailure: {description: 'The action when the hook fails. Default: abort, but continue for an afterPromotion
                             webhook.', x-kubernetes-preserve-unknown-fields: true, nullable: true}
+                        always: {description: 'Whether an afterPromotion hook runs after every move of traffic, even a rollback.
+                            Default: false.', x-kubernetes-preserve-unknown-fields: true, nullable: true}
               metrics:
                 description: Extra settings for metrics. Each key is TEMPLATE/METRIC, METRIC, or "*" for all metrics.
                 x-kubernetes-preserve-unknown-fields: true

@@ -61,9 +61,12 @@ def test_an_abort_after_the_promotion_names_the_image_that_traffic_returns_to() 
     assert images(next_hook(play)) == ("v2", "v1")
 
 
-def test_a_running_hook_is_cancelled_when_the_image_changes_and_runs_for_the_new_image() -> None:
+def test_a_running_hook_keeps_its_image_when_another_is_declared_and_then_runs_for_that() -> None:
     play = releasing(hook(BEFORE_PREVIEW))
     play.apply("v3")
+    play.restart()
+    assert images(next_hook(play)) == ("v2", "v1")
+    play.finish(key(BEFORE_PREVIEW))
     task = next_hook(play)
     assert images(task) == ("v3", "v1")
     assert play.running == {task.key}
@@ -80,6 +83,7 @@ def test_an_undo_gets_the_earlier_image() -> None:
 def test_a_hook_gets_its_images_while_the_workloads_cannot_be_read() -> None:
     play = releasing(hook(BEFORE_PREVIEW), hook(ON_ABORT))
     play.command(commands.abort)
+    play.step()
     blind = evolve(play.look(), workloads=Unobserved(play.now, "connection refused"))
     actions = decide(play.rollout, play.record, blind, play.now).actions
     assert [images(task) for task in actions if isinstance(task, RunHook)] == [("v2", "v1")]

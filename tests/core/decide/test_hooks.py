@@ -7,7 +7,7 @@ import pytest
 from bluegreen import Degraded, Healthy, Paused, Progressing, Promoting
 from bluegreen.codec import dump_record, load_record
 from bluegreen.core import commands
-from bluegreen.core.actions import Cancel, RunHook
+from bluegreen.core.actions import RunHook
 from bluegreen.core.gates import Yes
 from bluegreen.core.record import PauseReason, Reason
 from bluegreen.core.snapshot import Key, Outcome
@@ -100,15 +100,6 @@ def test_going_back_fast_waits_for_no_hook() -> None:
     assert not play.running
 
 
-def test_a_promotion_in_full_skips_the_hooks_and_stops_what_runs() -> None:
-    play = releasing(hook(BEFORE_PREVIEW))
-    play.command(commands.promote_full)
-    decision = play.step()
-    assert Cancel(key(BEFORE_PREVIEW)) in decision.actions
-    play.go(10)
-    assert play.live() == {"edge": V2}
-
-
 def test_before_the_promotion_the_hook_runs_last_when_a_person_has_said_yes() -> None:
     play = releasing(hook(BEFORE), auto_promotion_enabled=False)
     assert play.phase(Paused).reason is PauseReason.PERSON
@@ -195,15 +186,6 @@ def test_the_next_attempt_begins_when_what_follows_the_abort_has_ended(how: str)
     play.go(5)
     assert play.memory.attempt == 3
     assert not isinstance(play.memory.phase, Degraded)
-
-
-def test_a_promotion_in_full_waits_for_nothing_that_follows_an_abort() -> None:
-    play = releasing(hook(ON_ABORT), auto_promotion_enabled=False)
-    play.command(commands.abort)
-    play.go(5)
-    play.command(commands.promote_full)
-    play.go(5)
-    assert play.live() == {"edge": V2}
 
 
 def test_somebodys_yes_ends_the_wait_for_what_follows_an_abort() -> None:
@@ -314,15 +296,6 @@ def test_a_crash_asks_for_the_same_work_under_the_same_key() -> None:
     assert again.hook["resumed"]
     play.go(5)
     assert play.running == {key(BEFORE_PREVIEW)}
-
-
-def test_a_new_template_stops_the_hook_of_the_old_one_and_starts_its_own() -> None:
-    play = releasing(hook(BEFORE_PREVIEW))
-    play.apply("v3")
-    decision = play.step()
-    assert Cancel(key(BEFORE_PREVIEW)) in decision.actions
-    play.go(5)
-    assert play.running == {key(BEFORE_PREVIEW, attempt=3, revision=V3)}
 
 
 def test_while_a_layer_cannot_be_seen_a_running_hook_is_left_alone() -> None:

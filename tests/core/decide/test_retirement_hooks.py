@@ -251,6 +251,7 @@ def test_an_unfit_revision_that_is_declared_without_undo_starts_only_when_it_is_
     play.go(60)
     assert (play.phase(Paused).gate, play.wanted(), running(play)) == ("unfit", {V2: 2}, [])
     play.command(commands.approve, gate="unfit")
+    play.command(commands.approve, gate="beforePreview/step")
     play.go(120)
     assert (play.phase(Healthy).revision != V2, running(play)) == (True, [])
 

@@ -116,6 +116,33 @@ def contract_step(**bounds: Any) -> Scope:
     return Scope(declared, **{**CALM, **usual, "ticks": 1, **bounds})
 
 
+def hooks_at_work() -> dict[str, Scope]:
+    """Return the searches in which commands and declarations meet running hooks, by name."""
+
+    def hook(point: HookPoint, **fields: Any) -> Hook:
+        return Hook("step", point, "command", {"argv": ["true"]}, deadline_seconds=60, **fields)
+
+    def scope(hooks: tuple[Hook, ...], *commands: str, **bounds: Any) -> Scope:
+        templates = ("v2", "v3") if "apply" in commands else ("v2",)
+        usual = {"engines": 1, "commands": commands, "templates": templates, "answers": (True, False), "ticks": 0}
+        return Scope(quick(layers=("edge",), hooks=hooks), **{**CALM, **usual, **bounds})
+
+    migrate = hook(HookPoint.BEFORE_PREVIEW)
+    revert = hook(HookPoint.ON_ABORT)
+    purge = hook(HookPoint.AFTER_PROMOTION, always=True)
+    return {
+        "a push and an abort": scope((migrate, revert), "apply", "abort"),
+        "a push, a crash and a deadline": scope(
+            (migrate, hook(HookPoint.BEFORE_PROMOTION)), "apply", crashes=1, ticks=1
+        ),
+        "a retry": scope((migrate,), "abort", "retry", engines=2),
+        "promote --full": scope((migrate, revert), "abort", "promote-full"),
+        "an always hook and an undo": scope((purge,), "undo"),
+        "an always hook and an abort": scope((purge, revert), "abort", "promote-full", pod_failures=1),
+        "an always hook and a push": scope((purge,), "apply", "undo", "promote-full"),
+    }
+
+
 def search(declared: Rollout | None = None, *, liveness: bool = True, **bounds: Any) -> Search:
     """A search in which only what is named here goes wrong."""
     return Search(Scope(declared or quick(), **{**CALM, **bounds}), liveness=liveness)

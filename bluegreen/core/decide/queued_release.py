@@ -1,0 +1,57 @@
+"""Keeps the next attempt waiting until the hooks of the current one have ended."""
+
+from __future__ import annotations
+
+from bluegreen.core.decide.always_hooks import are_always_hooks_due
+from bluegreen.core.decide.decision import Plan
+from bluegreen.core.decide.gates import after_abort_pending
+from bluegreen.core.decide.hook_rules import started_hooks
+from bluegreen.core.record import has_ended, requests_full_promotion
+from bluegreen.core.retirement import unfinished_hooks
+from bluegreen.core.spec import RevisionId
+from bluegreen.core.undo import is_return
+
+
+def returns(plan: Plan) -> bool:
+    """Return True if the next attempt is a return."""
+    return is_return(plan.record, plan.workloads) if plan.workloads else plan.record.is_return
+
+
+def must_wait_for_hooks(plan: Plan, template: RevisionId) -> bool:
+    """Return True if the attempt for `template` cannot start yet. Traffic is rolled back meanwhile, if it has to be."""
+    record = plan.record
+    if unfinished_hooks(record) and plan.rollout.forced_revision != template:
+        return True  # only a forced undo interrupts an afterRetirement hook; any other rollback would be held anyway
+    if not plan.given_up:
+        return bool(started_hooks(plan)) and not returns(plan)
+    is_full = requests_full_promotion(record)
+    if is_full and returns(plan):
+        return False
+    if started_hooks(plan) or after_abort_pending(plan, only_hooks=is_full):
+        return True
+    return not (is_full or returns(plan)) and are_always_hooks_due(plan, record.stable)
+
+
+def note_queued(plan: Plan, template: RevisionId | None, *, waits: bool) -> None:
+    """Store which revision `waits`, so that an abort can call it off. A return is never called off."""
+    record = plan.record
+    queued = template if waits and template != record.current and not returns(plan) else None
+    called_off = record.called_off
+    if called_off and called_off.revision != record.current and (called_off.revision != template or record.request):
+        called_off = None
+    if plan.workloads is not None and (queued, called_off) != (record.queued, record.called_off):
+        plan.remember(queued=queued, called_off=called_off)
+
+
+def report_hooks(plan: Plan) -> None:
+    """Add to the message which hook delays the next attempt or promote-full, and which failed hook is not repeated."""
+    record = plan.record
+    waiver = None if has_ended(record) else record.waived()
+    if record.called_off and record.called_off.revision == record.queued:
+        plan.add_message(f"the release of revision {record.queued}, which was waiting, is aborted")
+    elif record.queued or record.request or (waiver and waiver.by):
+        waiter = f"revision {record.queued}" if record.queued else "the release"
+        for gate in started_hooks(plan):
+            plan.add_message(f"{waiter} waits for hook {gate.name} (approve --gate {gate.name} cancels the hook)")
+    for name in waiver.failed_hooks if waiver else ():
+        plan.add_message(f"hook {name} has failed for this revision, and promote --full does not repeat it")
