@@ -139,6 +139,8 @@ class _ObservedTasks(Tasks):
         try:
             try:
                 await self.actor.close()
+                if not self.actor.detaches:  # the controller replaces its engine for an undo, which must not wait
+                    await self.finish_cancellations()
             finally:
                 await super().__aexit__(kind, error, trace)
         finally:

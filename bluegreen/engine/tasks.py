@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Coroutine, Mapping
-from contextlib import suppress
 from functools import partial
+from itertools import count
 from types import TracebackType
 from typing import Any, Self
 
@@ -16,6 +16,7 @@ from bluegreen.core.json_values import encoded, truncated
 from bluegreen.core.placeholders import filled, secret_refs, unfilled
 from bluegreen.core.snapshot import ActionFailure, Key, Outcome
 from bluegreen.core.spec import JSON
+from bluegreen.core.units import backoff_s
 from bluegreen.engine.clock import Clock
 from bluegreen.engine.providers import find_provider
 from bluegreen.engine.secrets import secrets_of
@@ -36,6 +37,12 @@ SECRET_RETRY_S = 2.0
 """Seconds between tries to read the secrets of a resumed hook."""
 MIN_RETRY_AFTER_S = 1.0
 """Minimum seconds before a retry, even if the server's Retry-After is shorter."""
+CANCEL_TRY_S = 45.0
+"""Seconds after which a cancellation that is not confirmed yet is requested again."""
+CANCEL_RETRY_MAX_S = 15.0
+"""Maximum seconds between tries of a cancellation that fails."""
+CANCEL_EXIT_S = 7.0
+"""Seconds that an exiting engine waits for cancellations. A command hook needs the engine for its SIGKILL after 5 s."""
 
 
 class Tasks:
@@ -49,6 +56,7 @@ class Tasks:
         self._clock = clock
         self._finished = finished
         self._running: dict[Key, asyncio.Task[None]] = {}
+        self._cancelling: dict[Key, asyncio.Task[None]] = {}
         self._outcomes: dict[Key, Outcome] = {}
         self._held: set[Key] = set()
         """The large results that wait for the other revision's measurement. A lone half would be saved in full."""
@@ -70,10 +78,11 @@ class Tasks:
     ) -> None:
         group = self._group
         self._group = None
-        for task in self._running.values():
+        for task in (*self._running.values(), *self._cancelling.values()):
             task.cancel()
         if group is not None:
             await group.__aexit__(None, None, None)  # do not wrap the block's own error in an ExceptionGroup
+        self._cancelling.clear()  # a task that was cancelled before its first step has not removed itself
 
     def spawn(self, work: Coroutine[Any, Any, None], *, name: str) -> asyncio.Task[None]:
         """Run a coroutine in the same task group as the measurements and hooks. The group waits for it on exit."""
@@ -81,7 +90,7 @@ class Tasks:
 
     def running(self) -> frozenset[Key]:
         """Return the keys that identify the running measurements and hooks."""
-        return frozenset((*self._running, *self._held))
+        return frozenset((*self._running, *self._cancelling, *self._held))
 
     def outcomes(self) -> tuple[Outcome, ...]:
         """Return the results of finished measurements and hooks that are not saved in the record yet, oldest first."""
@@ -108,7 +117,7 @@ class Tasks:
     def start(self, task: Measure | RunHook) -> None:
         """Start a measurement or hook, unless one with the same key is running or has an unsaved result."""
         group = self._task_group()
-        if task.key in self._running or task.key in self._outcomes:
+        if task.key in self.running() or task.key in self._outcomes:
             return
         self._running[task.key] = group.create_task(self._work(task))
 
@@ -129,20 +138,54 @@ class Tasks:
         return self._group
 
     async def cancel(self, cancel: Cancel) -> None:
-        """Stop the measurement or hook with the key `cancel.key`, and report its result as cancelled.
+        """Stop the measurement or hook with the key `cancel.key`, and report it as cancelled once it has stopped.
 
-        A hook is stopped even if another process started it.
+        That can take a pod's whole grace period, so it continues in the background. A hook is stopped even if another
+        process started it.
         """
-        self._held.discard(cancel.key)
-        task = self._running.get(cancel.key)
-        if task is not None:
+        key = cancel.key
+        self._held.discard(key)
+        if key in self._cancelling or key in self._outcomes:
+            return
+        if not self.is_entered:  # a single step has no background
+            async with asyncio.timeout(CANCEL_EXIT_S):
+                await self._confirm_cancellation(key)
+            return
+        if task := self._running.get(key):
             task.cancel()
-            await asyncio.wait([task])
-        if self._backend.hooks is not None:
-            await self._backend.hooks.cancel(cancel.key)
-        if cancel.key not in self._outcomes:
+        self._cancelling[key] = self.spawn(self._confirm_cancellation(key), name=f"cancel {task_label(key)}")
+
+    async def finish_cancellations(self) -> None:
+        """Wait up to `CANCEL_EXIT_S` for the cancellations in the background. The next engine repeats the rest."""
+        if self._cancelling:
+            await asyncio.wait(self._cancelling.values(), timeout=CANCEL_EXIT_S)
+
+    async def _confirm_cancellation(self, key: Key) -> None:
+        try:
+            if task := self._running.pop(key, None):
+                await asyncio.wait([task])
+            await self._stop_hook(key, {})
+        finally:
+            self._cancelling.pop(key, None)
+            self._obstacles.pop(key, None)
+        if key not in self._outcomes:
             now = self._clock.now()
-            self._finish(Outcome(cancel.key, now, now, error="cancelled", retry=False))
+            self._finish(Outcome(key, now, now, error="cancelled", retry=False))
+
+    async def _stop_hook(self, key: Key, secrets: Mapping[str, str]) -> None:
+        """Return once the hook has stopped. Every error is retried, because the next hook must not run beside it."""
+        if self._backend.hooks is None:
+            return
+        listen_for_obstacles(partial(self._note_obstacle, key, secrets))
+        for tries in count(1):
+            try:
+                async with asyncio.timeout(CANCEL_TRY_S):
+                    await self._backend.hooks.cancel(key)
+                return
+            except Exception as error:
+                self._unexpected.log(f"cancel {task_label(key)}", error, lambda text: str(redacted(text, secrets)))
+                report_obstacle(f"its cancellation is not confirmed: {error_text(error, CANCEL_TRY_S)}")
+            await asyncio.sleep(backoff_s(tries, POLL_S, CANCEL_RETRY_MAX_S))
 
     def _finish(self, outcome: Outcome) -> None:
         self._outcomes[outcome.key] = outcome
@@ -172,7 +215,8 @@ class Tasks:
             retry = not is_permanent(error)
             outcome = Outcome(task.key, started_at, self._clock.now(), error=message, retry=retry)
             if isinstance(error, TimeoutError) and isinstance(task, RunHook):
-                outcome = await self._stop_timed_out_hook(task, outcome)
+                await self._stop_hook(task.key, secrets)
+                outcome = evolve(outcome, retry=False)  # it may have done part of its work
         finally:
             self._running.pop(task.key, None)
             self._obstacles.pop(task.key, None)
@@ -196,13 +240,6 @@ class Tasks:
             else:
                 report_obstacle("")
                 return secrets
-
-    async def _stop_timed_out_hook(self, task: RunHook, outcome: Outcome) -> Outcome:
-        """Stop a hook that timed out, and mark it as not retryable, because it may have done part of its work."""
-        if self._backend.hooks is not None:
-            with suppress(Exception):
-                await self._backend.hooks.cancel(task.key)
-        return evolve(outcome, retry=False)
 
     async def _measure(self, task: Measure, secrets: dict[str, str]) -> Outcome:
         started_at = self._clock.now()

@@ -242,7 +242,10 @@ class Hooks(Protocol):
         ...
 
     async def cancel(self, key: Key) -> None:
-        """Stop the hook if it is running. Cancelling a hook that has finished or never started is not an error."""
+        """Stop the hook if it is running, and return once it has stopped. The call may be interrupted and repeated.
+
+        Cancelling a hook that has finished or never started is not an error.
+        """
         ...
 
 

@@ -1,5 +1,6 @@
 """A hook that may have started is never retried under a new key, which would run it a second time."""
 
+import asyncio
 import errno
 from pathlib import Path
 from typing import Any
@@ -10,8 +11,10 @@ from bluegreen.core.actions import RunHook
 from bluegreen.errors import BackendError
 from bluegreen.hooks import LocalHooks
 from bluegreen.hooks.command import runner
+from bluegreen.io.processes import Process, session_members
 from tests.engine.test_engine_secrets import KEY, SECRET, TOKEN, Echo, Safe, outcome_of
-from tests.hooks.support import key, run, shell
+from tests.hooks.support import key, mark_of, run, shell
+from tests.support.waiting import until
 
 
 class Unreachable(Safe):
@@ -57,3 +60,22 @@ async def test_a_result_that_cannot_be_written_to_a_full_disk_is_no_reason_to_re
     ended = await run(steps, shell("true"))
     assert "interrupted" in ended.error
     assert not ended.retry
+
+
+@pytest.mark.real
+async def test_a_repeated_cancellation_stops_the_children_of_a_program_that_has_exited(
+    steps: LocalHooks, folder: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    began = tmp_path / "began"
+    await steps.start(key(), shell(f"(trap '' TERM; touch {began}; sleep 100) & wait"))
+    await until(began.exists)
+    monkeypatch.setattr("bluegreen.hooks.command.GRACE_S", 100)
+    first = asyncio.create_task(steps.cancel(key()))
+    await until(lambda: list(folder.glob(f"*/{runner.END}")))
+    first.cancel()
+    await asyncio.wait([first])
+
+    monkeypatch.setattr("bluegreen.hooks.command.GRACE_S", 0)
+    await steps.cancel(key())
+    mark = mark_of(folder)
+    assert session_members(Process(mark["pid"], mark["started"])) == []

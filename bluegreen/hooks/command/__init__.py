@@ -130,7 +130,9 @@ class CommandHooks:
         If the program has not started yet, it is prevented from ever starting.
         """
         step = self._run_folder(key)
-        if not step.exists() or (step / runner.END).exists():
+        # After an interrupted cancellation, the program may have exited while its children still run.
+        has_finished = (step / runner.END).exists() and not (step / runner.CANCELLED).exists()
+        if not step.exists() or has_finished:
             return
         (step / runner.CANCELLED).touch(mode=0o600)
         if runner.take_mark(step, 0):

@@ -13,7 +13,7 @@ Both use the format of Argo's `job` provider. Each run of a hook creates its Job
 Job if it is deleted. Each measurement creates a new Job.
 
 The module `manifest` validates a Job and adds defaults, and `completion` waits for its result. The modules `hooks` and
-`metric` build on those two.
+`metric` build on those two. `running_pods` tells when a hook has stopped.
 """
 
 from __future__ import annotations

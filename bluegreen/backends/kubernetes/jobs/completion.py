@@ -282,6 +282,11 @@ def log_tail(text: str) -> str:
     return f"\u2026 {rest[0]}" if rest else ""
 
 
+def may_create_pods(job: Object) -> bool:
+    """Return True until the Job controller has given up the Job. It ignores the deadline of a suspended Job."""
+    return not (_condition(job, _DECIDED) or job["spec"].get("suspend") or _is_deleted(job))
+
+
 def _stop_reason(job: Object) -> str:
     """Return why bluegreen stopped the Job, or an empty string if it did not."""
     return str(annotations_of(job).get(STOPPED, ""))

@@ -14,10 +14,11 @@ from attrs import asdict
 
 from bluegreen.backends.kubernetes.cache.informer import Informers
 from bluegreen.backends.kubernetes.client.api import Api
-from bluegreen.backends.kubernetes.client.errors import AlreadyExists, NotFound, OverQuota
+from bluegreen.backends.kubernetes.client.errors import AlreadyExists, Forbidden, NotFound, OverQuota
 from bluegreen.backends.kubernetes.client.kinds import CONFIG_MAP, JOB, ROLLOUT_LABEL, Object
-from bluegreen.backends.kubernetes.jobs.completion import JobWatcher, log_tail
+from bluegreen.backends.kubernetes.jobs.completion import JOB_NAME, JobWatcher, log_tail, may_create_pods
 from bluegreen.backends.kubernetes.jobs.manifest import check_job, job_object, name_part, with_images
+from bluegreen.backends.kubernetes.jobs.running_pods import running_pods
 from bluegreen.backends.kubernetes.owners import controller_of, discard, is_left_over, is_namesake, may_adopt, owned_by
 from bluegreen.core.placeholders import unfilled
 from bluegreen.core.release_variables import hook_variables
@@ -27,7 +28,7 @@ from bluegreen.errors import BackendError, PermanentBackendError
 from bluegreen.ports.task_obstacles import report_obstacle
 
 RETRY_S: Final = 1.0
-"""Seconds between retries while the API server is unreachable."""
+"""Seconds between retries while the API server is unreachable, and between checks of a Job that is stopping."""
 JOURNAL_LENGTH: Final = 200
 """How many of the most recently started Jobs the journal keeps."""
 
@@ -74,8 +75,9 @@ class Jobs:
         try:
             result = await self._watcher.result(name)
         except NotFound:
-            return await self._outcome_without_job(key)
-        if result is None:
+            return None if await self._is_stopping(name) else await self._outcome_without_job(key)
+        # Before Kubernetes 1.31, a Job has failed while its pods are still terminating.
+        if result is None or (result.error and await self._is_stopping(name)):
             return None
         log = log_tail(result.log)
         if not result.error:
@@ -84,15 +86,38 @@ class Jobs:
         return Outcome(key, result.started_at, result.finished_at, error=error, retry=False)
 
     async def cancel(self, key: Key) -> None:
-        """Stop the hook by deleting its Job's pods.
+        """Stop the hook by deleting its Job's pods, and wait until they have ended or their node counts as lost.
 
         The Job object is kept until its TTL expires, so that a delayed call to `start` cannot create and run it again.
         """
         name = self._name(key)
-        with suppress(NotFound):
-            job = await self._api.get(JOB, self._rollout.namespace, name) if self._owner else None
-            if job is None or not is_namesake(controller_of(job), self._owner):
-                await self._watcher.stop(name, "cancelled")
+        namespace = self._rollout.namespace
+        try:
+            if is_namesake(controller_of(await self._api.get(JOB, namespace, name)), self._owner):
+                return
+            await self._watcher.stop(name, "cancelled")
+            while may_create_pods(await self._api.get(JOB, namespace, name)):  # noqa: ASYNC110 (polls the API server)
+                await asyncio.sleep(RETRY_S)
+        except NotFound:
+            pass  # the pods of a deleted Job may still be terminating
+        except Forbidden:
+            # Measurements and webhooks are cancelled here too, and a rollout without Jobs needs no access to them.
+            if await running_pods(self._api, namespace, f"{JOB_NAME}={name}"):
+                raise
+        while await self._is_stopping(name):  # noqa: ASYNC110 (polls the API server)
+            await asyncio.sleep(RETRY_S)
+
+    async def _is_stopping(self, name: str) -> bool:
+        """Return True if a pod of the Job may still run, and report that for the rollout's status."""
+        try:
+            pods = await running_pods(self._api, self._rollout.namespace, f"{JOB_NAME}={name}")
+        except BackendError as error:
+            if error.permanent:
+                raise
+            report_obstacle(f"cannot list the pods of Job {name}: {error}")
+            return True
+        report_obstacle(f"waiting for pod {pods[0]['metadata']['name']} to stop" if pods else "")
+        return bool(pods)
 
     async def _create(self, job: Object) -> bool:
         """Create the Job, and note in the journal of started Jobs that it was created.
