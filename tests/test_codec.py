@@ -76,10 +76,10 @@ def lived() -> list[Record]:
     needs = (DependencyNeed(V2, "after/api", "a1", "2.0"),)
     records.append(evolve(late.memory, interrupted=True, freed=FreedCapacity(V1, START, retried=True), needs=needs))
     records.append(evolve(late.memory, deadline_time=DeadlineTime(START, 5, 9)))
-    records.append(evolve(late.memory, is_return=True, hold=Hold(START)))
     move = TrafficMove(V1, 2, ("afterPromotion/purge",))
     records.append(evolve(late.memory, queued=V1, called_off=CalledOff(V1, "ann", interrupted=True), move=move))
     records.append(evolve(late.memory, preview_hooks=("beforePreview/migrate",)))
+    records.append(evolve(late.memory, is_return=True, hold=Hold(START), incarnation="20260101000000000000"))
     return [*records, started().memory]
 
 

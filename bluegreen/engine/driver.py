@@ -227,6 +227,7 @@ class Driver:
                 confirmation.cancel()
         saved_at_s = self.clock.uptime_s()
         self.tasks.acknowledge(observation.snapshot.outcomes)
+        self.tasks.incarnation = decision.record.incarnation
         needs_new_step = not confirmed or await self._actor.carry_out(observation.rollout, decision.actions, saved_at_s)
         step = Step(observation, decision, 0.0 if needs_new_step else self._actor.again_in_s(), contended)
         return await self._completed(number, step)

@@ -26,6 +26,7 @@ from bluegreen.ports import Backend, MetricProvider, NoData, Reading
 from bluegreen.ports.abilities import secret_refs_of
 from bluegreen.ports.functions import call_function
 from bluegreen.ports.hook_secrets import collect_secrets
+from bluegreen.ports.incarnation import INCARNATION
 from bluegreen.ports.masking import in_result, redacted
 from bluegreen.ports.measured_release import set_measured_release
 from bluegreen.ports.metric_secrets import allow_secrets
@@ -63,6 +64,8 @@ class Tasks:
         self._obstacles: dict[Key, ActionFailure] = {}
         self.on_obstacle: Callable[[], None] = lambda: None
         """Called when the result of `obstacles` has changed."""
+        self.incarnation = ""
+        """The `Record.incarnation` of the latest decision."""
         self._group: asyncio.TaskGroup | None = None
         self._secrets_read_by: dict[str, dict[str, str]] = {}
         """The secrets that each provider has read itself. A provider may cache them and leak them in later results."""
@@ -177,6 +180,7 @@ class Tasks:
         if self._backend.hooks is None:
             return
         listen_for_obstacles(partial(self._note_obstacle, key, secrets))
+        INCARNATION.set(self.incarnation)
         for tries in count(1):
             try:
                 async with asyncio.timeout(CANCEL_TRY_S):
@@ -271,6 +275,7 @@ class Tasks:
         if hooks is None:
             raise LookupError("this backend does not support hooks")
         collect_secrets(secrets)
+        INCARNATION.set(self.incarnation)
         # An image is data: a placeholder in it must not put a secret into a command's arguments.
         hook = {name: value if name == "release" else filled(value, secrets) for name, value in task.hook.items()}
         await hooks.start(task.key, hook)

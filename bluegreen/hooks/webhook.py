@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import hashlib
 import json
 from collections.abc import Mapping
 from datetime import UTC, datetime
@@ -18,6 +17,7 @@ from bluegreen.core.spec import JSON
 from bluegreen.errors import BackendError, PermanentBackendError
 from bluegreen.io.http_client import HttpClient, HttpFailure, HttpFailureKind, ServerResponse, response_timeout
 from bluegreen.io.proxy_environment import PROXY_LOGIN, route_to
+from bluegreen.ports.incarnation import INCARNATION, run_digest
 
 REQUEST_S: Final = 30.0
 """Timeout for one request, in seconds."""
@@ -81,6 +81,7 @@ class WebhookHooks:
         self._not_before: dict[str, float] = {}
         """The earliest time for the next request with each idempotency key, on the event loop's clock."""
         self._calls: dict[Key, asyncio.Task[Outcome]] = {}
+        self._incarnations: dict[Key, str] = {}
         self._cancelled: dict[Key, Outcome] = {}
         self._client = HttpClient()
 
@@ -89,8 +90,10 @@ class WebhookHooks:
 
         Raises `PermanentBackendError` for an invalid hook.
         """
-        if key not in self._calls:
+        if self._incarnations.get(key) != INCARNATION.get():
             call = _parse_call(hook)
+            await self.cancel(key)  # a call of an earlier rollout with this name
+            self._incarnations[key] = INCARNATION.get()
             if key.number == 0 and not hook.get("resumed"):
                 self._unseen.add(call.idempotency_key)
             self._calls[key] = asyncio.create_task(self._run(key, call), name=f"webhook {key.run}")
@@ -237,8 +240,7 @@ def idempotency_key(release: Mapping[str, Any]) -> str:
     move counts too, because an `always` hook can run twice for the stable revision in one attempt.
     """
     names = ("namespace", "rollout", "revision", "attempt", "hook", *(["move"] if "move" in release else ()))
-    text = json.dumps([release.get(name) for name in names])
-    return hashlib.sha256(text.encode()).hexdigest()[:32]
+    return run_digest([release.get(name) for name in names])[:32]
 
 
 def _parse_call(hook: Mapping[str, JSON]) -> _Call:

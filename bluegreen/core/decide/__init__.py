@@ -166,6 +166,8 @@ def _decide(
     _catch_up(plan)
     if adopt(plan):  # nothing else is safe before it is known which revision is stable
         _advance_release(plan, keeps_time=keeps_time)
+        if keeps_time:
+            _name_incarnation(plan, before)
         _warn(plan)
         _fit_revisions(plan)
         report_open_connections(plan)  # it needs the scale-down timers
@@ -201,6 +203,12 @@ def _advance_release(plan: Plan, *, keeps_time: bool) -> None:
             remember_images(plan)  # before the gates, which are told the images
         run_phase(plan)
     cancel_unwanted(plan)  # after the gates, which have said what they still wait for
+
+
+def _name_incarnation(plan: Plan, before: Record) -> None:
+    """Set `Record.incarnation` once, between two attempts. It would rename a started hook, which would run twice."""
+    if not before.incarnation and not before.asked and plan.record.attempt != before.attempt:
+        plan.remember(incarnation=f"{plan.now:%Y%m%d%H%M%S%f}")
 
 
 def _warn(plan: Plan) -> None:

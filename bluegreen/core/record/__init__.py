@@ -99,6 +99,7 @@ class Record:
     - `called_off`: the abort of a revision that was queued. Its attempt fails at once, without `onAbort` hooks.
     - `preview_hooks`: the `beforePreview` hooks that the policy had when a release last read it.
     - `move`: where live traffic last settled, for `always` hooks.
+    - `incarnation`: tells this record's hook runs from those of a deleted rollout with the same name.
     - `schema`: the stored format. Only `decide` raises it, and only with a change that has to be saved anyway, because
       older versions refuse a newer format. While it is 1, the constructor derives the newer fields from the older.
     """
@@ -143,6 +144,7 @@ class Record:
     called_off: CalledOff | None = field(default=None, metadata=SINCE_SCHEMA_2)
     preview_hooks: tuple[str, ...] = field(default=(), metadata=SINCE_SCHEMA_2)
     move: TrafficMove | None = field(default=None, metadata=SINCE_SCHEMA_2)
+    incarnation: str = field(default="", metadata=SINCE_SCHEMA_2)
 
     def __attrs_post_init__(self) -> None:
         # Here, so that it covers every way to get a record: the codec, a pickle, a command, and a program's own store.

@@ -7,7 +7,6 @@ program. If a run has this file, but no result and no running process, it was in
 from __future__ import annotations
 
 import errno
-import hashlib
 import json
 import os
 import re
@@ -26,6 +25,7 @@ from bluegreen.hooks.command import runner
 from bluegreen.hooks.command.process import last_lines, spawn
 from bluegreen.io.processes import Process, UnixSession, alive, base_environment, exit_code, session_members
 from bluegreen.ports.hook_secrets import mask_secrets
+from bluegreen.ports.incarnation import run_digest
 from bluegreen.ports.task_obstacles import report_obstacle
 
 RevisionEnvironment: TypeAlias = Callable[[RevisionId, bool], Awaitable[Mapping[str, str]]]
@@ -170,7 +170,7 @@ class CommandHooks:
 
     def _run_folder(self, key: Key) -> Path:
         """Return the folder of one hook run. The name has a readable prefix, and a digest that makes it unique."""
-        digest = hashlib.sha256(json.dumps(asdict(key), sort_keys=True).encode()).hexdigest()[:20]
+        digest = run_digest(asdict(key))[:20]
         run = re.sub(r"[^A-Za-z0-9]+", "-", key.run)[:60]
         return self._folder / f"{key.attempt}-{run}-{key.number}-{digest}"
 

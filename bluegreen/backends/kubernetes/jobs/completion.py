@@ -343,6 +343,11 @@ def _rejection(pod: Object) -> str:
     return f"{status.get('reason')}: {status['message']}" if is_rejected else ""
 
 
+def is_stuck(pod: Object) -> bool:
+    """Return True if the pod cannot start, for example because its image does not exist."""
+    return bool(_start_problem(pod)[0])
+
+
 def _start_problem(pod: Object) -> tuple[str, float]:
     """Return why a pod cannot start, and how many seconds to tolerate that problem before stopping the Job.
 

@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import hashlib
-import json
 from collections.abc import Mapping
 from contextlib import suppress
 from datetime import UTC, datetime
@@ -16,7 +14,7 @@ from bluegreen.backends.kubernetes.cache.informer import Informers
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import AlreadyExists, Forbidden, NotFound, OverQuota
 from bluegreen.backends.kubernetes.client.kinds import CONFIG_MAP, JOB, ROLLOUT_LABEL, Object
-from bluegreen.backends.kubernetes.jobs.completion import JOB_NAME, JobWatcher, log_tail, may_create_pods
+from bluegreen.backends.kubernetes.jobs.completion import JOB_NAME, JobWatcher, is_stuck, log_tail, may_create_pods
 from bluegreen.backends.kubernetes.jobs.manifest import check_job, job_object, name_part, with_images
 from bluegreen.backends.kubernetes.jobs.running_pods import running_pods
 from bluegreen.backends.kubernetes.owners import controller_of, discard, is_left_over, is_namesake, may_adopt, owned_by
@@ -25,6 +23,7 @@ from bluegreen.core.release_variables import hook_variables
 from bluegreen.core.snapshot import Key, Outcome
 from bluegreen.core.spec import JSON, Rollout
 from bluegreen.errors import BackendError, PermanentBackendError
+from bluegreen.ports.incarnation import INCARNATION, run_digest
 from bluegreen.ports.task_obstacles import report_obstacle
 
 RETRY_S: Final = 1.0
@@ -122,14 +121,14 @@ class Jobs:
     async def _create(self, job: Object) -> bool:
         """Create the Job, and note in the journal of started Jobs that it was created.
 
-        Return False if it is unknown whether that succeeded. Raises if the Job was certainly not created.
+        Return False if it must wait, or it is unknown whether that succeeded. Raises if the Job cannot be created.
         """
         name = job["metadata"]["name"]
         try:
             known = await self._journal.read()
             if name in known:
                 return True
-            if not await self._create_once(job):
+            if await self._predecessor_runs(job) or not await self._create_once(job):
                 return False
         except (PermanentBackendError, NotFound, OverQuota):
             raise
@@ -142,6 +141,21 @@ class Jobs:
         except BackendError as error:
             return error.permanent  # if the journal may not be written, the Job itself is the only record
         return True
+
+    async def _predecessor_runs(self, job: Object) -> bool:
+        """Return True while a hook of a deleted rollout with the same name runs, and report that for the status."""
+        if not (incarnation := INCARNATION.get()):
+            return False
+        rollout = job["metadata"]["labels"][ROLLOUT_LABEL]
+        labels = f"{ROLLOUT_LABEL}={rollout},bluegreen.dev/hook,bluegreen.dev/incarnation!={incarnation}"
+        for pod in await running_pods(self._api, self._rollout.namespace, labels):
+            if not is_stuck(pod):  # no engine is left to stop such a Job
+                earlier = pod["metadata"]["labels"].get(JOB_NAME)
+                report_obstacle(
+                    f"waiting for Job {earlier} of an earlier rollout with this name; delete it to continue"
+                )
+                return True
+        return False
 
     async def _create_once(self, job: Object) -> bool:
         """Create the Job unless it exists. Return False while a Job of the owner's predecessor has its name."""
@@ -178,8 +192,7 @@ class Jobs:
 
     def _name(self, key: Key) -> str:
         """Return the Job's name: a readable prefix, and a digest that makes it unique to the key."""
-        text = json.dumps([self._rollout.name, asdict(key)], sort_keys=True)
-        digest = hashlib.sha256(text.encode()).hexdigest()[:16]
+        digest = run_digest([self._rollout.name, asdict(key)])[:16]
         parts = name_part(self._rollout.name, 20), name_part(key.run.rpartition("/")[2], 20), digest
         return "-".join(filter(None, parts))
 
@@ -196,6 +209,8 @@ class Jobs:
             raise PermanentBackendError(message, remedy=remedy)
         release = hook.get("release") or {}
         labels = {"rollout": self._rollout.name, "revision": key.revision, "hook": key.run.rpartition("/")[2]}
+        if incarnation := INCARNATION.get():
+            labels["incarnation"] = incarnation
         return job_object(with_images(job, release), self._name(key), labels, hook_variables(release))
 
 

@@ -231,3 +231,23 @@ async def test_a_job_needs_no_placeholder(api: Api, caches: Informers, namespace
     jobs = Jobs(api, caches, rollout_in(namespace))
     with pytest.raises(PermanentBackendError, match="valueFrom"):
         await jobs.start(KEY, hook("echo {{args.password}}"))
+
+
+async def test_a_rollout_that_is_created_again_runs_its_job_after_that_of_its_predecessor(
+    api: Api, caches: Informers, namespace: str, tmp_path: Path
+) -> None:
+    log, done = tmp_path / "log", tmp_path / "done"
+    script = f"echo start >> {log}; until [ -e {done} ]; do sleep .1; done; echo end >> {log}"
+    migrate = Hook("migrate", HookPoint.BEFORE_PREVIEW, "job", job(script))
+    rollout = rollout_in(namespace, template={"version": 1}, policy=RolloutPolicy(hooks=(migrate,)))
+
+    def new_rollout() -> Engine:
+        return Engine(rollout, memory.backend_for(memory.World(rollout), hooks=Jobs(api, caches, rollout)))
+
+    async with new_rollout():
+        await until(log.exists)
+    async with new_rollout() as engine:
+        await until(engine.tasks.obstacles)
+        done.touch()
+        await engine.wait_for(Healthy, timeout_s=100)
+    assert log.read_text().split() == ["start", "end", "start", "end"]
