@@ -160,6 +160,19 @@ def test_a_failed_hook_is_a_warning_and_a_failed_case_in_the_report(released, ru
     assert {case.name: case.is_passed for case in suite} == {"release": True, GATE: False}
 
 
+def test_retry_and_an_explicit_until_retired_fail_with_the_hook(released, runner: Runner) -> None:
+    runner.error = "exit code 3: lock timeout"
+
+    @released
+    async def _(machine: Machine) -> None:
+        assert (await machine("run", "-f", with_contract(machine), "--until", "retired")).code is Exit.DEGRADED
+        assert (await machine("retry")).code is Exit.DEGRADED
+        assert (await machine("set", "image", "shop:v3", "--until", "retired")).code is Exit.DEGRADED
+        assert (machine.live().ordinal, runner.images) == (3, ["shop:v2", "shop:v2", "shop:v3"])
+        runner.error = ""
+        assert (await machine("run", "-f", with_contract(machine, "shop:v4"), "--until", "retired")).code is Exit.OK
+
+
 def test_a_report_counts_the_time_of_a_hook_that_is_still_running(released, runner: Runner, capsys) -> None:
     @released
     async def _(machine: Machine) -> None:

@@ -136,12 +136,12 @@ async def retry(
 
     An aborted release runs all its gates again. After a failed `afterRetirement` hook, only the hooks that have not
     passed run, as the policy declares them now. The command waits for them, regardless of --until. If one fails again,
-    it warns and exits with code 0.
+    it exits with code 3.
 
     Example: bluegreen retry shop
     """
     record = await record_of(await find_any(common, name))
-    goal = Goal(Until.RETIRED if record and failed_hook(record) else Until(until))
+    goal = Goal(Until.RETIRED if record and failed_hook(record) else Until(until), is_retry=True)
     order = partial(OperatorCommand, "retry")
     return await _act(common, screen, name, revision, order, "Retry requested", goal, timeout_s)
 

@@ -6,6 +6,7 @@ import asyncio
 from collections.abc import Collection
 
 import click
+from click.core import ParameterSource
 
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.lookup import backend_line, store_of
@@ -42,12 +43,17 @@ REAP_S = 2.0
 """Seconds that a supervisor has to read the exit code of its process, before `serve` reaps it."""
 
 
+def _if_explicit(context: click.Context, option: click.Parameter, value: str) -> str | None:
+    """Return an option's value, or None if it is the default because the user has not passed the option."""
+    return None if context.get_parameter_source(str(option.name)) is ParameterSource.DEFAULT else value
+
+
 @click.command("run")
 @click.argument("name", required=False)
 @manifest_option
 @click.option("--image", metavar="IMAGE", help="Release this image instead of the one in the manifest.")
 @click.option("--container", metavar="NAME", help="The container that gets --image, if the pod has several.")
-@until_option(Until.RETIRED)
+@until_option(Until.RETIRED, callback=_if_explicit)
 @timeout_option
 @click.option(
     "--abort-on-stop",
@@ -76,7 +82,7 @@ async def run(
     name: str | None,
     image: str | None,
     container: str | None,
-    until: str,
+    until: str | None,
     timeout_s: float | None,
     abort_on_stop: bool,
     rollback_timeout_s: float | None,
@@ -90,13 +96,15 @@ async def run(
     follows that process's progress.
 
     --until can make the command exit earlier. The old revision then keeps running until another process scales it
-    down, so use --until only if `bluegreen serve` is running.
+    down, so use --until only if `bluegreen serve` is running. If you pass `--until retired` explicitly, a failed
+    `afterRetirement` hook gives exit code 3 instead of only a warning.
 
     Several rollouts are released concurrently, except that each starts only when those in its `after` list are released
     and their old revisions are gone. Pass NAME to release only one.
 
     Example, in a CI job: bluegreen run -f shop.yaml --timeout 600 --abort-on-stop --image shop:v2
     """
+    requires_hooks = until == Until.RETIRED
     reports = ReportFiles(report_files, screen)
     with reports.on_error(name or files[0], common.namespace):
         loaded = read_manifest(store_of(common), files, common.namespace, name)
@@ -109,9 +117,12 @@ async def run(
         DescriptorLimit(screen.echo).make_room(len(rollouts))
     if abort_on_stop and rollback_timeout_s is None:
         rollback_timeout_s = ROLLBACK_TIMEOUT_S
-    options = JobOptions(user(), None, abort_on_stop, rollback_timeout_s, Until(until), retry_changed=True)
+    stage = Until(until or Until.RETIRED)
+    options = JobOptions(user(), None, abort_on_stop, rollback_timeout_s, stage, retry_changed=True)
     with StopSignal(timeout_s) as stop:
-        return await release(common, screen, rollouts, loaded.objects, options, stop, reports)
+        return await release(
+            common, screen, rollouts, loaded.objects, options, stop, reports, requires_hooks=requires_hooks
+        )
 
 
 @click.command("serve")

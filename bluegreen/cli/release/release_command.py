@@ -13,6 +13,7 @@ from bluegreen.cli.lookup import backend_line
 from bluegreen.cli.options import CommandFunction, CommonOptions, reconciling_command, timeout_option
 from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.next_steps import print_next_steps
+from bluegreen.cli.release.retirement_notices import hooks_exit_code
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.deployment.follow import run_or_follow
 from bluegreen.deployment.stores.base import RolloutHandle
@@ -25,11 +26,13 @@ Save: TypeAlias = Callable[[Engine], Awaitable[RevisionId]]
 """A function that saves a command and returns the revision that the command applies to."""
 
 
-def until_option(default: Until) -> Callable[[Callable[..., None]], Callable[..., None]]:
+def until_option(
+    default: Until, callback: Callable[..., str | None] | None = None
+) -> Callable[[Callable[..., None]], Callable[..., None]]:
     """Return the --until option with the given default."""
     choices = click.Choice([stage.value for stage in Until])
     text = "Exit when the release reaches this state."
-    return click.option("--until", type=choices, default=default.value, show_default=True, help=text)
+    return click.option("--until", type=choices, default=default.value, show_default=True, help=text, callback=callback)
 
 
 def release_command(function: CommandFunction) -> Callable[..., None]:
@@ -113,7 +116,7 @@ async def _follow(
         ending = await run_or_follow(handle, rollout, screen, stop, goal, save=save)
     await print_next_steps(common, handle, screen, ending)
     screen.result(screen.last)
-    return ending.code or Exit.OK
+    return ending.code or (hooks_exit_code(screen.last) if goal.requires_hooks else Exit.OK)
 
 
 def _confirm(screen: Screen, confirmation: str, driver: int | str | None) -> None:

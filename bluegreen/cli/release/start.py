@@ -11,6 +11,7 @@ from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.next_steps import print_next_steps
 from bluegreen.cli.release.report_files import ReportFiles
+from bluegreen.cli.release.retirement_notices import hooks_exit_code
 from bluegreen.core.spec import Rollout
 from bluegreen.deployment.order import PlannedRelease, plan_releases, release_in_order
 from bluegreen.deployment.run import FinishedRelease, is_unchanged, release_manifest
@@ -30,10 +31,16 @@ async def release(
     options: JobOptions,
     stop: StopSignal,
     reports: ReportFiles,
+    *,
+    requires_hooks: bool = False,
 ) -> Exit:
-    """Release the rollouts and return the most severe exit code. A failure stops only the rollouts that wait for it."""
+    """Release the rollouts and return the most severe exit code. A failure stops only the rollouts that wait for it.
+
+    With `requires_hooks`, a failed `afterRetirement` hook gives code 3. It does not stop other rollouts.
+    """
     store = store_of(common)
     several = len(rollouts) > 1
+    hook_codes = list[Exit]()
 
     async def release_one(planned: PlannedRelease, output: Screen, files: ReportFiles) -> Exit:
         with files.on_error(planned.rollout.name, planned.rollout.namespace), output:
@@ -42,12 +49,15 @@ async def release(
                 store, rollout, planned.objects, planned.options, output, stop, several=several
             )
         files.write(finished.report)
-        return await _conclude(common, output, finished)
+        code = await _conclude(common, output, finished)
+        if requires_hooks and code is Exit.OK:
+            hook_codes.append(await _hooks_code(common, output, finished, stop))
+        return code
 
     if not several:
         code = await release_one(PlannedRelease(rollouts[0], objects, options), screen, reports)
         screen.result(screen.last)
-        return code
+        return worst([code, *hook_codes])
 
     with reports.on_error(", ".join(rollout.name for rollout in rollouts), common.namespace):
         plan = await plan_releases(store, rollouts, objects, options)
@@ -71,7 +81,17 @@ async def release(
     codes = await release_in_order(plan, guarded, skip, stop)
     if common.output is not OutputFormat.TEXT:
         screen.data([output.last.data() if output.last else None for output in screens.values()])
-    return worst(codes)
+    return worst([*codes, *hook_codes])
+
+
+async def _hooks_code(common: CommonOptions, screen: Screen, finished: FinishedRelease, stop: StopSignal) -> Exit:
+    """Return the exit code for the `afterRetirement` hooks. A release by a controller has not waited for them yet."""
+    if finished.job is not None:
+        return hooks_exit_code(screen.last)
+    from bluegreen.cli.release.controlled import await_hooks  # slow to import
+
+    name = f"{finished.handle.namespace}/{finished.handle.plain}"
+    return await await_hooks(common, screen, name, finished.report.revision, stop)
 
 
 async def _conclude(common: CommonOptions, screen: Screen, finished: FinishedRelease) -> Exit:

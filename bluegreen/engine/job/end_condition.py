@@ -9,7 +9,7 @@
 - With `closePreview`, a release that has ended is not done until every preview route is closed.
 - On a timeout, the exit code is 3 if the release has already failed, and 5 otherwise.
 - The rules are the same whether the command reconciles the rollout itself or watches another process do so.
-- `afterRetirement` hooks count as part of the scale-down, and their failure does not change the exit code. A command
+- `afterRetirement` hooks count as part of the scale-down, and their failure does not fail the release. A command
   that does not wait for the scale-down still finishes a hook that its own engine has started.
 
 `ending_of` implements these rules, from an observation of the rollout and the step that the engine would take next.
@@ -71,6 +71,12 @@ class Goal:
     until: Until = Until.HEALTHY
     revision: RevisionId | None = None
     rollback: bool = False
+    is_retry: bool = False
+
+    @property
+    def requires_hooks(self) -> bool:
+        """Whether a failed `afterRetirement` hook fails the command, although the release has succeeded."""
+        return self.is_retry or self.until is Until.RETIRED
 
     def ending(self, state: RolloutState) -> Ending:
         """Decide from this observation whether a command that waits for this goal can exit, and with which code."""
