@@ -16,7 +16,7 @@ from typing import Final, TypeAlias
 from attrs import field, frozen
 
 from bluegreen.core.snapshot import Key, Nothing, Slot, Target
-from bluegreen.core.spec import JSON, RevisionId, SecretKeyRef
+from bluegreen.core.spec import JSON, Metric, RevisionId, SecretKeyRef
 from bluegreen.core.spec.values import keys_only
 
 
@@ -94,6 +94,8 @@ class Measure:
     timeout_s: float = 30.0
     secrets: Mapping[str, SecretKeyRef] = field(factory=dict[str, SecretKeyRef])
     release: Mapping[str, JSON] = field(factory=dict[str, JSON], kw_only=True, eq=False, repr=False)
+    _metric: Metric | None = field(default=None, kw_only=True, eq=False, repr=False, alias="_metric")
+    """The metric that will judge the result, so that the engine can check that masking keeps the verdict."""
 
 
 @frozen

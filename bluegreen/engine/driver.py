@@ -212,6 +212,8 @@ class Driver:
         for what, error in decision.errors:
             self._unexpected.log(what, error)
         self.saw(before, observation)
+        self.tasks.incarnation = decision.record.incarnation
+        self.tasks.known_secrets.observed = (observation.rollout, observation.snapshot)
         saves = decision.record is not before or observation.stored.rollout is None or observation.stored.unsaved
         if saves and before and (gap_s := self._pace.wait_s(observation.stored, decision, self.clock.uptime_s())):
             return await self._completed(number, Step(observation, Decision(before, (), None), max(gap_s, TIMER_S)))
@@ -227,7 +229,6 @@ class Driver:
                 confirmation.cancel()
         saved_at_s = self.clock.uptime_s()
         self.tasks.acknowledge(observation.snapshot.outcomes)
-        self.tasks.incarnation = decision.record.incarnation
         needs_new_step = not confirmed or await self._actor.carry_out(observation.rollout, decision.actions, saved_at_s)
         step = Step(observation, decision, 0.0 if needs_new_step else self._actor.again_in_s(), contended)
         return await self._completed(number, step)

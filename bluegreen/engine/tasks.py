@@ -18,6 +18,7 @@ from bluegreen.core.snapshot import ActionFailure, Key, Outcome
 from bluegreen.core.spec import JSON
 from bluegreen.core.units import backoff_s
 from bluegreen.engine.clock import Clock
+from bluegreen.engine.known_secrets import KnownSecrets
 from bluegreen.engine.providers import find_provider
 from bluegreen.engine.secrets import secrets_of
 from bluegreen.engine.unexpected_errors import UnexpectedErrors
@@ -66,6 +67,7 @@ class Tasks:
         """Called when the result of `obstacles` has changed."""
         self.incarnation = ""
         """The `Record.incarnation` of the latest decision."""
+        self.known_secrets = KnownSecrets(backend.secrets)
         self._group: asyncio.TaskGroup | None = None
         self._secrets_read_by: dict[str, dict[str, str]] = {}
         """The secrets that each provider has read itself. A provider may cache them and leak them in later results."""
@@ -107,9 +109,12 @@ class Tasks:
         before = self._obstacles.pop(key, None)
         if reason:
             since = before.since if before else self._clock.now()
-            self._obstacles[key] = ActionFailure(f"run {task_label(key)}", str(redacted(reason, secrets)), since)
+            self._obstacles[key] = ActionFailure(f"run {task_label(key)}", self._masked(secrets, reason), since)
         if self._obstacles.get(key) != before:
             self.on_obstacle()
+
+    def _masked(self, secrets: Mapping[str, str], text: str) -> str:
+        return str(redacted(text, {**self.known_secrets.values, **secrets}))
 
     def acknowledge(self, outcomes: tuple[Outcome, ...]) -> None:
         """Discard these measurement and hook results, once they are saved in the record or are no longer needed."""
@@ -187,7 +192,7 @@ class Tasks:
                     await self._backend.hooks.cancel(key)
                 return
             except Exception as error:
-                self._unexpected.log(f"cancel {task_label(key)}", error, lambda text: str(redacted(text, secrets)))
+                self._unexpected.log(f"cancel {task_label(key)}", error, partial(self._masked, secrets))
                 report_obstacle(f"its cancellation is not confirmed: {error_text(error, CANCEL_TRY_S)}")
             await asyncio.sleep(backoff_s(tries, POLL_S, CANCEL_RETRY_MAX_S))
 
@@ -207,6 +212,7 @@ class Tasks:
         listen_for_obstacles(partial(self._note_obstacle, task.key, secrets))
         outcome: Outcome
         try:
+            await self.known_secrets.refresh(task)
             async with asyncio.timeout(task.timeout_s):
                 secrets.update(await self._read_secrets(task))
                 outcome = await (
@@ -214,7 +220,7 @@ class Tasks:
                 )
         except Exception as error:
             what = f"{task.key.run} {task.key.metric}".rstrip()
-            self._unexpected.log(what, error, lambda text: str(redacted(text, secrets)))
+            self._unexpected.log(what, error, partial(self._masked, secrets))
             message = error_text(error, task.timeout_s)
             retry = not is_permanent(error)
             outcome = Outcome(task.key, started_at, self._clock.now(), error=message, retry=retry)
@@ -224,9 +230,7 @@ class Tasks:
         finally:
             self._running.pop(task.key, None)
             self._obstacles.pop(task.key, None)
-        masked = redacted([outcome.value, outcome.labels, outcome.error], secrets)
-        value = outcome.value if isinstance(task, Measure) else masked[0]  # `_measure` rejects values with secrets
-        self._finish(evolve(outcome, value=value, labels=masked[1], error=masked[2]))
+        self._finish(self.known_secrets.masked(task, outcome, secrets))
 
     async def _read_secrets(self, task: Measure | RunHook) -> dict[str, str]:
         """Read the task's secrets. A hook that an earlier engine may have started waits out a transient error.

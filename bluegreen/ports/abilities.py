@@ -125,6 +125,23 @@ class SupervisedRecords(Protocol):
         """Return the process that reconciles the rollout, or None if there is none."""
 
 
+# Secrets.
+
+
+class WholeSecrets(Protocol):
+    """A source that can read a Secret as `envFrom` does. With any other source, those values are not masked."""
+
+    async def _read_all(self, name: str) -> Mapping[str, str]:
+        """Return all values of a Secret by key."""
+
+
+class CopiedSecrets(Protocol):
+    """A source that keeps the values with which each revision runs. They may have been rotated since."""
+
+    def _copied_values(self) -> set[str]:
+        """Return the values in all copies."""
+
+
 # Metric providers. Manifests are checked before any provider exists, so these are also looked up on a provider's class.
 
 

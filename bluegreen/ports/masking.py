@@ -14,6 +14,8 @@ from bluegreen.core.escaping import escaped_forms
 from bluegreen.core.spec import JSON
 
 HIDDEN = "***"
+SECRET_MIN: Final = 6
+"""A shorter value in a Secret may be a setting, such as DEBUG=1. Masking it everywhere would hide exit codes too."""
 _DERIVED_MIN: Final = 4
 """Minimum length, in characters, of an encoded form of a secret that is masked. Shorter strings occur everywhere.
 

@@ -38,10 +38,10 @@ class Shop:
         """Run kubectl in the namespace, and return its output."""
         return self._node.kubectl("--namespace", self.namespace, *arguments, stdin=stdin)
 
-    def bluegreen(self, verb: str) -> str:
+    def bluegreen(self, verb: str, *arguments: str) -> str:
         """Run a command of the CLI on the Rollout, and return its output. It must exit with code 0."""
         options = ["--backend", "kubernetes", "--namespace", self.namespace, "--timeout", "100"]
-        return self._node.run(sys.executable, "-m", "bluegreen", verb, "shop", *options)
+        return self._node.run(sys.executable, "-m", "bluegreen", verb, "shop", *arguments, *options)
 
     def apply(self, *objects: Manifest) -> None:
         """Create or update objects."""

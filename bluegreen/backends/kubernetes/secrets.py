@@ -47,3 +47,9 @@ class KubernetesSecrets:
         except ValueError:  # its message would contain the value
             message = f"the key {key} of the Secret {where} is not text"
             raise PermanentBackendError(message, remedy="store the value as UTF-8") from None
+
+    async def _read_all(self, name: str) -> dict[str, str]:
+        secret = await self._api.get(SECRET, self._namespace, name) if _NAME.fullmatch(name) else {}
+        return {
+            key: base64.b64decode(text).decode(errors="replace") for key, text in (secret.get("data") or {}).items()
+        }

@@ -43,6 +43,9 @@ class DirectorySecrets:
         """
         return self._values(name, key, trusted=False)[key]
 
+    async def _read_all(self, name: str) -> Mapping[str, str]:
+        return self._values(name, "", trusted=True)
+
     def _values(self, name: str, key: str, *, trusted: bool) -> dict[str, str]:
         """Return one key of a Secret, or all its keys if `key` is empty and the values must be `trusted`.
 

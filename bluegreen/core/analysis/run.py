@@ -149,7 +149,7 @@ def _tasks(
     def measure(name: str, known: Mapping[str, str]) -> Measure:
         key = Key(run.revision, run.attempt, run.id, name, result.taken)
         query = filled(metric.query, known, metric.provider)
-        return Measure(key, metric.provider, query, metric.timeout_seconds, secrets)
+        return Measure(key, metric.provider, query, metric.timeout_seconds, secrets, _metric=metric)
 
     if not metric.both:
         return [measure(metric.name, known)]

@@ -207,6 +207,7 @@ def test_a_hook_gets_the_containers_variables_only_if_it_asks_for_them(cli, mani
         return {"name": name, "command": ["sh", "-c", f'echo "$MODE $URL $PORT." | tee {name}'], **fields}
 
     hooks = {"beforePreview": [hook("plain"), hook("inherits", inheritEnv=True)]}
+    hooks["beforePreview"].append({"name": "finds", "command": ["cat", "secrets/shop.env"]})
     cli("run", "-f", manifest.write(command=COMMAND, container=container, policy={"hooks": hooks}))
     assert [(tmp_path / name).read_text() for name in ("plain", "inherits")] == ["  .\n", f"live db://{CHANGED} .\n"]
     assert "live *** ." in cli("logs", "--hook", "inherits").stdout

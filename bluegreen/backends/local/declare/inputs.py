@@ -8,13 +8,14 @@ from typing import Final
 
 from attrs import field, frozen
 
-from bluegreen.backends.local.declare.sources import SecretSources, in_copy, not_found, rollout_secrets
+from bluegreen.backends.local.declare.sources import SecretSources, in_copy, not_found
 from bluegreen.backends.local.runtime.env_sources import SECRET, Inputs, ObjectReference
 from bluegreen.backends.local.secrets import DirectorySecrets
 from bluegreen.backends.local.state.declarations import AppliedSecrets
 from bluegreen.core.spec import SecretKeyRef
 from bluegreen.errors import BackendError, PermanentBackendError
 from bluegreen.ports import Secrets
+from bluegreen.ports.secret_references import rollout_secrets
 
 VALUE_MAX_BYTES: Final = 128_000
 """The maximum size of a value. Linux allows 128 KiB for one environment variable, including its name."""

@@ -10,16 +10,12 @@ from typing import Final
 
 from attrs import evolve, field, frozen
 
-from bluegreen import plugins
 from bluegreen.backends.local.runtime.env_sources import SECRET, Inputs, ObjectReference
 from bluegreen.backends.local.secrets import DirectorySecrets, SecretNotFound, read_reference
 from bluegreen.backends.local.state.declarations import SecretCopies
-from bluegreen.core.placeholders import secret_refs
-from bluegreen.core.spec import JSON, Rollout, SecretKeyRef
-from bluegreen.core.spec.notify import notify_secrets
+from bluegreen.core.spec import JSON, Rollout
 from bluegreen.errors import PermanentBackendError
 from bluegreen.ports import Secrets
-from bluegreen.ports.abilities import secret_refs_of
 
 DEFAULT_DIRECTORY: Final = "secrets"
 """The name of the secrets directory next to the manifest, which is used if no other is given."""
@@ -50,6 +46,14 @@ class SecretSources:
         if not values:
             raise missing or not_found(reference, None)
         return values[key]
+
+    async def _read_all(self, name: str) -> Mapping[str, str]:
+        """Return a Secret of this process's own source. The values from every other source have a copy."""
+        values = await read_reference(self.own, ObjectReference(SECRET, name)) if self.own else None
+        return values or {}
+
+    def _copied_values(self) -> set[str]:
+        return self.copies.secret_values()
 
     def _readers(self) -> Iterator[Secrets]:
         if self.own is not None:
@@ -106,21 +110,6 @@ def not_found(reference: ObjectReference, source: Secrets | None) -> PermanentBa
     message = f"secret {reference.id.partition(' ')[2]} is needed, but no secrets directory is set"
     remedy = f"create {DEFAULT_DIRECTORY}/{reference.name}.env next to the manifest, or pass --secrets DIRECTORY"
     return PermanentBackendError(message, remedy=f"{remedy} (secrets_dir= in Python)")
-
-
-def rollout_secrets(rollout: Rollout) -> Iterator[SecretKeyRef]:
-    """Yield the secrets that the rollout's hooks, notifications, analyses and routers read."""
-    yield from notify_secrets(rollout.policy.notify)
-    for hook in rollout.policy.hooks:
-        yield from hook.secrets.values()
-    for router in rollout.policy.routers:
-        yield from secret_refs(router.options)
-    for analysis in filter(None, (rollout.strategy.pre_promotion_analysis, rollout.strategy.post_promotion_analysis)):
-        yield from filter(None, (arg.secret for arg in analysis.args))
-        for metric in analysis.metrics:
-            yield from secret_refs(metric.query)
-            with suppress(plugins.NoSuchPlugin):
-                yield from secret_refs_of(plugins.find(plugins.METRICS, metric.provider), metric.query)
 
 
 def _directory(path: Path) -> DirectorySecrets | None:

@@ -23,12 +23,10 @@ from bluegreen.errors import BackendError, PermanentBackendError
 from bluegreen.io.processes import PASSED_ON, base_environment
 from bluegreen.ports import Secrets
 from bluegreen.ports.hook_secrets import SecretValue
-from bluegreen.ports.masking import redacted
+from bluegreen.ports.masking import SECRET_MIN, redacted
 
 _LOADER_VARIABLES: Final = ("LD_", "GCONV_PATH")
 """These make a program load code. They are set after `setpriv`, which would run the replica's libraries as root."""
-_SECRET_MIN: Final = 6
-"""A shorter value from `envFrom` is a setting, such as DEBUG=1. Masking it would hide exit codes and other numbers."""
 
 
 @frozen
@@ -80,7 +78,7 @@ class Launcher:
         return environment
 
     async def masking(self, revision: RevisionId, pod: LocalPod) -> Callable[[str], str]:
-        """Return a function that masks the revision's secrets in a replica's output, so that it can be stored."""
+        """Return a function that masks the rollout's secrets in a replica's output, so that it can be stored."""
         try:
             inputs = await self._inputs(revision, pod)
         except BackendError:
@@ -89,8 +87,9 @@ class Launcher:
             value: value
             for reference in references(pod.variables)
             for value in inputs.get(reference.id, {}).values()
-            if reference.kind == SECRET and (reference.key or len(value) >= _SECRET_MIN)
+            if reference.kind == SECRET and (reference.key or len(value) >= SECRET_MIN)
         }
+        values |= {value: value for value in SecretCopies(self.place).secret_values() if len(value) >= SECRET_MIN}
         return lambda text: str(redacted(text, values))
 
     async def _with_values(self, pod: LocalPod, revision: RevisionId, number: int) -> LocalPod:

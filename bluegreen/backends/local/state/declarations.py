@@ -21,7 +21,7 @@ from typing import Final
 
 from attrs import asdict, field, frozen
 
-from bluegreen.backends.local.runtime.env_sources import Inputs
+from bluegreen.backends.local.runtime.env_sources import SECRET, Inputs
 from bluegreen.backends.local.runtime.user import User
 from bluegreen.backends.local.state.access import require_own
 from bluegreen.backends.local.state.lock import DriverLock
@@ -109,6 +109,16 @@ class SecretCopies:
     def revisions(self) -> set[RevisionId]:
         """Return the revisions that have a copy."""
         return {RevisionId(path.stem) for path in self._folder.glob("*.json") if path.stem != _APPLIED}
+
+    def secret_values(self) -> set[str]:
+        """Return the values of the Secrets in all copies that can be read."""
+        values = set[str]()
+        for name in (_APPLIED, *self.revisions()):
+            with suppress(BackendError):
+                for reference, data in (self.read(RevisionId(name)) or {}).items():
+                    if reference.startswith(SECRET):
+                        values.update(data.values())
+        return values
 
     def applied(self) -> AppliedSecrets:
         """Return what the last applied rollout left. Raises `BackendError` if it cannot be read."""

@@ -1,0 +1,39 @@
+"""Finds the Secrets that a rollout refers to."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+
+from bluegreen import plugins
+from bluegreen.core.placeholders import secret_refs
+from bluegreen.core.spec import JSON, Rollout, SecretKeyRef
+from bluegreen.core.spec.notify import notify_secrets
+from bluegreen.ports.abilities import secret_refs_of
+
+
+def rollout_secrets(rollout: Rollout) -> Iterator[SecretKeyRef]:
+    """Yield the secrets that the rollout's hooks, notifications, analyses and routers read."""
+    yield from notify_secrets(rollout.policy.notify)
+    for hook in rollout.policy.hooks:
+        yield from hook.secrets.values()
+    for router in rollout.policy.routers:
+        yield from secret_refs(router.options)
+    for analysis in filter(None, (rollout.strategy.pre_promotion_analysis, rollout.strategy.post_promotion_analysis)):
+        yield from filter(None, (arg.secret for arg in analysis.args))
+        for metric in analysis.metrics:
+            yield from secret_refs(metric.query)
+            with suppress(plugins.NoSuchPlugin):
+                yield from secret_refs_of(plugins.find(plugins.METRICS, metric.provider), metric.query)
+
+
+def environment_secrets(value: JSON) -> Iterator[SecretKeyRef]:
+    """Yield the secrets in the `env` and `envFrom` of pod templates, at any depth. An empty key means all keys."""
+    if isinstance(value, Mapping):
+        ref = value.get("secretKeyRef") or value.get("secretRef")
+        if isinstance(ref, Mapping) and ref.get("name"):
+            yield SecretKeyRef(str(ref["name"]), str(ref.get("key", "")))
+        value = [part for name, part in value.items() if name != "volumes"]  # a driver's `secretRef` reaches no pod
+    if isinstance(value, list | tuple):
+        for item in value:
+            yield from environment_secrets(item)
