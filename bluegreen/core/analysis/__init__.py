@@ -11,6 +11,7 @@ Verdicts are the same as in Argo Rollouts, except for these deliberate differenc
 Modules: `measurement` evaluates one measurement, `verdict` gives the status of a metric and of a run, `run` schedules
 the next measurements, `gate` wraps a run as a gate, and `comparison` compares the new revision with the active one.
 `sequential` is the sequential test for error counts, and `counts` reads its input from a measurement.
+`hidden_failures` finds the parts of a result that a condition overlooks.
 """
 
 from __future__ import annotations

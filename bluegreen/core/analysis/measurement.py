@@ -9,6 +9,7 @@ from typing import assert_never
 from attrs import evolve, frozen
 
 from bluegreen.core.analysis.counts import Counts, counts_of
+from bluegreen.core.analysis.hidden_failures import has_unjudged_load_errors, with_other_series_first
 from bluegreen.core.analysis.job_results import overriding_verdict, without_ignored_conditions
 from bluegreen.core.conditions import ConditionError, Fault, Program, compiled
 from bluegreen.core.json_values import brief, decoded, not_finite
@@ -105,7 +106,25 @@ def _judge_value(metric: Metric, outcome: Outcome) -> Judged:
     if _has_several_series(outcome.value, programs):
         return _judge_each_series(outcome, success, failure)
     phase, why = _by_conditions(success, failure, outcome.value, outcome.labels)
+    if phase is AnalysisPhase.SUCCESSFUL and (hidden := _judge_overlooked(metric, outcome, success, failure)):
+        return hidden
     return _judged_value(phase, ResultKind.VALUE, why)
+
+
+def _judge_overlooked(
+    metric: Metric, outcome: Outcome, success: Program | None, failure: Program | None
+) -> Judged | None:
+    """Return another verdict for a measurement that passed only because its conditions read too little, or None."""
+    if has_unjudged_load_errors(metric, outcome.value):
+        why = "most requests failed. If that is intended, list their status in `expect`, or test result.success"
+        return _judged_value(AnalysisPhase.FAILED, ResultKind.VALUE, why)
+    for count, value in enumerate(with_other_series_first(metric, outcome.value), 2):
+        phase, why = _by_conditions(success, failure, value, outcome.labels)
+        if phase is not AnalysisPhase.SUCCESSFUL or count > SERIES_MAX:
+            problem = f"there are more than {SERIES_MAX}" if count > SERIES_MAX else f"another does not pass: {why}"
+            why = f"the condition reads only the first series, but {problem}. Aggregate the series in the query"
+            return _judged_value(AnalysisPhase.INCONCLUSIVE, ResultKind.SEVERAL, why)
+    return None
 
 
 def _judged_value(phase: AnalysisPhase, came: ResultKind, why: str) -> Judged:

@@ -12,7 +12,7 @@ from bluegreen.core.conditions.functions import ValueType
 from bluegreen.core.conditions.parser import parse
 from bluegreen.core.conditions.ports import ConditionError, Fault, Program
 from bluegreen.core.conditions.syntax_tree import Node, to_cel
-from bluegreen.core.conditions.type_check import check, first_only, mismatch, special_values
+from bluegreen.core.conditions.type_check import check, first_only, mismatch, quoting_mismatch, special_values
 from bluegreen.core.json_values import brief, encoded, word_of
 from bluegreen.core.spec import JSON
 
@@ -54,7 +54,7 @@ class CelProgram:
 
         An example is `result == "1"` when `result` is a number. Returns "" if there is no mismatch.
         """
-        return mismatch(self._node, self.source, result)
+        return mismatch(self._node, self.source, result) or quoting_mismatch(self._node, result)
 
     def explain(self, variables: Mapping[str, JSON]) -> str:
         """Return a short explanation of the condition's result, such as `0.962 < 0.99`. Never raises."""

@@ -80,6 +80,8 @@ class Program(Protocol):
 
         For example, `result == "1"` can never be true when `result` is a number. Return "" if the types match in at
         least one such comparison, or if the condition has no such comparison. Never raises.
+
+        A field of `result` is a mismatch if it differs from the value that it is compared with only by quotes.
         """
         ...
 

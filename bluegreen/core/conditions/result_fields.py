@@ -61,6 +61,15 @@ def field_use(source: str) -> FieldUse:
     )
 
 
+@memoized(1024, per_rollout=4)
+def reads_only_first_items(success: str, failure: str) -> bool:
+    """Return True if two valid or empty conditions read index 0 of a list, and no other index."""
+    nodes = [node for source in (success, failure) if source for node in walk(parse(source, VARIABLES))]
+    indexes = [node.args[1] for node in nodes if node.op == "index"]
+    keys = {index.value if index.op == "literal" else None for index in indexes}
+    return {key for key in keys if not isinstance(key, str)} == {0}
+
+
 def _equals_non_boolean(node: Node) -> bool:
     """Return True if the node is `==`, `!=` or `in` with a number or a string, alone or in a list."""
     if node.op not in ("==", "!=", "in"):

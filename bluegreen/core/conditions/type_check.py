@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from bluegreen.core.conditions.functions import FUNCTIONS, ValueType, compile_pattern, parse_duration
-from bluegreen.core.conditions.syntax_tree import Node, error_at, walk
+from bluegreen.core.conditions.syntax_tree import Node, error_at, to_cel, walk
 from bluegreen.core.spec import JSON
 
 _ORDERED: Final = (ValueType.NUMBER, ValueType.TEXT, ValueType.DURATION)
@@ -80,6 +80,43 @@ def mismatch(node: Node, source: str, result: JSON) -> str:
             if value is not None:
                 message = f"{child.op} compares {kind} with {compared}"
     return message
+
+
+def quoting_mismatch(node: Node, result: JSON) -> str:
+    """Describe a part of `result` that differs from a literal only by quotes, as 5 does from "5", or return "".
+
+    Other differences in type are no mistake, because a JSON field can be `false` in one response and text in the next.
+    """
+    compared: dict[str, tuple[Node, list[JSON]]] = {}
+    for child in walk(node):
+        for side, other in (child.args, child.args[::-1]) if child.op in ("==", "!=", "in") else ():
+            items = other.args if other.op == "list" else (other,)
+            _, literals = compared.setdefault(to_cel(side), (side, []))
+            literals.extend(item.value for item in items if item.op == "literal")
+    for name, (side, literals) in compared.items():
+        value = _part_of(result, side)
+        kinds = {_kind_of(literal) for literal in literals if _unquoted(literal) == _unquoted(value)}
+        if value is not None and kinds and _kind_of(value) not in kinds:
+            return f"{name} is {_kind_of(value)}, but is compared with {min(kinds)}"
+    return ""
+
+
+def _unquoted(value: JSON) -> JSON:
+    if isinstance(value, bool):
+        return str(value).lower()
+    return str(value).removesuffix(".0") if isinstance(value, int | float) else value
+
+
+def _part_of(result: JSON, node: Node) -> JSON:
+    """Return the value of an expression such as `result.checks[0].code`, or None for any other expression."""
+    if node.op not in ("field", "index"):
+        return result if (node.op, node.value) == ("name", "result") else None
+    if node.op == "index" and node.args[1].op != "literal":
+        return None
+    try:
+        return _part_of(result, node.args[0])[node.value if node.op == "field" else node.args[1].value]
+    except (LookupError, TypeError):
+        return None
 
 
 def _result_value(result: JSON, node: Node) -> JSON:

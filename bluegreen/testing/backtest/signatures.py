@@ -15,6 +15,7 @@ from collections.abc import Callable, Hashable, Iterator, Mapping
 from functools import reduce
 from typing import Any, Final, TypeAlias
 
+from bluegreen.core.analysis.hidden_failures import has_unjudged_load_errors, with_other_series_first
 from bluegreen.core.conditions import VARIABLES, ConditionError, compiled
 from bluegreen.core.conditions.parser import parse
 from bluegreen.core.conditions.syntax_tree import Node, walk
@@ -57,8 +58,8 @@ def signature_function(metric: Metric) -> Callable[[JSON], Hashable] | None:
     def signature(result: JSON) -> Hashable:
         if first_only and type(result) is list and len(result) > 1:  # `judge` evaluates each series separately
             return frozenset([whole({"result": [item]}) for item in result])
-        key: Hashable = whole({"result": result})
-        return key
+        others = [whole({"result": other}) for other in with_other_series_first(metric, result)]
+        return whole({"result": result}), frozenset(others), has_unjudged_load_errors(metric, result)
 
     return signature
 
@@ -136,6 +137,8 @@ def _signature(node: Node) -> _Function:
     if node.op in ("&&", "||", "!", "?:"):
         return _together([_signature(child) for child in node.args])
     if node.op in _COMPARISONS:
+        if any(child.op == "literal" and isinstance(child.value, str) for child in node.args):
+            raise NoSignature  # comparing with "5" is an error for 5, but not for 6
         return _comparison(*map(_operand, node.args))
     if node.op == "has" or (node.op == "call" and node.value in ("isNaN", "isInf", "isNil")):
         return _comparison(_operand(node.args[0]), lambda _scope: None)

@@ -102,7 +102,7 @@ def test_a_comparison_with_another_kind_of_value_is_an_error(condition: str, val
         ("result != nil && result == labels.wanted", 1.0, ERROR),
         ("result != nil", 1.0, SUCCESSFUL),
         ("result == 1", 1.0, SUCCESSFUL),
-        ("result.code == 1", {"code": "1"}, FAILED),
+        ("result.code == 1", {"code": "2"}, FAILED),
         ("result[0] == 'a'", ["a"], SUCCESSFUL),
         ("result[0] == 'a'", [1], FAILED),
         ("result[1] == 'a'", [1.0], ERROR),
