@@ -267,7 +267,8 @@ class IngressWeightsRouter:
         # Routing uses the revision's name. The addresses are kept only so that `observe` can report what was prepared.
         self._prepared_addresses.update((target.revision, target.addresses) for target in targets)
         check = partial(self._problems, fields, self._kinds | _TRAEFIK if self._kinds & _TRAEFIK else self._kinds)
-        admitted, refusal = await self._guards[Slot.ACTIVE].admit(targets, fields.revisions | fields.used(), check)
+        known = fields.revisions | fields.used()
+        admitted, refusal = await self._guards[Slot.ACTIVE].admit(targets, known, check, [self._options.root_service])
         desired = {target.revision for target in admitted} | fields.used()
         await self._services.ensure_only(desired | ({NO_REVISION} if Slot.PREVIEW in self._options.fields else set()))
         if refusal:

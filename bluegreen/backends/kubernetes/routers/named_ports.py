@@ -5,14 +5,17 @@ Kubernetes reports no error for such a port. The pods are ready endpoints, and c
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Iterator, Mapping
+from contextlib import suppress
 from typing import Any
 
 from bluegreen.backends.kubernetes.client.api import Api
-from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, REPLICA_SET, ROLLOUT_LABEL, Object
+from bluegreen.backends.kubernetes.client.errors import NotFound
+from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, REPLICA_SET, ROLLOUT_LABEL, SERVICE, Object
 from bluegreen.backends.kubernetes.routers.service_selector import UnusableService, selector_of
-from bluegreen.backends.kubernetes.workloads.revisions import read_revisions
+from bluegreen.backends.kubernetes.workloads.revisions import ReplicaSetRevision, read_revisions
 from bluegreen.core.spec import Rollout
+from bluegreen.errors import Problem
 
 
 async def check_named_ports(api: Api, rollout: Rollout, service: Object, revision: str) -> None:
@@ -20,9 +23,7 @@ async def check_named_ports(api: Api, rollout: Rollout, service: Object, revisio
 
     A switch to the stable revision or an older one is a rollback, which is never refused.
     """
-    targets = {port.get("targetPort") for port in service["spec"].get("ports") or ()}
-    names = {target for target in targets if isinstance(target, str)}
-    if names <= _port_names(rollout.template):
+    if _target_names(service) <= _port_names(rollout.template):
         return
     bodies, _ = await api.list(REPLICA_SET, rollout.namespace, labels=f"{ROLLOUT_LABEL}={rollout.name}")
     revisions = {str(found.id): found for found in read_revisions(bodies)}
@@ -30,12 +31,41 @@ async def check_named_ports(api: Api, rollout: Rollout, service: Object, revisio
     new = revisions.get(revision)
     if live is None or new is None or new.marked_stable or new.ordinal <= live.ordinal:
         return
-    if lost := (names & _port_names(live.template)) - _port_names(new.template):
-        raise UnusableService(
-            f"Service {rollout.namespace}/{service['metadata']['name']} has the targetPort {', '.join(sorted(lost))}, "
-            f"but revision {revision} has no container port with that name",
-            remedy="keep the port's name in the pod template, or use its number as the targetPort",
+    for problem in _lost_ports(service, live, new):
+        raise UnusableService(problem.message, remedy=problem.remedy)
+
+
+async def named_port_problems(
+    api: Api, rollout: Rollout, services: Collection[str], added: Collection[str]
+) -> list[Problem]:
+    """Return the named ports of a router's Services that the stable revision has, and an `added` revision lacks."""
+    bodies, _ = await api.list(REPLICA_SET, rollout.namespace, labels=f"{ROLLOUT_LABEL}={rollout.name}")
+    revisions = read_revisions(bodies)
+    stable = max((found for found in revisions if found.marked_stable), key=lambda found: found.ordinal, default=None)
+    problems = list[Problem]()
+    for new in revisions:
+        if stable is None or new.id not in added or new.ordinal <= stable.ordinal:
+            continue
+        if _port_names(stable.template) - _port_names(new.template):
+            for name in services:
+                with suppress(NotFound):  # a Service that does not exist has no port to lose
+                    problems += _lost_ports(await api.get(SERVICE, rollout.namespace, name), stable, new)
+    return problems
+
+
+def _lost_ports(service: Object, live: ReplicaSetRevision, new: ReplicaSetRevision) -> Iterator[Problem]:
+    if lost := (_target_names(service) & _port_names(live.template)) - _port_names(new.template):
+        metadata = service["metadata"]
+        message = (
+            f"Service {metadata['namespace']}/{metadata['name']} has the targetPort {', '.join(sorted(lost))}, "
+            f"but revision {new.id} has no container port with that name"
         )
+        yield Problem((), message, "keep the port's name in the pod template, or use its number as the targetPort")
+
+
+def _target_names(service: Object) -> set[str]:
+    targets = (port.get("targetPort") for port in service["spec"].get("ports") or ())
+    return {target for target in targets if isinstance(target, str)}
 
 
 def _port_names(template: Mapping[str, Any]) -> set[str]:
