@@ -40,6 +40,7 @@ Rights: TypeAlias = Mapping[Kind, str]
 """For each kind, a string with the required verbs, a colon, and their purpose."""
 POD_LOG: Final = Kind("v1", "Pod", "pods/log")
 POD_TEMPLATE: Final = Kind("v1", "PodTemplate", "podtemplates")
+_ROLLOUT_STATUSES: Final = [Kind(kind.version, kind.name, f"{kind.plural}/status") for kind in ROLLOUTS]
 _POLICIES: Final = {(kind.group, kind.plural): kind for kind in POLICY_KINDS}.values()  # RBAC ignores API versions
 
 RIGHTS: Final[Mapping[str, Rights]] = {
@@ -54,6 +55,7 @@ RIGHTS: Final[Mapping[str, Rights]] = {
         LEASE: "get create patch: let only one process run a rollout",
         **dict.fromkeys(ROLLOUTS, "get patch: request a release through the Rollout object, if there is one"),
         SERVICE: "create: create a missing Service",
+        **dict.fromkeys(_ROLLOUT_STATUSES, "patch: abort the release of a Rollout object when its job is stopped"),
     },
     "istio": {
         VIRTUAL_SERVICE: "list watch patch: route to a revision",

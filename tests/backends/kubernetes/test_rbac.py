@@ -15,8 +15,9 @@ from bluegreen import Engine, Healthy
 from bluegreen.backends import kubernetes
 from bluegreen.backends.kubernetes.client.api import Api, connect
 from bluegreen.backends.kubernetes.client.errors import Forbidden
-from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, JOB, SECRET, SERVICE, Kind
+from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, JOB, ROLLOUTS, SECRET, SERVICE, Kind
 from bluegreen.backends.kubernetes.rbac_manifest import manifest
+from bluegreen.backends.kubernetes.rollout_client import RolloutClient
 from bluegreen.backends.kubernetes.routers.service_settings import POLICY_KINDS
 from bluegreen.core.spec import (
     Analysis,
@@ -66,7 +67,7 @@ def rules(*rollouts: Rollout) -> dict[str, set[str]]:
 
 
 def test_it_lists_only_what_the_rollouts_need() -> None:
-    kept = {"configmaps", "leases", "rollouts"}
+    kept = {"configmaps", "leases", "rollouts", "rollouts/status"}
     assert set(rules(PLAIN)) == {"replicasets", "pods", "services", "endpointslices"} | kept
     more = rules(PLAIN, RICH)
     assert set(more) - set(rules(PLAIN)) == {
@@ -152,3 +153,17 @@ async def test_whoever_lacks_a_permission_is_told_which(
             await restricted.get(SECRET, namespace, "other")
         with pytest.raises(Forbidden, match='"nodes"'):
             await restricted.list(Kind("v1", "Node", "nodes"), "")
+
+
+@pytest.mark.real
+@pytest.mark.cluster
+@pytest.mark.parametrize("kind", ROLLOUTS, ids=lambda kind: kind.group)
+async def test_a_stopped_job_may_abort_the_release_of_a_rollout_object(
+    kind: Kind, cluster: Cluster, api: Api, namespace: str, tmp_path: Path
+) -> None:
+    await api.create(kind, namespace, {"metadata": {"name": "shop"}, "spec": {"template": TEMPLATE}})
+    async with connect(kubeconfig=allowed(cluster, namespace, [PLAIN], tmp_path)) as restricted:
+        client = RolloutClient(restricted, evolve(PLAIN, namespace=namespace))
+        assert await client.exists()
+        await client.abort(await client.status())
+    assert (await api.get(kind, namespace, "shop"))["status"]["abort"] is True
