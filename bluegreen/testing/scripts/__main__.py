@@ -10,14 +10,15 @@ import sys
 from collections.abc import Sequence
 from pathlib import Path
 
-from bluegreen.testing.scripts.parser import ScriptError
-from bluegreen.testing.scripts.runner import difference
+from bluegreen.testing.scripts.parser import ScriptError, read
+from bluegreen.testing.scripts.runner import breaks_invariant, difference
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
     """Run the rollout test scripts that are named on the command line, and return the exit code.
 
     The code is 0 if all output matches or was rewritten, 1 if any output differs, and 2 if a script cannot be run.
+    Rewritten output that has the violation of an invariant also gives 1.
     """
     parser = argparse.ArgumentParser(
         prog="python -m bluegreen.testing.scripts",
@@ -40,7 +41,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
             print(diff)  # noqa: T201 (command-line output)
             if options.rewrite:
                 path.write_text(actual)
-            else:
+            if not options.rewrite or breaks_invariant(read(path, actual)):
                 code = max(code, 1)
     return code
 

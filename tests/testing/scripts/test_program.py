@@ -92,3 +92,9 @@ def test_the_page_lists_every_kind_of_command() -> None:
     keywords = {form.usage.partition("{")[0] for form in FORMS}
     keywords |= {form.usage.partition("} ")[2].partition("{")[0] for form in FORMS if form.usage.startswith("{")}
     assert [keyword for keyword in keywords if not any(keyword.strip() in command for command in commands)] == []
+
+
+def test_rewriting_a_violation_is_no_success(wrong: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("bluegreen.testing.invariants.violations", lambda _trace: ["invariant 1 is broken"])
+    assert main(["--rewrite", str(wrong)]) == 1
+    assert "invariant 1 is broken" in wrong.read_text()
