@@ -7,12 +7,14 @@ import os
 from collections.abc import Awaitable, Callable
 from typing import TypeAlias
 
-from attrs import define, evolve
+from attrs import define, evolve, field
 
 from bluegreen.core.python_gates import with_code_of
 from bluegreen.core.spec import Rollout
+from bluegreen.deployment.program_routers import check_routers
 from bluegreen.deployment.progress import ProgressOutput
 from bluegreen.deployment.stores.base import RolloutHandle
+from bluegreen.deployment.stores.given import GivenBackendRollout
 from bluegreen.deployment.stores.observe import RolloutReader
 from bluegreen.engine.clock import Clock
 from bluegreen.engine.engine import Engine, driver_of
@@ -98,13 +100,15 @@ class CommandSession:
     failed: bool = False
     _watched: int | str | None = None
     _waits_for: str = ""
+    _declared_routers: set[str] = field(factory=set[str])
 
     async def reconcile(self, rollout: Rollout) -> RolloutState | None:
         """Run the engine until the command is done or stopped, must connect again, or the rollout is being deleted.
 
         Returns the state after the engine's last step. Raises `DriverBusy` if another process reconciles the rollout.
         """
-        steps = SupervisorSource(self.handle, rollout, self.screen, is_endless=self.goal is None and self.save is None)
+        is_endless = self.goal is None and self.save is None
+        steps = SupervisorSource(self.handle, rollout, self.screen, is_endless=is_endless)
 
         async def judge(state: RolloutState | None) -> Ending | None:
             if steps.is_outdated:
@@ -119,6 +123,10 @@ class CommandSession:
                 self.screen.echo(f"{self.handle.name} is no longer run by {previous}. This command takes over.")
                 self._watched = None
             engine = Engine(rollout, backend, observers=[steps])
+            # `serve` must keep restarting replicas, and a program that passes its own backend has chosen the routers.
+            may_drop = is_endless or isinstance(self.handle, GivenBackendRollout)
+            await check_routers(engine, self.screen, self._declared_routers, may_drop=may_drop)
+            self._declared_routers.update(router.name for router in backend.routers)
             # This process takes the measurements, so `apply` checks that it has the providers.
             async with engine.tasks:
                 await self._save_once(engine)
@@ -148,6 +156,8 @@ class CommandSession:
             return self.ending if state.driver is None else self.ending.if_final()
 
         async with self.handle.connect(rollout) as backend:
+            replaced = (await backend.records.load()).rollout or rollout
+            self._declared_routers.update(router.name for router in replaced.policy.routers)
             await self._save_once(Engine(rollout, backend))
             if driver != self._watched:
                 name = self.handle.name

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from datetime import datetime
 
 from attrs import evolve, frozen
@@ -77,6 +77,8 @@ async def declare(
             )
         if record and is_stable and await _replaces_unstarted(driver, record, previous, rollout):
             record = evolve(record, is_return=True)  # no attempt will start and note it
+        if previous:  # a router that only the record names is taken for a Python program's
+            record = without_routers(record, _router_names(previous) - _router_names(rollout))
         if await try_save(driver, stored, record, rollout):
             break
     if hold and held and rollout != stored.rollout and (await backend.records.load()).rollout in (None, stored.rollout):
@@ -87,6 +89,18 @@ async def declare(
             )
         rollout = without_hold(rollout)
     return Declaration(rollout, revision, stored)
+
+
+def _router_names(rollout: Rollout) -> set[str]:
+    return {router.name for router in rollout.policy.routers}
+
+
+def without_routers(record: Record | None, names: Collection[str]) -> Record | None:
+    """Return the record without what it knows about the routes of these routers."""
+    if record is None or not names:
+        return record
+    kept = tuple(route for route in record.layers if route.name.removesuffix("/preview") not in names)
+    return evolve(record, layers=kept)
 
 
 async def _replaces_unstarted(driver: Driver, record: Record, before: Rollout | None, after: Rollout) -> bool:

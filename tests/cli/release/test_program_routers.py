@@ -1,0 +1,62 @@
+"""Commands on a rollout that last ran with a router which they do not have."""
+
+import asyncio
+
+import pytest
+from attrs import evolve
+
+from bluegreen import Engine, Healthy, deploy_async, load
+from bluegreen.backends import memory
+from bluegreen.core.spec import RouterSpec
+from tests.cli.in_memory import Machine, play
+
+BOTH = (RouterSpec(), RouterSpec("webhook", "edge"))
+
+
+async def released_by_program(machine, *, is_declared=False):
+    """Release two revisions through the routers `service` and `edge`, and then hide `edge` from commands."""
+    plain = load(machine.write(scaleDownDelaySeconds=600))
+    routed = evolve(plain, policy=evolve(plain.policy, routers=BOTH))
+    world = machine.worlds["shop"] = memory.World(routed)
+    shop = routed if is_declared else plain
+    async with Engine(shop, memory.backend_for(world)) as engine:
+        for image in ("shop:v1", "shop:v2"):
+            await engine.apply(shop.with_image(image))
+            await engine.wait_for(Healthy, timeout_s=600)
+    del world.layers["edge"]
+    return world
+
+
+@pytest.mark.parametrize("command", ["run -f {}", "set image shop shop:v3", "undo shop", "abort shop"])
+def test_a_command_that_would_switch_only_some_routers_moves_no_traffic(command, tmp_path):
+    machine = Machine(tmp_path)
+
+    async def scenario():
+        world = await released_by_program(machine)
+        before = world.live()
+        result = await machine(*command.format(machine.write(image="shop:v3")).split())
+        assert (result.code, "router edge" in str(result)) == (6, True)
+        assert world.live() == before
+
+    play(scenario(), machine)
+
+
+@pytest.mark.parametrize("dropped_by", ["policy", "schema 1", "program", "serve"])
+def test_a_router_that_was_dropped_holds_no_command(dropped_by, tmp_path):
+    machine = Machine(tmp_path)
+
+    async def scenario():
+        world = await released_by_program(machine, is_declared=dropped_by == "policy")
+        before = world.live()
+        if dropped_by == "schema 1":
+            world.stored = evolve(world.stored, record=evolve(world.stored.record, schema=1))
+        elif dropped_by == "program":
+            assert (await deploy_async(world.stored.rollout, backend=memory.backend_for(world))).ok
+        elif dropped_by == "serve":
+            with pytest.raises(TimeoutError):
+                await asyncio.wait_for(machine("serve"), 5)
+        assert (await machine("run", "-f", machine.write(image="shop:v3", autoPromotionEnabled=False))).code == 4
+        assert (await machine("promote", "shop")).code == 0
+        assert world.live() != before
+
+    play(scenario(), machine)
