@@ -35,11 +35,10 @@ async def calendar_store_of(common: CommonOptions) -> CalendarStore:
     if common.backend != KUBERNETES:
         return LocalCalendarStore(common.state_dir)
     from bluegreen.deployment.stores.cluster import ClusterRolloutStore  # The Kubernetes client is slow to import.
-    from bluegreen.deployment.stores.cluster_calendars import ClusterCalendarStore
 
     store = store_of(common)
     assert isinstance(store, ClusterRolloutStore)
-    return ClusterCalendarStore((await store.connection()).api)
+    return await store.calendars()
 
 
 async def hold_notices(common: CommonOptions, handles: Iterable[RolloutHandle]) -> list[str]:

@@ -11,6 +11,7 @@ from attrs import evolve, frozen
 
 from bluegreen.core.restrictions.dependencies import gate_name
 from bluegreen.core.spec import Rollout
+from bluegreen.deployment.file_calendars import check_calendars
 from bluegreen.deployment.stores.base import ManifestObject, RolloutStore
 from bluegreen.engine.job.end_condition import Until
 from bluegreen.engine.job.evidence import JobEvidence
@@ -101,6 +102,7 @@ async def _check(store: RolloutStore, planned: PlannedRelease) -> None:
     handle = store.handle_for(planned.rollout)
     await handle.use_manifest(planned.rollout, planned.objects)
     await handle.check_secrets(planned.rollout)
+    await check_calendars(store, handle, planned.objects, planned.rollout)
     if await store.controller_for(planned.objects, planned.rollout, planned.options) is None:
         await store.with_replicas(planned.objects, planned.rollout)
 

@@ -11,6 +11,7 @@ from attrs import evolve, frozen
 from bluegreen.core.record import Healthy, elapsed
 from bluegreen.core.retirement import has_pending_hooks
 from bluegreen.core.spec import Rollout
+from bluegreen.deployment.file_calendars import check_calendars
 from bluegreen.deployment.follow import run_or_follow
 from bluegreen.deployment.progress import ProgressOutput
 from bluegreen.deployment.stores.base import ManifestObject, RolloutHandle, RolloutStore
@@ -55,6 +56,7 @@ async def release_manifest(
     await handle.finish_deletion()
     await handle.use_manifest(rollout, objects)
     await handle.check_secrets(rollout)
+    await check_calendars(store, handle, objects, rollout)
     controller = await store.controller_for(objects, rollout, options)
     if stop.received not in (Exit.INTERRUPTED, Exit.TERMINATED):
         await store.create_missing(objects, rollout, progress.echo)

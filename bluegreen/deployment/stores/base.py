@@ -13,6 +13,7 @@ from attrs import frozen
 
 from bluegreen.core.snapshot import Key
 from bluegreen.core.spec import RevisionId, Rollout
+from bluegreen.deployment.stores.calendars import CalendarStore
 from bluegreen.errors import CommandError
 from bluegreen.ports import Backend, Stored
 
@@ -178,6 +179,10 @@ class RolloutStore(Protocol):
 
         Raises `CommandError` if the controller cannot do what `options` ask for.
         """
+        return None
+
+    async def calendars(self) -> CalendarStore | None:
+        """Return the installed release calendars, or None if this store cannot have any."""
         return None
 
     async def preview_url(self, rollout: Rollout) -> str:

@@ -39,6 +39,7 @@ from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.core.spec.identity import unverifiable_approvals
 from bluegreen.deployment.hand_over import HandOver
 from bluegreen.deployment.stores.base import ManifestObject, PrintedLine, RolloutHandle, RolloutStore
+from bluegreen.deployment.stores.cluster_calendars import ClusterCalendarStore
 from bluegreen.deployment.stores.observe import read_state
 from bluegreen.deployment.stores.secrets import check_secrets, required_secrets, secrets_in, warn_about_notify_secrets
 from bluegreen.engine.job.job import JobOptions
@@ -190,6 +191,9 @@ class ClusterRolloutStore(RolloutStore):
             return state
 
         return HandOver(client, document, rollout, options, observe)
+
+    async def calendars(self) -> ClusterCalendarStore:
+        return ClusterCalendarStore((await self.connection()).api)
 
     async def preview_url(self, rollout: Rollout) -> str:
         name = rollout.strategy.preview_service

@@ -18,6 +18,7 @@ from bluegreen.backends.local.workloads import LocalWorkloads
 from bluegreen.core.snapshot import Key
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.deployment.stores.base import ManifestObject, PrintedLine, RolloutHandle, RolloutStore
+from bluegreen.deployment.stores.calendars import LocalCalendarStore
 from bluegreen.deployment.stores.secrets import required_secrets, secrets_in, warn_about_notify_secrets
 from bluegreen.errors import PermanentBackendError
 from bluegreen.ports import Backend, Stored
@@ -203,6 +204,9 @@ class LocalRolloutStore(RolloutStore):
         state_dir = local.place(self._state_dir, "any").state_dir
         yield state_dir  # first, so that a folder that is created during the listing is not missed
         yield from state_dir.glob("*.*/")
+
+    async def calendars(self) -> LocalCalendarStore:
+        return LocalCalendarStore(self._state_dir)
 
     def handle_for(self, rollout: Rollout) -> RolloutHandle:
         place = local.place(self._state_dir, rollout.name, rollout.namespace)

@@ -1,0 +1,28 @@
+"""A release whose files have a ReleaseCalendar."""
+
+import pytest
+import yaml
+
+from bluegreen.deployment.stores.calendars import freeze_object
+from tests.cli.support import Cli, Manifest
+
+pytestmark = [pytest.mark.real, pytest.mark.search, pytest.mark.timeout(240)]
+
+
+def test_a_closed_calendar_that_is_not_installed_refuses_only_new_revisions(cli: Cli, manifest: Manifest) -> None:
+    calendar = manifest.path.with_name("holidays.yaml")
+
+    def run(image: str, code: int, namespace: str | None = None) -> str:
+        calendar.write_text(yaml.safe_dump({**freeze_object(namespace, "sale", None), "metadata": {"name": "sales"}}))
+        return cli("run", "-f", manifest.write(image), "-f", str(calendar), "--until", "healthy", code=code).stderr
+
+    assert "freeze -f" in run("shop:v1", 2)
+    assert not list(cli.state_dir.glob("*.shop"))
+    run("shop:v1", 0, "another")
+    assert "ReleaseCalendar sales" in run("shop:v2", 2)
+    assert "shop:v1" in manifest.live()
+    run("shop:v2", 0, "another")
+    run("shop:v1", 0)
+    cli("freeze", "-f", str(calendar))
+    run("shop:v3", 4)
+    assert "shop:v1" in manifest.live()
