@@ -12,7 +12,7 @@ from bluegreen.core.decide.decision import Plan
 from bluegreen.core.decide.gates import ask, checks_due, failure_message, gates_asked, reason_of
 from bluegreen.core.decide.hook_rules import remember_preview_hooks
 from bluegreen.core.decide.preview_route import preview_behind
-from bluegreen.core.decide.refusals import refused_backend
+from bluegreen.core.decide.refusals import refused_backend, unusable_routers
 from bluegreen.core.decide.release_lifecycle import fail
 from bluegreen.core.decide.restrictions import note_decisions, note_dependencies, rejected_gates, restrictions
 from bluegreen.core.decide.retirement_hooks import resume_hooks
@@ -91,6 +91,11 @@ def _may_start(plan: Plan, current: RevisionId, stable: RevisionId | None, force
     """Return True if the revision may have replicas. Otherwise set the phase that says what it is waiting for."""
     if not (forced or stable is None or _may_prepare(plan, stable)):
         _wait_for_rollback(plan, current, stable)
+        return False
+    state = plan.revisions.get(current)
+    if not (state and state.replicas) and (routers := unusable_routers(plan)):
+        # After a misspelled name, the Service that has the live traffic may select all revisions.
+        _keep_progressing(plan, f"cannot observe {router_names(routers)}, so no revision starts", working=False)
         return False
     if stable is None and plan.record.waived() is None and (routers := _routers_that_bypass_gates(plan, current)):
         _wait_for_stable(plan, current, routers)

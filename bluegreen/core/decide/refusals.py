@@ -7,7 +7,7 @@ from attrs import evolve
 from bluegreen.core.actions import PREPARE_LABEL, router_label
 from bluegreen.core.decide.decision import Plan
 from bluegreen.core.decide.traffic import addressable
-from bluegreen.core.snapshot import ActionFailure, RouterState
+from bluegreen.core.snapshot import ActionFailure, RouterState, Unobserved
 from bluegreen.core.spec import RevisionId
 
 
@@ -37,6 +37,11 @@ def refused_backend(plan: Plan, revision: RevisionId) -> str:
         if (failure := refusal(plan, name, state, revision, wholly=True)) and PREPARE_LABEL in failure.what:
             return f"router {name} cannot route to revision {revision}: {failure.error}"
     return ""
+
+
+def unusable_routers(plan: Plan) -> list[str]:
+    """Return the routers that cannot be observed until an operator acts, such as one whose Service is missing."""
+    return [layer.name for layer in plan.snapshot.layers if isinstance(layer.seen, Unobserved) and layer.seen.permanent]
 
 
 def postpone_deadline(plan: Plan, name: str) -> None:
