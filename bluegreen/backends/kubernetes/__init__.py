@@ -56,6 +56,7 @@ from bluegreen.backends.kubernetes.lease import DriverLease
 from bluegreen.backends.kubernetes.owners import read_owner
 from bluegreen.backends.kubernetes.preflight import check, check_around, in_series
 from bluegreen.backends.kubernetes.secrets import KubernetesSecrets
+from bluegreen.backends.kubernetes.service_claims import remove_marks
 from bluegreen.backends.kubernetes.services import cluster_urls, reachable_urls, service_names
 from bluegreen.backends.kubernetes.workloads.replicasets import ReplicaSets
 from bluegreen.core.gates import Gate
@@ -189,7 +190,7 @@ async def backend_for(
     lease = DriverLease(api, name, rollout.namespace, owner=owning).held_when_free
     providers = {} if metrics is None else metrics
     async with AsyncExitStack() as stack:
-        opening = open_routers(rollout, api, caches, secrets, declarations.service_routers)
+        opening = open_routers(rollout, api, caches, secrets, declarations.marker, declarations.service_routers)
         routers = await stack.enter_async_context(opening)
         if drive:
             from bluegreen.hooks import with_webhooks  # commands that only read must start quickly
@@ -227,6 +228,7 @@ async def delete(opened: Connection, rollout: str, namespace: str) -> None:
                 with suppress(NotFound):
                     await opened.api.delete(kind, namespace, obj["metadata"]["name"])
     await hand_back(opened.api, namespace, rollout)
+    await remove_marks(opened.api, namespace, rollout)
     with suppress(NotFound):
         await opened.api.delete(CONFIG_MAP, namespace, record_name(rollout))
 

@@ -13,7 +13,9 @@ from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.kinds import Object
 from bluegreen.backends.kubernetes.preflight import errors_of
 from bluegreen.backends.kubernetes.routers.factory import routers_of
+from bluegreen.backends.kubernetes.routers.marks import Marker, UnusableService, rollout_kind
 from bluegreen.backends.kubernetes.routers.service_router import ServiceRouter
+from bluegreen.backends.kubernetes.service_claims import check_claims, replace_argo_marks
 from bluegreen.backends.kubernetes.services import cluster_urls, create_missing, reachable_urls, service_names
 from bluegreen.backends.kubernetes.workloads.replicasets import ReplicaSets
 from bluegreen.backends.router_plugins import close_all
@@ -28,10 +30,15 @@ if TYPE_CHECKING:
 
 @asynccontextmanager
 async def open_routers(
-    rollout: Rollout, api: Api, caches: Informers, secrets: Secrets, services: list[ServiceRouter] | None = None
+    rollout: Rollout,
+    api: Api,
+    caches: Informers,
+    secrets: Secrets,
+    marker: Marker,
+    services: list[ServiceRouter] | None = None,
 ) -> AsyncGenerator[tuple[Router, ...]]:
     """Yield the rollout's routers, and close them on exit. The `service` routers are also added to `services`."""
-    routers = routers_of(rollout, api, caches, secrets, services)
+    routers = routers_of(rollout, api, caches, secrets, services, marker)
     try:
         yield routers
     finally:
@@ -59,19 +66,34 @@ class Declarations:
         self._records = records
         self._owner = owner
         self._drives = drives
+        self.marker = Marker(rollout_kind(owner or {}), only_reads=not drives)
+        self._may_have_argo_marks = drives and self.marker.kind is None
         self._urls: dict[str, str | None] = {}
 
     async def prepare(self, rollout: Rollout) -> None:
         """Create the rollout's missing Services. Raises `SpecError` if this backend cannot run the rollout."""
         if problems := [*errors_of(rollout), *self._fixed_settings(rollout)]:
             raise SpecError(problems)
+        if self._drives:
+            await check_claims(self._api, rollout, self.marker)
         await create_missing(self._api, rollout, self._records, self._owner)
         self._urls = {}  # a recreated Service has another address
 
     async def follow(self, rollout: Rollout) -> None:
-        """Give the rollout's Services to the routers, and their addresses to the metric providers."""
+        """Give the rollout's Services to the routers, and their addresses to the metric providers.
+
+        Raises `UnusableService` if a controller manages the rollout, so that the engine changes no ReplicaSet.
+        """
         for router in self.service_routers:
             router.follow(rollout)
+        if self._may_have_argo_marks:
+            try:
+                await replace_argo_marks(self._api, rollout)
+                self._may_have_argo_marks = False
+            except UnusableService:
+                raise
+            except BackendError as error:  # a rollback must not wait for this, and a switch replaces the mark too
+                self._may_have_argo_marks = not error.permanent
         if self.providers is not None and rollout.strategy.metrics:
             unknown = [name for name in service_names(rollout) if name not in self._urls]
             with suppress(BackendError):  # a rollback must not wait for this, and the next observation tries again

@@ -8,7 +8,8 @@ from contextlib import suppress
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import Forbidden, NotFound
 from bluegreen.backends.kubernetes.client.kinds import SERVICE
-from bluegreen.backends.kubernetes.routers.service_selector import UnusableService, selected_revision
+from bluegreen.backends.kubernetes.routers.marks import UnusableService
+from bluegreen.backends.kubernetes.routers.service_selector import selected_revision
 from bluegreen.backends.kubernetes.workloads.workload_ref import KINDS
 from bluegreen.core.snapshot import Slot
 from bluegreen.core.spec import Rollout

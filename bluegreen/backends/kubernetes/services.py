@@ -11,6 +11,7 @@ from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import AlreadyExists, Forbidden, NotFound
 from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, SERVICE, Object, labels_of
 from bluegreen.backends.kubernetes.owners import controller_of, discard, is_left_over, is_namesake, owned_by
+from bluegreen.backends.kubernetes.routers.marks import NO_MARK
 from bluegreen.core.spec import Rollout, Service
 from bluegreen.errors import BackendError
 from bluegreen.ports import Records
@@ -79,6 +80,8 @@ def creatable_fields(manifest: Mapping[str, Any]) -> tuple[dict[str, Any], dict[
     spec = dict(manifest.get("spec") or {})
     if "uid" in metadata and spec.get("clusterIP") != "None":
         spec = {key: value for key, value in spec.items() if key not in ("clusterIP", "clusterIPs")}
+    if annotations := metadata.get("annotations"):
+        metadata = {**metadata, "annotations": {key: annotations[key] for key in annotations if key not in NO_MARK}}
     return {key: metadata[key] for key in ("name", "labels", "annotations") if key in metadata}, spec
 
 

@@ -14,7 +14,7 @@ from attrs import evolve
 
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.kinds import SERVICE, Object
-from bluegreen.backends.kubernetes.routers.service_selector import MANAGED_BY
+from bluegreen.backends.kubernetes.routers.marks import marked_rollout
 from bluegreen.controller.declaration.fallback_rollout import ClosedGate, current_template
 from bluegreen.controller.declaration.spec_reader import SpecReader
 from bluegreen.core import commands
@@ -83,6 +83,4 @@ def was_aborted_for_canary(record: Record) -> bool:
 async def managed_services(api: Api, namespace: str, rollout: str) -> list[Object]:
     """Return the Services in the namespace that this rollout manages."""
     services, _ = await api.list(SERVICE, namespace)
-    return [
-        service for service in services if (service["metadata"].get("annotations") or {}).get(MANAGED_BY) == rollout
-    ]
+    return [service for service in services if marked_rollout(service) == rollout]

@@ -21,8 +21,8 @@ from attrs import evolve, frozen
 from bluegreen.backends.kubernetes.cache.entry import default_label
 from bluegreen.backends.kubernetes.cache.informer import Informers
 from bluegreen.backends.kubernetes.client.errors import NotInstalled
-from bluegreen.backends.kubernetes.client.kinds import ROLLOUT_LABEL, ROLLOUT_POLICY, SERVICE, Object, annotations_of
-from bluegreen.backends.kubernetes.routers.service_selector import MANAGED_BY
+from bluegreen.backends.kubernetes.client.kinds import ROLLOUT_LABEL, ROLLOUT_POLICY, SERVICE, Object
+from bluegreen.backends.kubernetes.routers.marks import marked_rollout
 from bluegreen.controller.declaration.fallback_rollout import (
     ClosedAfterGate,
     ClosedGate,
@@ -187,7 +187,7 @@ class AttemptDefaults:
         service = await cache.get(SERVICE, self._namespace, str(strategy.get("activeService", "")))
         routers = {router.name for router in record.layers}
         only_default = routers <= {RouterSpec().name, f"{RouterSpec().name}/preview"}
-        return only_default and annotations_of(service).get(MANAGED_BY) == self._name
+        return only_default and marked_rollout(service) == self._name
 
 
 def _keep_preview_closed(rollout: Rollout, record: Record) -> Rollout:

@@ -21,7 +21,7 @@ from bluegreen.backends.kubernetes.client.kinds import (
     annotations_of,
     labels_of,
 )
-from bluegreen.backends.kubernetes.routers.service_selector import MANAGED_BY
+from bluegreen.backends.kubernetes.routers.marks import ARGO_MARK, OWN_MARK, marked_rollout
 from bluegreen.backends.kubernetes.workloads.workload_ref import PAUSED_BY
 from bluegreen.controller.reconcilers.context import Dependencies, ObjectKey
 from bluegreen.controller.reconcilers.deployment_cleanup import DeploymentCleanup
@@ -33,16 +33,14 @@ AnyCleanup: TypeAlias = ServiceCleanup | RouteCleanup | DeploymentCleanup
 
 def owner_of(kind: Kind, body: Object) -> str:
     """Return the name of the Rollout that has changed a Service, a route or a Deployment, or an empty string."""
-    return annotations_of(body).get(_owner_annotation(kind), "")
+    return annotations_of(body).get(PAUSED_BY, "") if kind is DEPLOYMENT else marked_rollout(body)
 
 
 def cached_owner(kind: Kind, cached: CachedObject) -> str:
-    """Return the same as `owner_of`, by searching the object's JSON text, which is faster than parsing it."""
-    return cached.text.partition(f'"{_owner_annotation(kind)}":"')[2].partition('"')[0]
-
-
-def _owner_annotation(kind: Kind) -> str:
-    return PAUSED_BY if kind is DEPLOYMENT else MANAGED_BY
+    """Return the annotation that `owner_of` reads. Searching the JSON text is faster than parsing it."""
+    keys = (PAUSED_BY,) if kind is DEPLOYMENT else (ARGO_MARK, OWN_MARK)
+    values = (cached.text.partition(f'"{key}":"')[2].partition('"')[0] for key in keys)
+    return next(filter(None, values), "")
 
 
 class InstanceCleanup:

@@ -19,11 +19,10 @@ from bluegreen.backends.kubernetes.client.kinds import (
     ROLLOUTS,
     VIRTUAL_SERVICE,
     Object,
-    annotations_of,
     labels_of,
 )
 from bluegreen.backends.kubernetes.routers.istio import PointedRoutes
-from bluegreen.backends.kubernetes.routers.service_selector import MANAGED_BY
+from bluegreen.backends.kubernetes.routers.marks import marked_rollout
 from bluegreen.controller.declaration.spec_reader import rollout_name
 from bluegreen.controller.reconcilers.cleanup import AGAIN_S, SOON_S, CleanupReconciler
 from bluegreen.controller.reconcilers.context import Dependencies, ObjectKey
@@ -54,7 +53,7 @@ class RouteCleanup(CleanupReconciler):
         """
         cache = self._cache()
         body = self._shared.informers.of(VIRTUAL_SERVICE).get(self._key.namespace, self._key.name)
-        if body is None or (owner := annotations_of(body).get(MANAGED_BY)) is None:
+        if body is None or not (owner := marked_rollout(body)):
             return None
         for kind in ROLLOUTS:
             with suppress(NotFound):

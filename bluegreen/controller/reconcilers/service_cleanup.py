@@ -14,6 +14,10 @@ Invariants
        for `RESTORE_S` seconds in any case. The selector may be the only record of which revision was live.
     5. A Service stays as it is while its Rollout's status names it, unless another Rollout takes it over. The spec may
        have lost the name by mistake, and an abort still needs the Service.
+    6. A Service that its Rollout no longer names keeps the live revision until the Services that replace it have been
+       switched and the Rollout is Healthy. The same edit may have started a release, which has no ReplicaSet yet.
+
+Until then, this reconciler keeps the Service's mark in the annotation that is safe beside Argo's controller.
 """
 
 from __future__ import annotations
@@ -23,40 +27,36 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
 from typing import Any
 
-from bluegreen.backends.kubernetes.cache.entry import CachedObject
 from bluegreen.backends.kubernetes.client.errors import NotFound
 from bluegreen.backends.kubernetes.client.kinds import (
     HASH_LABEL,
     POD,
     REPLICA_SET,
+    ROLLOUT,
     ROLLOUTS,
     SERVICE,
+    Kind,
     Object,
     annotations_of,
     labels_of,
 )
+from bluegreen.backends.kubernetes.routers.marks import ARGO_MARK, NO_MARK, OWN_MARK, mark_patch, marked_rollout
 from bluegreen.backends.kubernetes.routers.revision_labels import RevisionLabels
-from bluegreen.backends.kubernetes.routers.service_selector import MANAGED_BY, released
+from bluegreen.backends.kubernetes.routers.service_selector import released
 from bluegreen.backends.kubernetes.workloads.restore_evidence import is_original
 from bluegreen.controller.argo.canary import is_canary
 from bluegreen.controller.declaration.object_names import stored_names
 from bluegreen.controller.declaration.spec_reader import rollout_name
 from bluegreen.controller.reconcilers.cleanup import AGAIN_S, SOON_S, CleanupReconciler
 from bluegreen.controller.reconcilers.context import Dependencies, ObjectKey
+from bluegreen.controller.reconcilers.shared_listing import Declared
 from bluegreen.controller.status.parser import status_in
+from bluegreen.controller.status.phase import ArgoPhase
 from bluegreen.controller.status.record_condition import has_record
 from bluegreen.core.snapshot import Slot
 from bluegreen.errors import Conflict
 
 log = logging.getLogger("bluegreen")
-
-
-def owner_in(cached: CachedObject) -> str:
-    """Return the Rollout name in a cached Service's managed-by annotation, or an empty string if there is none.
-
-    It searches the Service's JSON text, which is faster than parsing it.
-    """
-    return cached.text.partition(f'"{MANAGED_BY}":"')[2].partition('"')[0]
 
 
 class ServiceCleanup(CleanupReconciler):
@@ -80,23 +80,39 @@ class ServiceCleanup(CleanupReconciler):
         """
         cache = self._cache()
         service = self._shared.informers.of(SERVICE).get(self._key.namespace, self._key.name)
-        if service is None or (owner := annotations_of(service).get(MANAGED_BY)) is None:
+        if service is None or not (owner := marked_rollout(service)):
             return None
         is_needed = False
+        former_user = None
         for kind in ROLLOUTS:
             with suppress(NotFound):
                 declared = await cache.get(kind, self._key.namespace, owner)
                 self._live = _live_revisions(declared) or self._live
                 is_needed = is_needed or self._key.name in stored_names(declared).services
                 if uses_service(declared, service, ()) or uses_service(declared, service, await self._policies(cache)):
-                    await self._add_labels(service, declared)
+                    if not await self._replace_mark(service, kind, declared):
+                        await self._add_labels(service, declared)
                     return None
+                former_user = kind, declared
         if await self._is_used_by_owner(owner, lambda rollout, policies: uses_service(rollout, service, policies)):
             return None
+        if former_user:
+            await self._replace_mark(service, *former_user)
         try:
             return await self._clean_up(is_needed=is_needed)
         except (Conflict, NotFound):
             return SOON_S
+
+    async def _replace_mark(self, service: Object, kind: Kind, declared: Object) -> bool:
+        """Move the Service's mark to the annotation that fits its Rollout. Return False if it needs no change."""
+        is_known_to_argo = kind is ROLLOUT and _is_in_strategy(declared, self._key.name)
+        key = ARGO_MARK if is_known_to_argo else OWN_MARK
+        if annotations_of(service).keys() & NO_MARK == {key} or not has_record(declared):
+            return False
+        change = mark_patch(service, {**NO_MARK, key: declared["metadata"]["name"]})
+        with suppress(Conflict, NotFound):  # the other change triggers another reconcile
+            await self._api.patch(SERVICE, self._key.namespace, self._key.name, change)
+        return True
 
     async def _add_labels(self, service: Object, declared: Object) -> None:
         """Add the Rollout's pod labels to a Service's selector, if the revision label is all that it selects on.
@@ -127,15 +143,17 @@ class ServiceCleanup(CleanupReconciler):
         service = await self._api.get(SERVICE, namespace, name)
         declared = await self._declared()
         rollouts = declared.rollouts
-        owner = annotations_of(service).get(MANAGED_BY)
+        owner = marked_rollout(service)
         users = {
             rollout["metadata"]["name"]: rollout
             for rollout in rollouts
             if uses_service(rollout, service, declared.policies)
         }
         is_used_by_owner = owner in users or (is_needed and not users)
-        if owner is None or is_used_by_owner or await self._has_configmap_record(owner):
+        if not owner or is_used_by_owner:
             return None
+        if ARGO_MARK in annotations_of(service) and await self._has_configmap_record(owner):
+            return None  # an earlier version has marked it, without the controller
         change = released(service)
         successor = min(users, default=None)
         if successor:
@@ -145,13 +163,13 @@ class ServiceCleanup(CleanupReconciler):
                 if "deletionTimestamp" in rollout["metadata"]
             ):
                 return None  # wait until the old Rollout is gone: only then is it known whether its pods stay
-            change["metadata"]["annotations"][MANAGED_BY] = successor
+            change |= mark_patch(service, {**NO_MARK, OWN_MARK: successor})  # `_replace_mark` may move it
         pinned = _revision(service)
         if successor and (_live_revisions(users[successor]) or await self._is_kept(pinned, owner, rollouts)):
             del change["spec"]
         else:
             wait_s = None if successor else await self._restored_wait_s(service, owner, rollouts)
-            if wait_s := wait_s or await self._wait_s(service, owner, rollouts):
+            if wait_s := wait_s or await self._wait_s(service, owner, declared):
                 return wait_s
         await self._api.patch(SERVICE, namespace, name, change)
         outcome = (
@@ -170,13 +188,14 @@ class ServiceCleanup(CleanupReconciler):
             return None
         return self._restore_wait_s(service) or (AGAIN_S if await self._is_kept(pinned, owner, rollouts) else None)
 
-    async def _wait_s(self, service: Object, owner: str, rollouts: Collection[Object]) -> float | None:
+    async def _wait_s(self, service: Object, owner: str, declared: Declared) -> float | None:
         """Return the seconds to postpone the cleanup, or None if it can proceed.
 
         The cleanup waits if it would make the Service route to a revision that has never had live traffic.
         """
         selector = {key: value for key, value in (service["spec"].get("selector") or {}).items() if key != HASH_LABEL}
         pinned = _revision(service)
+        rollouts = declared.rollouts
         owners = [rollout for rollout in rollouts if rollout["metadata"]["name"] == owner]
         self._live = _live_revisions(*owners) or self._live
         if not pinned or not selector or (self._live and pinned not in self._live):
@@ -184,15 +203,38 @@ class ServiceCleanup(CleanupReconciler):
         live = {pinned, *self._live, *_live_revisions(*rollouts)}
         if not await self._is_kept(pinned, owner, rollouts):
             return None
+        managed = [rollout for rollout in owners if "deletionTimestamp" not in rollout["metadata"]]
+        for rollout in managed:
+            if not is_canary(rollout) and not await self._has_moved_on(rollout, declared.policies):
+                return AGAIN_S
         # A ReplicaSet counts before it has pods, and pods count after their ReplicaSet was scaled down.
         others = [pod for pod in await self._pods(selector) if labels_of(pod)[HASH_LABEL] not in live]
         unreleased = await self._kept_revisions(owner, rollouts) - live
         if not others and not unreleased:
             return None
-        managed = any("deletionTimestamp" not in rollout["metadata"] for rollout in owners)
         if self._live and not managed and await self._scale_down(owner, unreleased, others):
             return SOON_S
         return AGAIN_S
+
+    async def _has_moved_on(self, rollout: Object, policies: Collection[Object]) -> bool:
+        """Return True if the Rollout is Healthy with its latest spec, and its live Services exist and are switched.
+
+        The status alone does not show that, because a change to a RolloutPolicy leaves the generation as it is.
+        """
+        status = status_in(rollout)
+        is_observed = str(status.get("observedGeneration")) == str(rollout["metadata"].get("generation"))
+        if not is_observed or status.get("phase") != ArgoPhase.HEALTHY:
+            return False
+        routers = _routers(rollout, policies) or [{"service": {}}]
+        default = dict(_string_fields(rollout["spec"].get("strategy"))).get("activeService", "")
+        options = (dict(_string_fields(router["service"])) for router in routers if "service" in router)
+        switched = {fields.get(Slot.ACTIVE, default) for fields in options}
+        required = {name for key, name in _string_fields(routers) if key in ("pools", "rootService")}
+        for name in switched | required:
+            service = self._shared.informers.of(SERVICE).get(self._key.namespace, name)
+            if service is None or (name in switched and _revision(service) != status.get("stableRS")):
+                return False
+        return True
 
     async def _pods(self, selector: Mapping[str, str]) -> list[Object]:
         """List the pods of all revisions that match the selector, except terminating pods."""
@@ -219,23 +261,33 @@ def uses_service(declared: Object, service: Object, policies: Iterable[Object]) 
     that is being handed over to Argo's controller keeps its Services until the handover is complete.
     """
     metadata = declared["metadata"]
-    spec = declared.get("spec") or {}
     name = service["metadata"]["name"]
     if "deletionTimestamp" in metadata:
         return False
-    if is_canary(declared) and has_record(declared) and annotations_of(service).get(MANAGED_BY) == metadata["name"]:
+    if is_canary(declared) and has_record(declared) and marked_rollout(service) == metadata["name"]:
         return True
-    policy_specs = [
-        spec.get("policy"),
-        *(policy.get("spec") for policy in policies if rollout_name(policy) == metadata["name"]),
-    ]
-    routers = [policy.get("routers") for policy in policy_specs if policy]
     revision_suffix = f"-{labels_of(service)[HASH_LABEL]}" if HASH_LABEL in labels_of(service) else ""
-    return any(key.endswith("Service") and value == name for key, value in _string_fields(spec.get("strategy"))) or any(
+    return _is_in_strategy(declared, name) or any(
         (key in {*Slot, "pools"} and value == name)
         or (revision_suffix and key == "rootService" and value + revision_suffix == name)
-        for key, value in _string_fields(routers)
+        for key, value in _string_fields(_routers(declared, policies))
     )
+
+
+def _is_in_strategy(declared: Object, service: str) -> bool:
+    strategy = (declared.get("spec") or {}).get("strategy")
+    return any(key.endswith("Service") and value == service for key, value in _string_fields(strategy))
+
+
+def _routers(declared: Object, policies: Iterable[Object]) -> list[Object]:
+    """Return the entries of `routers` in the Rollout's policy, which may be invalid."""
+    policy_specs = [
+        (declared.get("spec") or {}).get("policy"),
+        *(policy.get("spec") for policy in policies if rollout_name(policy) == declared["metadata"]["name"]),
+    ]
+    blocks = (policy.get("routers") for policy in policy_specs if policy)
+    entries = (entry for block in blocks for entry in (block if isinstance(block, list) else [block]))
+    return [entry for entry in entries if isinstance(entry, dict)]
 
 
 def _string_fields(block: Any, key: str = "") -> Iterator[tuple[str, str]]:

@@ -31,6 +31,8 @@ from bluegreen.backends.kubernetes.client.kinds import (
 from bluegreen.backends.kubernetes.name_check import active_services, check_names
 from bluegreen.backends.kubernetes.preflight import object_warnings
 from bluegreen.backends.kubernetes.rollout_client import RolloutClient, has_controller
+from bluegreen.backends.kubernetes.routers.marks import WITHOUT_CONTROLLER
+from bluegreen.backends.kubernetes.service_claims import check_claims
 from bluegreen.backends.kubernetes.services import creatable_fields, create_service, service_names
 from bluegreen.backends.kubernetes.workloads.pod_logs import read_log, shown_containers
 from bluegreen.backends.kubernetes.workloads.workload_ref import KINDS
@@ -166,6 +168,7 @@ class ClusterRolloutStore(RolloutStore):
         if not await client.exists():
             if problems := unverifiable_approvals(rollout):
                 raise SpecError(problems)
+            await check_claims((await self.connection()).api, rollout, WITHOUT_CONTROLLER)
             return None
         managed = f"{rollout.name} is a Rollout object that a controller manages"
         if options.check is not None:

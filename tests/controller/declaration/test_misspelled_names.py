@@ -5,7 +5,7 @@ import asyncio
 import pytest
 
 from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, OWN_ROLLOUT, ROLLOUT, ROLLOUT_POLICY, SERVICE
-from bluegreen.backends.kubernetes.routers.service_selector import MANAGED_BY
+from bluegreen.backends.kubernetes.routers.marks import ARGO_MARK
 from bluegreen.controller.declaration.fallback_rollout import fallback_rollout
 from bluegreen.controller.declaration.object_names import NAMES
 from bluegreen.controller.declaration.spec_reader import SpecReader
@@ -129,7 +129,7 @@ def test_a_service_that_another_rollout_names_is_handed_over():
         play.server.create(ROLLOUT, NAME, {"metadata": {"name": "successor"}, "spec": spec})
         play.strategy(activeService="shpo")
         await asyncio.sleep(60)
-        assert play.server.get(SERVICE, NAME, NAME)["metadata"]["annotations"][MANAGED_BY] == "successor"
+        assert play.server.get(SERVICE, NAME, NAME)["metadata"]["annotations"][ARGO_MARK] == "successor"
 
     play(scene)
 

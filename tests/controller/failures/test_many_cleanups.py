@@ -6,7 +6,7 @@ import pytest
 
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, INSTANCE, ROLLOUT, SERVICE, annotations_of
-from bluegreen.backends.kubernetes.routers.service_selector import MANAGED_BY
+from bluegreen.backends.kubernetes.routers.marks import ARGO_MARK
 from bluegreen.backends.kubernetes.workloads.restore_evidence import SERVICE_UID
 from tests.cluster.cluster import Cluster
 from tests.controller.measured import USER, allow, minded
@@ -27,11 +27,11 @@ async def test_services_of_deleted_rollouts_share_lists_and_another_instances_se
     for name in ("foreign", *(f"deleted-{number}" for number in range(DELETED))):
         selector = {"app": name, HASH_LABEL: "abc"}
         service = await world.make(SERVICE, name, spec={"selector": selector, "clusterIP": "None"})
-        annotations = {SERVICE_UID: service["metadata"]["uid"], MANAGED_BY: name}
+        annotations = {SERVICE_UID: service["metadata"]["uid"], ARGO_MARK: name}
         await api.patch(SERVICE, namespace, name, {"metadata": {"annotations": annotations}})
 
     def managed(services) -> list[str]:
-        return [name for name, service in services.items() if MANAGED_BY in annotations_of(service)]
+        return [name for name, service in services.items() if ARGO_MARK in annotations_of(service)]
 
     async with minded(cluster, world):
         services = await world.until(SERVICE, lambda found: len(managed(found)) <= 1, "the Services are released")

@@ -14,7 +14,7 @@ import pytest
 import yaml
 
 from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL
-from bluegreen.backends.kubernetes.routers.service_selector import MANAGED_BY
+from bluegreen.backends.kubernetes.routers.marks import ARGO_MARK
 from bluegreen.controller.install import ARGO_SERVICE
 from tests.cluster import crds
 from tests.cluster.programs import find
@@ -286,7 +286,7 @@ def test_each_of_several_controllers_comes_and_goes_by_itself(kubectl: Kubectl, 
     kubectl("get", "rollouts", "--all-namespaces", as_=first)
     kubectl("get", "rollouts", "--all-namespaces", as_=last)
     kubectl("-nshop", "create", "service", "clusterip", "shop", "--tcp=80")
-    pin = {"spec": {"selector": {HASH_LABEL: "abc"}}, "metadata": {"annotations": {MANAGED_BY: "shop"}}}
+    pin = {"spec": {"selector": {HASH_LABEL: "abc"}}, "metadata": {"annotations": {ARGO_MARK: "shop"}}}
     kubectl("-nshop", "patch", "service", "shop", f"-p{json.dumps(pin)}")
     for command in (*commands_in("Uninstall with kubectl"), *commands_in("Reset a Service after uninstalling")):
         kubectl.shell(command)

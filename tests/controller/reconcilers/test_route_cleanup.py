@@ -15,7 +15,7 @@ from bluegreen.backends.kubernetes.client.kinds import (
     annotations_of,
 )
 from bluegreen.backends.kubernetes.configmap_records import record_name
-from bluegreen.backends.kubernetes.routers.service_selector import MANAGED_BY
+from bluegreen.backends.kubernetes.routers.marks import ARGO_MARK
 from tests.controller.reconcilers.test_service_cleanup import NAME, Cluster, play
 
 
@@ -27,7 +27,7 @@ def pointed(cluster: Cluster, owner: str) -> dict[str, Any]:
         DESTINATION_RULE, NAME, {"metadata": {"name": "edge"}, "spec": {"host": "all", "subsets": subsets}}
     )
     led = {"host": "all", "subset": revision}
-    metadata = {"name": "edge", "annotations": {MANAGED_BY: owner}}
+    metadata = {"name": "edge", "annotations": {ARGO_MARK: owner}}
     cluster.server.create(
         VIRTUAL_SERVICE, NAME, {"metadata": metadata, "spec": {"http": [{"route": [{"destination": led}]}]}}
     )
@@ -37,7 +37,7 @@ def pointed(cluster: Cluster, owner: str) -> dict[str, Any]:
 def seen(cluster: Cluster) -> tuple[Any, str]:
     """Where the route leads, and who manages it."""
     one = cluster.server.get(VIRTUAL_SERVICE, NAME, "edge")
-    return one["spec"]["http"][0]["route"][0]["destination"], annotations_of(one).get(MANAGED_BY, "")
+    return one["spec"]["http"][0]["route"][0]["destination"], annotations_of(one).get(ARGO_MARK, "")
 
 
 def test_routes_that_a_policy_names_no_more_wait_until_no_preview_runs() -> None:

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from bluegreen.backends.kubernetes.client.kinds import INSTANCE, REPLICA_SET, ROLLOUT, ROLLOUT_POLICY, VIRTUAL_SERVICE
-from bluegreen.backends.kubernetes.routers.service_selector import MANAGED_BY
+from bluegreen.backends.kubernetes.routers.marks import marked_name
 from tests.backends.kubernetes import shop
 from tests.backends.kubernetes.load import LAST, load
 from tests.backends.kubernetes.virtual_services import SERVICES, SUBSETS, Shop, to
@@ -45,4 +45,4 @@ async def test_routes_lead_to_a_deployment_once_their_rollout_is_deleted(
     assert traffic.failed == []
     there = await world.api.get(VIRTUAL_SERVICE, world.namespace, "shop")
     assert there["spec"]["http"] == [{"route": to("shop-all")}]
-    assert MANAGED_BY not in there["metadata"]["annotations"]
+    assert not marked_name(there)

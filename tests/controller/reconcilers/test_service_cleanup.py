@@ -26,7 +26,7 @@ from bluegreen.backends.kubernetes.client.kinds import (
     Object,
 )
 from bluegreen.backends.kubernetes.client.request_info import ApiRequest
-from bluegreen.backends.kubernetes.routers.service_selector import MANAGED_BY
+from bluegreen.backends.kubernetes.routers.marks import ARGO_MARK, marked_name
 from bluegreen.controller import controller
 from bluegreen.controller.controller import Controller
 from bluegreen.controller.reconcilers.rollout.status_records import read_only_records
@@ -70,7 +70,7 @@ class Cluster:
     def is_released(self, name: str = NAME) -> bool:
         """Whether a Service has nothing of ours any more."""
         one = self.service(name)
-        return HASH_LABEL not in one["spec"]["selector"] and MANAGED_BY not in one["metadata"]["annotations"]
+        return HASH_LABEL not in one["spec"]["selector"] and not marked_name(one)
 
     def replicas(self) -> dict[str, int]:
         """What is asked for, by image."""
@@ -256,7 +256,7 @@ def test_a_rollout_under_a_new_name_takes_over_the_service(image: str, cascade: 
         assert "managed by another Rollout" in cluster.server.get(ROLLOUT, NAME, "renamed")["status"]["message"]
         cluster.delete(cascade)
         await asyncio.sleep(30)
-        assert cluster.service()["metadata"]["annotations"][MANAGED_BY] == "renamed"
+        assert cluster.service()["metadata"]["annotations"][ARGO_MARK] == "renamed"
         if cascade == "background":  # its pods went, and only then there was a place for others
             cluster.team.dark.clear()
         phase = cluster.server.get(ROLLOUT, NAME, "renamed")["status"]["phase"]
@@ -295,7 +295,7 @@ def test_a_service_with_nothing_but_a_revision_keeps_it_when_nobody_can_say_what
         cluster.delete("orphan")
         await asyncio.sleep(60)
         assert cluster.service()["spec"]["selector"] == {HASH_LABEL: revision}
-        assert MANAGED_BY not in cluster.service()["metadata"]["annotations"]
+        assert not marked_name(cluster.service())
 
     play(scene)
 
@@ -328,7 +328,7 @@ def alone(cluster: Cluster) -> None:
 def test_a_service_that_somebody_still_needs_keeps_its_revision(named: Callable[[Cluster], None], owner: str) -> None:
     async def scene(cluster: Cluster) -> None:
         selector = {"app": NAME, HASH_LABEL: cluster.service()["spec"]["selector"][HASH_LABEL]}
-        metadata = {"name": INTERNAL, "annotations": {MANAGED_BY: owner}}
+        metadata = {"name": INTERNAL, "annotations": {ARGO_MARK: owner}}
         named(cluster)
         await asyncio.sleep(5)
         cluster.server.create(SERVICE, NAME, {"metadata": metadata, "spec": {"selector": selector}})

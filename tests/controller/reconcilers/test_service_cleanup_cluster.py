@@ -18,7 +18,7 @@ from bluegreen.backends.kubernetes.client.kinds import (
     ROLLOUT_POLICY,
     SERVICE,
 )
-from bluegreen.backends.kubernetes.routers.service_selector import MANAGED_BY
+from bluegreen.backends.kubernetes.routers.marks import marked_name
 from bluegreen.controller.manager import ManagerOptions, run_manager
 from tests.backends.kubernetes import shop
 from tests.backends.kubernetes.load import load
@@ -73,7 +73,7 @@ async def released(api: Api, namespace: str) -> None:
 
     def there(found: There) -> bool:
         one = found["shop"]
-        return HASH_LABEL not in one["spec"]["selector"] and MANAGED_BY not in one["metadata"].get("annotations", {})
+        return HASH_LABEL not in one["spec"]["selector"] and not marked_name(one)
 
     await watch_until(api, SERVICE, namespace, there, "the Service is released")
 

@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 
 from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL
-from bluegreen.backends.kubernetes.routers.service_selector import MANAGED_BY
+from bluegreen.backends.kubernetes.routers.marks import ARGO_MARK
 from bluegreen.controller.reconcilers.service_cleanup import uses_service
 
 ROUTERS = {
@@ -24,7 +24,7 @@ def test_a_layer_s_services_are_needed_until_their_rollout_goes(router: Any) -> 
     service = {"metadata": {"name": "shop-all-6d4f", "labels": {HASH_LABEL: "6d4f"}}}
     assert uses_service(a_rollout(router), service, ())
     assert not uses_service(a_rollout(router, deletionTimestamp="2026-01-01T12:00:00Z"), service, ())
-    managed = {"metadata": {**service["metadata"], "annotations": {MANAGED_BY: "shop"}}}
+    managed = {"metadata": {**service["metadata"], "annotations": {ARGO_MARK: "shop"}}}
     assert not uses_service({"metadata": {"name": "shop"}}, managed, ()), "its policy has no such layer any more"
     other = {"metadata": {"name": "shop-all-7c9b", "labels": {HASH_LABEL: "6d4f"}}}
     assert not uses_service(a_rollout(router), other, ())

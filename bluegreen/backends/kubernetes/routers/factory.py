@@ -8,6 +8,7 @@ from typing import Any, Final
 from bluegreen.backends.kubernetes.cache.informer import Informers
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.routers import gateway_api, ingress_weights, istio
+from bluegreen.backends.kubernetes.routers.marks import WITHOUT_CONTROLLER, Marker
 from bluegreen.backends.kubernetes.routers.service_router import ServiceRouter, services_of
 from bluegreen.backends.kubernetes.workloads.pods import container_port
 from bluegreen.backends.router_context import RouterContext, RouterFactory
@@ -17,7 +18,7 @@ from bluegreen.errors import Problem, SpecError
 from bluegreen.plugins import ROUTERS, installed
 from bluegreen.ports import Router, Secrets
 
-_BUILT_IN: Final[Mapping[str, Callable[[Api, Informers, RouterContext], Router]]] = {
+_BUILT_IN: Final[Mapping[str, Callable[[Api, Informers, RouterContext, Marker], Router]]] = {
     "service": ServiceRouter,
     "istio": istio.IstioRouter,
     "gatewayApi": gateway_api.GatewayApiRouter,
@@ -37,13 +38,14 @@ def routers_of(
     caches: Informers,
     secrets: Secrets | None = None,
     services: list[ServiceRouter] | None = None,
+    marker: Marker = WITHOUT_CONTROLLER,
 ) -> tuple[Router, ...]:
     """Create the routers that the rollout's policy lists, in the order in which a promotion switches them.
 
     The `service` routers are also added to `services`, without their probes. Raises one `SpecError` that lists every
     problem in the routers' options.
     """
-    built_in = {kind: lambda context, maker=maker: maker(api, caches, context) for kind, maker in _BUILT_IN.items()}
+    built_in = {kind: lambda context, new=new: new(api, caches, context, marker) for kind, new in _BUILT_IN.items()}
     routers, problems = _make_all(rollout, built_in, secrets)
     if problems:
         raise SpecError(problems)

@@ -17,6 +17,7 @@ from bluegreen.backends.kubernetes.client.api import CALL_TIMEOUT_S, Api
 from bluegreen.backends.kubernetes.client.errors import Missing
 from bluegreen.backends.kubernetes.client.kinds import Kind, Object, annotations_of, new_write
 from bluegreen.backends.kubernetes.routers.ingress_fields import ServiceField, renamed, service_fields
+from bluegreen.backends.kubernetes.routers.marks import WITHOUT_CONTROLLER, Marker
 from bluegreen.backends.kubernetes.routers.release_guard import ReleaseGuard, options_of_all
 from bluegreen.backends.kubernetes.routers.revision_services import (
     NO_REVISION,
@@ -223,14 +224,14 @@ class IngressWeightsRouter:
 
     call_timeout_s = CALL_TIMEOUT_S
 
-    def __init__(self, api: Api, caches: Informers, layer: RouterContext) -> None:
+    def __init__(self, api: Api, caches: Informers, layer: RouterContext, marker: Marker = WITHOUT_CONTROLLER) -> None:
         self._options = read(layer)
         self._layer = layer
         self.name = layer.name
         self._api = api
         self._caches = caches
         self._namespace = layer.rollout.namespace
-        self._services = RevisionServices(api, self._namespace, self._options.root_service, layer.rollout.name)
+        self._services = RevisionServices(api, self._namespace, self._options.root_service, layer.rollout.name, marker)
         self._guards = {
             slot: ReleaseGuard(api, layer.rollout, self._describe(target))
             for slot, target in self._options.fields.items()

@@ -12,7 +12,8 @@ from typing import Any
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import NotFound
 from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, REPLICA_SET, ROLLOUT_LABEL, SERVICE, Object
-from bluegreen.backends.kubernetes.routers.service_selector import UnusableService, selector_of
+from bluegreen.backends.kubernetes.routers.marks import UnusableService
+from bluegreen.backends.kubernetes.routers.service_selector import selector_of
 from bluegreen.backends.kubernetes.workloads.revisions import ReplicaSetRevision, read_revisions
 from bluegreen.core.spec import Rollout
 from bluegreen.errors import Problem

@@ -11,9 +11,9 @@ from bluegreen.backends.kubernetes.cache.informer import Informers
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import AlreadyExists, NotFound
 from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, ROLLOUT_LABEL, SERVICE, Object, labels_of, new_write
+from bluegreen.backends.kubernetes.routers.marks import OWN_MARK, WITHOUT_CONTROLLER, Marker, UnusableService
 from bluegreen.backends.kubernetes.routers.revision_labels import root_for
 from bluegreen.backends.kubernetes.routers.service_router import services_of
-from bluegreen.backends.kubernetes.routers.service_selector import MANAGED_BY
 from bluegreen.backends.kubernetes.routers.service_settings import copied_metadata, copied_spec
 from bluegreen.backends.router_context import RouterContext
 from bluegreen.core.snapshot import EVERYTHING, NOTHING, Everything, Foreign, Nothing, Shown
@@ -57,11 +57,12 @@ class RevisionServices:
     For example, if `root` is `shop`, the Service `shop-abc123` selects the pods of revision `abc123`.
     """
 
-    def __init__(self, api: Api, namespace: str, root: str, rollout: str) -> None:
+    def __init__(self, api: Api, namespace: str, root: str, rollout: str, marker: Marker = WITHOUT_CONTROLLER) -> None:
         self._api = api
         self._namespace = namespace
         self._root = root
         self._rollout = rollout
+        self._marker = marker
 
     async def revisions(self) -> frozenset[RevisionId]:
         """Return the revisions that have a Service."""
@@ -106,7 +107,7 @@ class RevisionServices:
         for revision in sorted(set(revisions) & set(existing)):
             if revision in touched or not _selects(existing[revision], revision):
                 body = {
-                    "metadata": {"annotations": {**new_write(), MANAGED_BY: self._rollout}},
+                    "metadata": {"annotations": {**new_write(), **self._marker.mark(self._rollout)}},
                     "spec": {"selector": {HASH_LABEL: revision}},
                 }
                 await self._api.patch(SERVICE, self._namespace, f"{self._root}-{revision}", body)
@@ -128,7 +129,8 @@ class RevisionServices:
         """Put this rollout's label on the per-revision Services that lack it, as they do after a rollout is renamed."""
         body = {"metadata": {"labels": {ROLLOUT_LABEL: self._rollout}}}
         for service in (await self._list("!=")).values():
-            with suppress(NotFound):
+            with suppress(NotFound, UnusableService):
+                self._marker.check(self._rollout, service)
                 await self._api.patch(SERVICE, self._namespace, service["metadata"]["name"], body)
 
     async def _list(self, operator: str = "=") -> dict[RevisionId, Object]:
@@ -150,7 +152,7 @@ class RevisionServices:
         root = await root_for(self._api, root, self._rollout, revision)
         copied = copied_metadata(root)
         labels = {**copied["labels"], ROLLOUT_LABEL: self._rollout, HASH_LABEL: revision}
-        annotations = {**copied["annotations"], MANAGED_BY: self._rollout}
+        annotations = {**copied["annotations"], OWN_MARK: self._marker.value(self._rollout)}
         selector = {**(root["spec"].get("selector") or {}), HASH_LABEL: revision}
         return {
             "metadata": {"name": f"{self._root}-{revision}", "labels": labels, "annotations": annotations},

@@ -21,12 +21,11 @@ from bluegreen.backends.kubernetes.client.kinds import (
     Object,
     new_write,
 )
+from bluegreen.backends.kubernetes.routers.marks import WITHOUT_CONTROLLER, Marker, UnusableService
 from bluegreen.backends.kubernetes.routers.named_ports import check_named_ports
 from bluegreen.backends.kubernetes.routers.revision_labels import RevisionLabels
 from bluegreen.backends.kubernetes.routers.service_selector import (
-    MANAGED_BY,
     NO_PODS,
-    UnusableService,
     declared_selector,
     endpoint_problem,
     label_changes,
@@ -62,11 +61,12 @@ class ServiceRouter:
 
     call_timeout_s = CALL_TIMEOUT_S
 
-    def __init__(self, api: Api, caches: Informers, layer: RouterContext) -> None:
+    def __init__(self, api: Api, caches: Informers, layer: RouterContext, marker: Marker = WITHOUT_CONTROLLER) -> None:
         self.name = layer.name
         self._api = api
         self._caches = caches
         self._rollout = layer.rollout
+        self._marker = marker
         self._options = layer.options
         self._services = self._declared = services_of(layer)
         self._versions = dict.fromkeys(self._services.values(), "0")
@@ -113,6 +113,7 @@ class ServiceRouter:
         return RouterState(selected, version, *preview[:2], converged=not problem, note=note)
 
     async def _selected(self, service: Object) -> Shown:
+        self._marker.check(self._rollout.name, service)
         selector = selector_of(service)
         revision = selector.get(HASH_LABEL)
         required = required_labels(selector, self._rollout)
@@ -137,13 +138,12 @@ class ServiceRouter:
         if if_version == NO_VERSION:
             _, _, problem = await self._preview()
             raise BackendError(problem) if problem else Conflict(f"Service {name} changed since it was read")
-        annotations = {**new_write(), MANAGED_BY: self._rollout.name}
-        if service := self._bodies.get(name):
-            annotations[SERVICE_UID] = service["metadata"]["uid"]
+        service = await self._at_version(name, if_version)
+        mark = self._marker.mark_switched(self._rollout, service)
+        annotations = {**new_write(), **mark, SERVICE_UID: service["metadata"]["uid"]}
         selected = NO_PODS if isinstance(revision, Nothing) else revision
         changes: Mapping[str, str | None] = {}
         if selected:
-            service = await self._at_version(name, if_version)
             changes = await self._label_changes(service, selected)
             if slot is Slot.ACTIVE:
                 await check_named_ports(self._api, self._rollout, service, selected)

@@ -6,12 +6,16 @@ from collections.abc import Collection, Mapping, Sequence
 from typing import Any, Final
 
 from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, Object, annotations_of, labels_of
+from bluegreen.backends.kubernetes.routers.marks import (
+    ARGO_MARK,
+    NO_MARK,
+    OWN_MARK,
+    UnusableService,
+    mark_patch,
+    marked_name,
+)
 from bluegreen.core.snapshot import EVERYTHING, NOTHING, Foreign, Shown
 from bluegreen.core.spec import RevisionId, Rollout
-from bluegreen.errors import PermanentBackendError
-
-MANAGED_BY: Final = "argo-rollouts.argoproj.io/managed-by-rollouts"
-"""Argo's annotation that names a Service's Rollout. Sharing it keeps either controller from taking the other's."""
 
 NO_PODS: Final = ""
 """A revision hash that no pod has."""
@@ -20,10 +24,6 @@ SLICE_MANAGER: Final = "endpointslice.kubernetes.io/managed-by"
 """The label of an EndpointSlice that names its manager."""
 SLICE_CONTROLLER: Final = "endpointslice-controller.k8s.io"
 """The manager name of Kubernetes' own controller, whose slices list the pods that the selector matches."""
-
-
-class UnusableService(PermanentBackendError):
-    """The Service cannot carry this rollout's traffic until an operator fixes it."""
 
 
 def selected_revision(service: Object, rollout: Rollout, pod_labels: Mapping[str, str] | None = None) -> Shown:
@@ -84,7 +84,7 @@ def label_changes(
 
 def _is_switched(service: Object) -> bool:
     """Return True if a rollout has written a revision into the Service's selector."""
-    return HASH_LABEL in selector_of(service) and MANAGED_BY in annotations_of(service)
+    return HASH_LABEL in selector_of(service) and bool(marked_name(service))
 
 
 def _unmatched(required: Mapping[str, str], labels: Mapping[str, str]) -> dict[str, str]:
@@ -122,9 +122,8 @@ def released(service: Object) -> dict[str, Any]:
     the patch also removes the hash, so that the Service selects all revisions. A hash that is the only label is kept,
     because an empty selector would select nothing.
     """
-    metadata = {"resourceVersion": service["metadata"]["resourceVersion"], "annotations": {MANAGED_BY: None}}
     alone = set(service["spec"].get("selector") or ()) == {HASH_LABEL}
-    return {"metadata": metadata, "spec": {} if alone else {"selector": {HASH_LABEL: None}}}
+    return {**mark_patch(service, NO_MARK), "spec": {} if alone else {"selector": {HASH_LABEL: None}}}
 
 
 def _check_usable(service: Object, rollout: Rollout) -> None:
@@ -134,11 +133,12 @@ def _check_usable(service: Object, rollout: Rollout) -> None:
             f"{name} is of type ExternalName and has no pods behind it, so it cannot be switched",
             remedy="change the Service's type to ClusterIP",
         )
-    owner = annotations_of(service).get(MANAGED_BY, rollout.name)
-    if owner != rollout.name:
+    owner = marked_name(service)
+    if owner and owner != rollout.name:
+        key = ARGO_MARK if ARGO_MARK in annotations_of(service) else OWN_MARK
         raise UnusableService(
             f"{name} is managed by another Rollout, {owner}",
-            remedy=f"use another Service, or remove the annotation {MANAGED_BY} if that Rollout no longer exists",
+            remedy=f"use another Service, or remove the annotation {key} if that Rollout no longer exists",
         )
 
 

@@ -22,6 +22,7 @@ from bluegreen.backends.kubernetes.cache.informer import Informers
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.kinds import Object
 from bluegreen.backends.kubernetes.routers.factory import routers_of
+from bluegreen.backends.kubernetes.routers.marks import Marker, rollout_kind
 from bluegreen.backends.kubernetes.workloads.deleted_revisions import RevisionMemory
 from bluegreen.backends.kubernetes.workloads.replicasets import ReplicaSets
 from bluegreen.controller.declaration.calendars import CalendarCache
@@ -140,9 +141,10 @@ async def decide_from_cache(
         cache, caches, rollout, owner=owner, drives=False, memory=memory, with_terminating=awaits_pods
     )
     state = await workloads.observe(rollout)
+    marker = Marker(rollout_kind(owner)) if owner else Marker(only_reads=True)
     routers = [
         LayerSeen(router.name, Observed(await router.observe(), now, live=trusted))
-        for router in routers_of(rollout, cache, caches)
+        for router in routers_of(rollout, cache, caches, marker=marker)
     ]
     calendars = calendars if may_be_restricted(stored.record, state.template, routers) else None
     snapshot = Snapshot(

@@ -18,6 +18,7 @@ from bluegreen.backends.kubernetes.adapters import open_routers
 from bluegreen.backends.kubernetes.client.kinds import ROLLOUTS, Object
 from bluegreen.backends.kubernetes.dependencies import ClusterDependencies
 from bluegreen.backends.kubernetes.jobs import FindRun
+from bluegreen.backends.kubernetes.routers.marks import Marker
 from bluegreen.backends.kubernetes.secrets import KubernetesSecrets
 from bluegreen.backends.kubernetes.workloads.deleted_revisions import RevisionMemory
 from bluegreen.backends.kubernetes.workloads.replicasets import ReplicaSets
@@ -113,7 +114,7 @@ async def open_engine(
     async with (
         hooks.with_webhooks("job", jobs) as hook_runners,
         metrics.connect(rollout, read_only, services=services, own=restricted) as providers,
-        open_routers(rollout, api, caches, secrets) as routers,
+        open_routers(rollout, api, caches, secrets, Marker(kind)) as routers,
     ):
         # Unlike `kubernetes.backend_for`, this backend creates no Services and takes no Lease.
         parts = (workloads, routers, records, providers, hook_runners, secrets)

@@ -12,8 +12,10 @@ from typing import Final
 from attrs import evolve, field, frozen
 
 from bluegreen.backends.kubernetes.client.api import Api
-from bluegreen.backends.kubernetes.client.kinds import Object
+from bluegreen.backends.kubernetes.client.kinds import ROLLOUT, Object
 from bluegreen.backends.kubernetes.name_check import check_names
+from bluegreen.backends.kubernetes.routers.marks import Marker
+from bluegreen.backends.kubernetes.service_claims import check_claims
 from bluegreen.controller.analysis_runs.definitions import StartedAnalysis
 from bluegreen.controller.approvals.rules import AttemptRules
 from bluegreen.controller.argo.canary import is_canary, rollout_for_handoff
@@ -136,6 +138,8 @@ class SpecResolver:
             loaded = await self._defaults.read(self._cache, body, record)
             if record is not None:
                 await self._check_names(body, loaded.rollouts[0])
+            else:  # the first step adopts ReplicaSets, and later the routers check; both kinds have the same claims
+                await check_claims(self._cache, loaded.rollouts[0], Marker(ROLLOUT))
         except SpecError as error:
             if record is None or self.in_grace_period():
                 raise

@@ -11,7 +11,7 @@ from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import error_for_status
 from bluegreen.backends.kubernetes.client.kinds import DESTINATION_RULE, HASH_LABEL, WRITE, Kind
 from bluegreen.backends.kubernetes.routers.istio import IstioRouter
-from bluegreen.backends.kubernetes.routers.service_selector import MANAGED_BY
+from bluegreen.backends.kubernetes.routers.marks import OWN_MARK
 from bluegreen.core.snapshot import EVERYTHING, Slot, Target
 from bluegreen.core.spec import RevisionId
 from bluegreen.errors import BackendError, PermanentBackendError
@@ -79,7 +79,7 @@ async def test_all_of_a_virtual_service_but_where_the_rollout_is_survives(front:
             wanted[kind][index]["route"][0]["destination"]["subset"] = revision
         after = await front.read()
         assert after["spec"] == wanted
-        assert after["metadata"]["annotations"].keys() == {WRITE, MANAGED_BY}
+        assert after["metadata"]["annotations"].keys() == {WRITE, OWN_MARK}
 
 
 async def test_subsets_of_others_stay_and_those_in_use_too(front: Shop, caches: Informers) -> None:

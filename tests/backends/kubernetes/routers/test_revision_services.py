@@ -10,8 +10,8 @@ from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.kinds import DESTINATION_RULE, HASH_LABEL, HTTP_ROUTE, ROLLOUT_LABEL, SERVICE
 from bluegreen.backends.kubernetes.routers.gateway_api import GatewayApiRouter
 from bluegreen.backends.kubernetes.routers.istio import IstioRouter
+from bluegreen.backends.kubernetes.routers.marks import OWN_MARK
 from bluegreen.backends.kubernetes.routers.revision_services import RevisionServices
-from bluegreen.backends.kubernetes.routers.service_selector import MANAGED_BY
 from bluegreen.backends.kubernetes.routers.service_settings import POLICY_KINDS, copied_metadata, policy_problems
 from bluegreen.core.snapshot import Target
 from bluegreen.errors import PermanentBackendError
@@ -77,7 +77,11 @@ async def test_new_and_existing_services_get_the_root_services_settings(api: Api
     for revision in (OLD, NEW):
         service = await api.get(SERVICE, namespace, f"shop-all-{revision}")
         assert service["metadata"]["labels"] == {"team": "a", ROLLOUT_LABEL: "shop", HASH_LABEL: revision}
-        assert service["metadata"]["annotations"] == {**metadata["annotations"], **NEVER_PRUNED, MANAGED_BY: "shop"}
+        assert service["metadata"]["annotations"] == {
+            **metadata["annotations"],
+            **NEVER_PRUNED,
+            OWN_MARK: "standalone/shop",
+        }
         expected = {**settings, "type": "ClusterIP", "ipFamilies": root["spec"]["ipFamilies"]}
         assert {key: service["spec"][key] for key in expected} == expected
 

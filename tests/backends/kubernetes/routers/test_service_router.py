@@ -12,8 +12,9 @@ from bluegreen.backends.kubernetes.cache.informer import Informers
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import NotFound
 from bluegreen.backends.kubernetes.client.kinds import ENDPOINT_SLICE, HASH_LABEL, POD, SERVICE, SERVICE_LABEL
+from bluegreen.backends.kubernetes.routers.marks import ARGO_MARK
 from bluegreen.backends.kubernetes.routers.service_router import ServiceRouter
-from bluegreen.backends.kubernetes.routers.service_selector import MANAGED_BY, NO_PODS, SLICE_MANAGER, UnusableService
+from bluegreen.backends.kubernetes.routers.service_selector import NO_PODS, SLICE_MANAGER, UnusableService
 from bluegreen.backends.router_context import RouterContext
 from bluegreen.core.snapshot import EVERYTHING, NOTHING, Foreign, RouterState, Shown, Slot, Target
 from bluegreen.core.spec import RevisionId, Service
@@ -219,7 +220,7 @@ async def test_a_service_that_cannot_be_this_rollouts_is_an_error_in_words(
     await shop.expose(api, namespace, "shop", selector={"app": "sorry"})
     await shop.expose(api, namespace, "shop-preview")
     await shop.record(api, namespace, "cart")
-    marks = {"metadata": {"annotations": {MANAGED_BY: "cart"}}}
+    marks = {"metadata": {"annotations": {ARGO_MARK: "cart"}}}
     await api.patch(SERVICE, namespace, "shop-preview", marks)
 
     def watching(**options: str) -> ServiceRouter:

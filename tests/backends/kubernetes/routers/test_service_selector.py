@@ -6,9 +6,9 @@ import pytest
 from attrs import evolve
 
 from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL
+from bluegreen.backends.kubernetes.routers.marks import ARGO_MARK
 from bluegreen.backends.kubernetes.routers.service_router import services_of
 from bluegreen.backends.kubernetes.routers.service_selector import (
-    MANAGED_BY,
     NO_PODS,
     UnusableService,
     endpoint_problem,
@@ -74,7 +74,7 @@ def test_a_selector_shows_what_its_pods_are(selector: dict[str, str], shown: obj
 
 
 def service_with(*, switched: bool = True, **labels: str) -> dict[str, Any]:
-    metadata = {"name": "shop", "namespace": "default", "annotations": {MANAGED_BY: "shop"} if switched else {}}
+    metadata = {"name": "shop", "namespace": "default", "annotations": {ARGO_MARK: "shop"} if switched else {}}
     return {"metadata": metadata, "spec": {"selector": labels | ({HASH_LABEL: "6d4f"} if switched else {})}}
 
 

@@ -16,8 +16,9 @@ from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import NotFound
 from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, SERVICE, Object, labels_of, new_write
 from bluegreen.backends.kubernetes.routers.gateway_api.options import GatewayApiOptions
+from bluegreen.backends.kubernetes.routers.marks import Marker
 from bluegreen.backends.kubernetes.routers.revision_services import NO_REVISION, RevisionServices, revision_behind
-from bluegreen.backends.kubernetes.routers.service_selector import MANAGED_BY, NO_PODS
+from bluegreen.backends.kubernetes.routers.service_selector import NO_PODS
 from bluegreen.core.snapshot import EVERYTHING, NOTHING, Nothing, Shown
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.errors import BackendError
@@ -81,8 +82,8 @@ class ServiceForEach(RevisionServices):
     With `has_preview`, it also creates a Service that selects no pods, for use while there is no preview revision.
     """
 
-    def __init__(self, api: Api, rollout: Rollout, root: str, *, has_preview: bool) -> None:
-        super().__init__(api, rollout.namespace, root, rollout.name)
+    def __init__(self, api: Api, rollout: Rollout, root: str, marker: Marker, *, has_preview: bool) -> None:
+        super().__init__(api, rollout.namespace, root, rollout.name, marker)
         self._always = frozenset({NO_REVISION} if has_preview else ())
 
     async def read(self, named: Collection[str]) -> Backends:
@@ -106,10 +107,11 @@ class Pools:
     This is for gateways that take minutes to start sending requests to a new Service.
     """
 
-    def __init__(self, api: Api, rollout: Rollout, names: Sequence[str]) -> None:
+    def __init__(self, api: Api, rollout: Rollout, names: Sequence[str], marker: Marker) -> None:
         self._api = api
         self._rollout = rollout
         self._names = names
+        self._marker = marker
 
     async def read(self, named: Collection[str]) -> Backends:
         """Return the router's existing Services, and which revision each one selects."""
@@ -142,7 +144,8 @@ class Pools:
 
     async def _select(self, service: Object, revision: str) -> None:
         metadata = service["metadata"]
-        annotations = {**new_write(), MANAGED_BY: self._rollout.name}
+        self._marker.check(self._rollout.name, service)
+        annotations = {**new_write(), **self._marker.mark_switched(self._rollout, service)}
         body = {
             "metadata": {"resourceVersion": metadata["resourceVersion"], "annotations": annotations},
             "spec": {"selector": {**labels_of(self._rollout.template), HASH_LABEL: revision}},
@@ -173,8 +176,8 @@ def _selected(service: Object) -> Shown:
     return RevisionId(selector[HASH_LABEL]) if HASH_LABEL in selector else EVERYTHING
 
 
-def backends_of(api: Api, rollout: Rollout, options: GatewayApiOptions) -> RevisionBackends:
+def backends_of(api: Api, rollout: Rollout, options: GatewayApiOptions, marker: Marker) -> RevisionBackends:
     """Return the object that provides each revision's Service: from the `pools` option if set, or newly created."""
     if options.pools:
-        return Pools(api, rollout, options.pools)
-    return ServiceForEach(api, rollout, options.root_service, has_preview=options.has_preview)
+        return Pools(api, rollout, options.pools, marker)
+    return ServiceForEach(api, rollout, options.root_service, marker, has_preview=options.has_preview)

@@ -17,6 +17,7 @@ from bluegreen.backends.kubernetes.routers.gateway_api.features import PERCENT_D
 from bluegreen.backends.kubernetes.routers.gateway_api.options import read
 from bluegreen.backends.kubernetes.routers.gateway_api.rules import SlotRules, services_named, version_of
 from bluegreen.backends.kubernetes.routers.gateway_api.validation import other_route_problems, problems
+from bluegreen.backends.kubernetes.routers.marks import WITHOUT_CONTROLLER, Marker
 from bluegreen.backends.kubernetes.routers.release_guard import ReleaseGuard
 from bluegreen.backends.kubernetes.routers.service_settings import POLICY_KINDS, list_if_allowed, policy_problems
 from bluegreen.backends.last_observed import LastObserved
@@ -36,13 +37,13 @@ class GatewayApiRouter:
 
     call_timeout_s = CALL_TIMEOUT_S
 
-    def __init__(self, api: Api, caches: Informers, layer: RouterContext) -> None:
+    def __init__(self, api: Api, caches: Informers, layer: RouterContext, marker: Marker = WITHOUT_CONTROLLER) -> None:
         self._options = read(layer)
         self.name = layer.name
         self._api = api
         self._caches = caches
         self._rollout = layer.rollout
-        self._backends = backends_of(api, layer.rollout, self._options)
+        self._backends = backends_of(api, layer.rollout, self._options, marker)
         self._guard = ReleaseGuard(api, layer.rollout, self._where)
         self._addresses: dict[RevisionId, tuple[str, ...]] = {}
         self._seen = LastObserved("0")

@@ -16,7 +16,7 @@ from bluegreen.backends.kubernetes.client.kinds import (
 from bluegreen.backends.kubernetes.routers.istio.client import IstioClient
 from bluegreen.backends.kubernetes.routers.istio.destinations import Root, root_of
 from bluegreen.backends.kubernetes.routers.istio.routes import Route, routes_of
-from bluegreen.backends.kubernetes.routers.service_selector import MANAGED_BY
+from bluegreen.backends.kubernetes.routers.marks import NO_MARK, marked_rollout
 from bluegreen.core.snapshot import NOTHING
 from bluegreen.core.spec import RevisionId
 
@@ -31,7 +31,7 @@ class PointedRoutes:
         self._client = client
         self._virtual_service = virtual_service
         self._roots = tuple(roots)
-        self.owner = str((virtual_service["metadata"].get("annotations") or {}).get(MANAGED_BY, ""))
+        self.owner = marked_rollout(virtual_service)
         destinations = [destination for route in routes_of(virtual_service) for destination in route.destinations]
         targets = [root.shown(destination) for destination in destinations if (root := self._root(destination))]
         self.revisions = frozenset(RevisionId(target) for target in targets if isinstance(target, str))
@@ -59,7 +59,7 @@ class PointedRoutes:
         takes the VirtualService over, to keep the routes as they are.
         """
         steps = () if to else tuple(self.steps())
-        await self._client.patch(VIRTUAL_SERVICE, self._virtual_service, *steps, notes={MANAGED_BY: None})
+        await self._client.patch(VIRTUAL_SERVICE, self._virtual_service, *steps, notes=NO_MARK)
 
     def steps(self) -> Iterator[Object]:
         """Yield JSON patch operations that make the routes reach the pods of all revisions, not one specific revision.

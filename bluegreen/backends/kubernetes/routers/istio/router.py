@@ -20,8 +20,8 @@ from bluegreen.backends.kubernetes.routers.istio.destinations import (
 from bluegreen.backends.kubernetes.routers.istio.options import read
 from bluegreen.backends.kubernetes.routers.istio.routes import SlotRoutes, routes_of
 from bluegreen.backends.kubernetes.routers.istio.validation import other_service_problems, problems
+from bluegreen.backends.kubernetes.routers.marks import WITHOUT_CONTROLLER, Marker
 from bluegreen.backends.kubernetes.routers.release_guard import ReleaseGuard
-from bluegreen.backends.kubernetes.routers.service_selector import MANAGED_BY
 from bluegreen.backends.kubernetes.routers.service_settings import ANY_DESTINATION_RULE, list_if_allowed
 from bluegreen.backends.last_observed import LastObserved
 from bluegreen.backends.router_context import RouterContext
@@ -41,18 +41,19 @@ class IstioRouter:
 
     call_timeout_s = CALL_TIMEOUT_S
 
-    def __init__(self, api: Api, caches: Informers, layer: RouterContext) -> None:
+    def __init__(self, api: Api, caches: Informers, layer: RouterContext, marker: Marker = WITHOUT_CONTROLLER) -> None:
         self._options = read(layer)
         self.name = layer.name
         self._rollout = layer.rollout
         self._caches = caches
+        self._marker = marker
         self._client = IstioClient(api, layer.rollout.namespace)
         rule = self._options.destination_rule
         root = self._options.root_service
         self._destinations: RevisionDestinations = (
             SubsetDestinations(self._client, rule)
             if rule
-            else ServiceDestinations(api, layer.rollout.namespace, root, layer.rollout.name)
+            else ServiceDestinations(api, layer.rollout.namespace, root, layer.rollout.name, marker)
         )
         self._guard = ReleaseGuard(api, layer.rollout, self._where)
         self._addresses: dict[RevisionId, tuple[str, ...]] = {}
@@ -109,7 +110,7 @@ class IstioRouter:
         steps = slots.pointed(slot, revision)
         if not steps:
             raise BackendError(f"{self._where} has no preview route that points to the rollout: restore it")
-        annotations = {MANAGED_BY: self._rollout.name}  # lets the controller clean up after the Rollout is deleted
+        annotations = self._marker.mark(self._rollout.name)  # tells the controller whether to clean up the routes
         await self._client.patch(VIRTUAL_SERVICE, slots.virtual_service, *steps, notes=annotations)
 
     async def changed(self) -> None:
