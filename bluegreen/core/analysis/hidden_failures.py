@@ -55,8 +55,19 @@ def has_unjudged_load_errors(metric: Metric, result: JSON) -> bool:
     """Return True if most requests of a load test failed, and the metric does not judge their outcome."""
     if metric.provider != "load" or metric.sequential_test is not None:
         return False
-    for key in ("preview", "success") if metric.both else ("success",):
-        result = result.get(key) if isinstance(result, dict) else None
+    if metric.both and isinstance(result, dict):
+        result = result.get("preview")
+    if not isinstance(result, dict) or _has_only_client_errors(result):
+        return False
+    success = result.get("success")
     paths = field_use(metric.success_condition).read | field_use(metric.failure_condition).read
     is_judged = any(_LOAD_OUTCOMES.intersection(path) for path in paths)
-    return isinstance(result, int | float) and result < _LOAD_SUCCESS_MIN and not is_judged
+    return isinstance(success, int | float) and success < _LOAD_SUCCESS_MIN and not is_judged
+
+
+def _has_only_client_errors(result: dict[str, JSON]) -> bool:
+    """Return True if the server answered every request without a fault of its own. A test may time a 401 on purpose."""
+    statuses = result.get("statuses")
+    if result.get("errors") or not isinstance(statuses, dict):
+        return False
+    return not any(str(status).startswith(("5", "429")) for status in statuses)

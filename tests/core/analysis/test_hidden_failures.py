@@ -58,6 +58,15 @@ def test_fast_errors_do_not_pass_a_load_test_of_latency(condition, success, expe
     assert verdict("load", {"success": success, "p99": 3, "statuses": {"429": 9}}, condition) == expected
 
 
+@pytest.mark.parametrize(
+    ("statuses", "errors", "expected"),
+    [({"401": 9}, {}, "Successful"), ({"401": 1, "503": 8}, {}, "Failed"), ({"401": 1}, {"reset": 8}, "Failed")],
+)
+def test_a_load_test_may_time_client_errors(statuses, errors, expected):
+    value = {"success": 0, "p99": 3, "statuses": statuses, "errors": errors}
+    assert verdict("load", value, "result.p99 < 250") == expected
+
+
 @pytest.mark.parametrize(("preview", "active", "expected"), [(0, 1, "Failed"), (1, 0, "Successful")])
 def test_only_the_errors_of_the_new_revision_fail_a_load_test_of_both(preview, active, expected):
     value = {"preview": {"success": preview, "p99": 3}, "active": {"success": active, "p99": 9}}
