@@ -2,6 +2,7 @@
 
 deploy      the public `deploy()` and `deploy_async()`
 run         the steps of one release: prepare, apply, reconcile or follow, report
+comparison  compares the manifest with the cluster before a release
 order       releases several rollouts in the order of their `after` lists
 follow      reconciles the rollout, or follows the process that does and takes over when it exits
 hand_over   leaves the release to the controller, if the cluster has a Rollout object
@@ -9,7 +10,7 @@ commands    sends promote, abort, approve and retry on any backend; `operator_co
 unstarted   refuses those commands while another revision is declared, but its release has not started
 controlled  the same commands for a Rollout object, as requests to its controller
 undo        plans and sends a rollback on any backend
-dependents  finds the rollouts that a rollback or a deletion may break
+dependents  finds the rollouts that a rollback or a deletion may break; `version_label` does so for a new image
 progress    where progress is shown
 stores      the rollouts in a state directory or a cluster; `stores.observe` reads one without changing it
 """

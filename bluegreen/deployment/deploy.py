@@ -16,15 +16,17 @@ from bluegreen.deployment.manifest import only_rollout, read_manifest, select_ro
 from bluegreen.deployment.operator_command import user
 from bluegreen.deployment.progress import LoggedProgress
 from bluegreen.deployment.run import release_manifest
-from bluegreen.deployment.stores.base import ManifestObject, RolloutStore
+from bluegreen.deployment.stores.base import RolloutStore
 from bluegreen.deployment.stores.given import GivenBackendStore
 from bluegreen.deployment.stores.selection import KUBERNETES, LOCAL, open_store
+from bluegreen.deployment.version_label import warn_of_image_option
 from bluegreen.engine.job.check import Check, call_in_thread, require_arguments
 from bluegreen.engine.job.end_condition import Until
 from bluegreen.engine.job.job import ROLLBACK_TIMEOUT_S, JobOptions, with_retries
 from bluegreen.engine.job.report import ReleaseReport
 from bluegreen.engine.job.signals import StopSignal, library_signals
 from bluegreen.errors import CommandError, Problem, SpecError
+from bluegreen.manifests import Loaded
 from bluegreen.ports import Backend
 from bluegreen.ports.functions import MetricSource
 
@@ -119,11 +121,14 @@ async def deploy_async(
         stop = closing.enter_context(StopSignal(timeout_s, library_signals(sigterm=abort_on_stop)))
         store = _store(backend, closing, context, namespace, state_dir, secrets_dir)
         store.metrics = metrics
-        rollout, objects = _load(store, manifest, name, namespace)
-        rollout = await store.with_namespace(with_image(rollout, image, container))
+        rollout, loaded = _load(store, manifest, name, namespace)
+        rollout = with_image(rollout, image, container)
+        if image is not None:
+            await warn_of_image_option(store, rollout, loaded.rollouts, LoggedProgress().echo)
+        rollout = await store.with_namespace(rollout)
         own_check = _with_preview_url(check, store, rollout) if check else None
         job = JobOptions(by or user(), own_check, abort_on_stop, rollback_timeout_s, Until.RETIRED, retry_changed=True)
-        finished = await release_manifest(store, rollout, objects, job, LoggedProgress(), stop)
+        finished = await release_manifest(store, rollout, loaded.objects, job, LoggedProgress(), stop)
     if finished.job and finished.job.check_error:
         log.error("%s: the preview check raised an exception", rollout.name, exc_info=finished.job.check_error)
     return finished.report
@@ -159,19 +164,17 @@ def _store(
     return open_store(backend, closing, state_dir=state, context=context, namespace=namespace, secrets=secrets)
 
 
-def _load(
-    store: RolloutStore, manifest: _Manifest, name: str | None, namespace: str | None
-) -> tuple[Rollout, Sequence[ManifestObject]]:
+def _load(store: RolloutStore, manifest: _Manifest, name: str | None, namespace: str | None) -> tuple[Rollout, Loaded]:
     if isinstance(manifest, Rollout):
         if problems := store.check(manifest)[0]:
             raise SpecError(problems)
-        return select_rollouts(["the given Rollout"], [manifest], name)[0], ()
+        return select_rollouts(["the given Rollout"], [manifest], name)[0], Loaded((manifest,), ())
     files = [os.fspath(path) for path in ([manifest] if isinstance(manifest, str | os.PathLike) else manifest)]
     if not files:
         raise CommandError("no manifest is given: pass a file, a directory or a Rollout")
     loaded = read_manifest(store, files, namespace, name)
     show_warnings(loaded, LoggedProgress())
-    return only_rollout(select_rollouts(files, loaded.rollouts, name), "select one with name="), loaded.objects
+    return only_rollout(select_rollouts(files, loaded.rollouts, name), "select one with name="), loaded
 
 
 def _with_preview_url(check: _PreviewCheck, store: RolloutStore, rollout: Rollout) -> Check:

@@ -105,6 +105,7 @@ async def _check(store: RolloutStore, planned: PlannedRelease) -> None:
     await check_calendars(store, handle, planned.objects, planned.rollout)
     if await store.controller_for(planned.objects, planned.rollout, planned.options) is None:
         await store.with_replicas(planned.objects, planned.rollout)
+    await store.compare(planned.objects, planned.rollout, lambda _: None)  # the release itself shows the warnings
 
 
 async def release_in_order(

@@ -59,6 +59,7 @@ async def release_manifest(
     await check_calendars(store, handle, objects, rollout)
     controller = await store.controller_for(objects, rollout, options)
     if stop.received not in (Exit.INTERRUPTED, Exit.TERMINATED):
+        await store.compare(objects, rollout, progress.echo)
         await store.create_missing(objects, rollout, progress.echo)
     if controller is not None:
         ending, report = await controller.run(progress, stop)

@@ -8,6 +8,8 @@ from typing import Any, Final, TypeAlias
 import yaml
 
 from bluegreen.backends.kubernetes.client.kinds import (
+    ANALYSIS_TEMPLATE,
+    CLUSTER_ANALYSIS_TEMPLATE,
     CONFIG_MAP,
     DEPLOYMENT,
     DESTINATION_RULE,
@@ -22,6 +24,7 @@ from bluegreen.backends.kubernetes.client.kinds import (
     POD,
     RELEASE_CALENDAR,
     REPLICA_SET,
+    ROLLOUT_POLICY,
     ROLLOUTS,
     SECRET,
     SERVICE,
@@ -53,7 +56,8 @@ RIGHTS: Final[Mapping[str, Rights]] = {
     "alone": {
         CONFIG_MAP: "get list watch create patch delete: store the record, and track which Jobs were started",
         LEASE: "get create patch: let only one process run a rollout",
-        **dict.fromkeys(ROLLOUTS, "get patch: request a release through the Rollout object, if there is one"),
+        **dict.fromkeys(ROLLOUTS, "get list patch: release through the Rollout object, and find its dependents"),
+        **dict.fromkeys((ANALYSIS_TEMPLATE, ROLLOUT_POLICY), "get list: compare the manifest with the cluster"),
         SERVICE: "create: create a missing Service",
         **dict.fromkeys(_ROLLOUT_STATUSES, "patch: abort the release of a Rollout object when its job is stopped"),
     },
@@ -115,11 +119,21 @@ def manifest(rollouts: Collection[Rollout], namespace: str, account: str = "blue
     return to_yaml(documents)
 
 
+def cluster_template_manifest(names: Collection[str], namespace: str, account: str) -> str:
+    """Return YAML for a ClusterRole and its binding that let an account read these ClusterAnalysisTemplates."""
+    rule = {**_rule(CLUSTER_ANALYSIS_TEMPLATE, ["get"]), "resourceNames": sorted(names)}
+    return _cluster_role("templates", [rule], namespace, account)
+
+
 def calendar_manifest(namespace: str, account: str) -> str:
     """Return YAML for a ClusterRole and its binding that let an account read the release calendars of its namespace."""
-    group = "rbac.authorization.k8s.io"
-    metadata = {"name": f"bluegreen-calendars:{namespace}:{account}"}
     rules = [_rule(RELEASE_CALENDAR, ["list", "watch"]), {**_rule(NAMESPACE, ["get"]), "resourceNames": [namespace]}]
+    return _cluster_role("calendars", rules, namespace, account)
+
+
+def _cluster_role(purpose: str, rules: Sequence[Object], namespace: str, account: str) -> str:
+    group = "rbac.authorization.k8s.io"
+    metadata = {"name": f"bluegreen-{purpose}:{namespace}:{account}"}
     binding = {
         "roleRef": {"apiGroup": group, "kind": "ClusterRole", **metadata},
         "subjects": [{"kind": "ServiceAccount", "name": account, "namespace": namespace}],

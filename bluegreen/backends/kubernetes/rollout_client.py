@@ -11,6 +11,7 @@ from attrs import field, frozen
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import Forbidden, NotFound, NotInstalled
 from bluegreen.backends.kubernetes.client.kinds import OWN_ROLLOUT, ROLLOUT, Object, annotations_of
+from bluegreen.backends.kubernetes.dropped_fields import take_dropped_fields
 from bluegreen.backends.kubernetes.workloads.pod_template import template_hash, template_text, without_added_metadata
 from bluegreen.backends.kubernetes.workloads.workload_ref import KINDS
 from bluegreen.codec import load_record
@@ -97,7 +98,7 @@ class RolloutStatus:
             aborted=bool(status.get("abort")),
             pause=next((str(pause.get("reason")) for pause in status.get("pauseConditions") or ()), ""),
             template=template,
-            digest=template_hash(template_text(_without_empty(released))) if released else "",
+            digest=template_digest(released) if released else "",
             version=str(obj["metadata"]["resourceVersion"]),
             uid=str(obj["metadata"]["uid"]),
             held=_held(record),
@@ -184,6 +185,11 @@ def _is_workload_seen(obj: Object, workload: Object | None) -> bool:
     return not (obj["spec"].get("workloadRef") and observed and generation) or str(observed) == str(generation)
 
 
+def template_digest(template: Object) -> str:
+    """Return a hash of a pod template that stays the same when the API server or Argo's controller rewrites it."""
+    return template_hash(template_text(_without_empty(template)))
+
+
 def _without_empty(value: JSON) -> JSON:
     """Return part of a pod template without fields that are empty, zero or false.
 
@@ -236,8 +242,8 @@ class RolloutClient:
     async def declare(self, document: Object) -> RolloutStatus:
         """Update the Rollout from `document`, using server-side apply.
 
-        A field that `document` omits is kept if another field manager owns it. Raises `CommandError` if `document`
-        is of the other API group.
+        A field that `document` omits is kept if another manager than `kubectl apply` owns it. Raises `CommandError`
+        if `document` is of the other API group.
         """
         name = self._rollout.name
         if document["apiVersion"] != self._kind.version:
@@ -246,9 +252,10 @@ class RolloutClient:
                 "the manifest: change the manifest's apiVersion"
             )
         metadata = {**document["metadata"], "namespace": self._rollout.namespace}
-        body = {**document, "metadata": metadata}
+        body: Object = {**document, "metadata": metadata}
         # The workload is read first, so that a failure to read it leaves nothing applied.
         workload = await referenced_workload(self._api, self._rollout.namespace, body)
+        body = await take_dropped_fields(self._api, self._kind, body)
         return RolloutStatus.of(await self._api.apply(self._kind, self._rollout.namespace, name, body), workload)
 
     async def status(self) -> RolloutStatus | None:

@@ -48,7 +48,7 @@ async def _is_missing(api: Api, namespace: str, name: str, owner: Object | None)
 
 async def create_service(api: Api, rollout: Rollout, service: Service, records: Records, owner: Object | None) -> None:
     """Create one of the rollout's Services. A recreated active Service selects only the stable revision."""
-    metadata, spec = _declared(service)
+    metadata, spec = declared_fields(service)
     if not spec.get("ports") and spec.get("clusterIP") != "None":
         return  # Kubernetes rejects a Service without ports, so this entry refers to one that is created separately
     selector = dict(service.selector or labels_of(rollout.template))
@@ -62,7 +62,7 @@ async def create_service(api: Api, rollout: Rollout, service: Service, records: 
         log.info("created Service %s/%s", rollout.namespace, service.name)
 
 
-def _declared(service: Service) -> tuple[dict[str, Any], dict[str, Any]]:
+def declared_fields(service: Service) -> tuple[dict[str, Any], dict[str, Any]]:
     """Return the metadata and the spec of a new Service."""
     if service.manifest is None:
         ports = [

@@ -234,7 +234,7 @@ async def rbac(common: CommonOptions, screen: Screen, files: tuple[str, ...], ac
 
     Example: bluegreen rbac -f shop.yaml
     """
-    from bluegreen.backends.kubernetes.rbac_manifest import calendar_manifest, manifest
+    from bluegreen.backends.kubernetes.rbac_manifest import calendar_manifest, cluster_template_manifest, manifest
 
     loaded = read(*files, elsewhere=("Service",))
     show_skipped_rollouts(loaded)
@@ -248,6 +248,8 @@ async def rbac(common: CommonOptions, screen: Screen, files: tuple[str, ...], ac
         )
         for namespace in namespaces
     ]
+    if templates := {obj["metadata"]["name"] for obj in loaded.objects if obj["kind"] == "ClusterAnalysisTemplate"}:
+        documents += [cluster_template_manifest(templates, namespace, account) for namespace in namespaces]
     documents += [calendar_manifest(namespace, account) for namespace in namespaces if calendars]
     click.echo("---\n".join(documents), nl=False)
     return Exit.OK

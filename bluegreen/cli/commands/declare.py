@@ -9,7 +9,7 @@ from collections.abc import Awaitable
 import click
 
 from bluegreen.cli.exit_codes import Exit
-from bluegreen.cli.lookup import all_rollouts, backend_line, find, find_any
+from bluegreen.cli.lookup import all_rollouts, backend_line, find, find_any, store_of
 from bluegreen.cli.options import CommonOptions, command
 from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.dependents import warn_of_dependents
@@ -20,6 +20,7 @@ from bluegreen.core.spec import RevisionId
 from bluegreen.deployment.operator_command import user
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.deployment.undo import plan_undo, send_undo
+from bluegreen.deployment.version_label import warn_of_set_image
 from bluegreen.engine import Engine
 from bluegreen.engine.job.end_condition import Goal, Until
 from bluegreen.errors import BluegreenError, CommandError
@@ -98,8 +99,8 @@ async def set_image(
 ) -> Exit:
     """Release a different image.
 
-    CONTAINER is required if the pod template has several containers. Your manifest file is not changed, and neither is
-    the version label that other rollouts' `after` entries compare.
+    CONTAINER is required if the pod template has several containers. Your manifest file is not changed. The command
+    warns if the image keeps a version label that another rollout's `after` reads.
 
     Example: bluegreen set image shop shop:v2
     """
@@ -109,6 +110,7 @@ async def set_image(
         await _reject_rollout_name(common, words[0])
     handle = await find_any(common, words[0] if len(words) == 2 else None)
     container, equals, image = words[-1].rpartition("=")
+    await warn_of_set_image(store_of(common), handle, image, container if equals else None, screen.echo)
     if handle.is_controlled:
         from bluegreen.cli.release.controlled import follow_change  # slow to import
         from bluegreen.deployment.controlled import spec

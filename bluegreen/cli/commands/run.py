@@ -26,6 +26,7 @@ from bluegreen.deployment.follow import run_or_follow
 from bluegreen.deployment.manifest import only_rollout, read_manifest, select_rollouts, show_warnings, with_image
 from bluegreen.deployment.operator_command import user
 from bluegreen.deployment.stores.base import RolloutHandle
+from bluegreen.deployment.version_label import warn_of_image_option
 from bluegreen.engine.job.end_condition import Until
 from bluegreen.engine.job.job import ROLLBACK_TIMEOUT_S, JobOptions
 from bluegreen.engine.job.signals import StopSignal
@@ -120,6 +121,8 @@ async def run(
     stage = Until(until or Until.RETIRED)
     options = JobOptions(user(), None, abort_on_stop, rollback_timeout_s, stage, retry_changed=True)
     with StopSignal(timeout_s) as stop:
+        if image is not None:
+            await warn_of_image_option(store_of(common), rollouts[0], loaded.rollouts, screen.echo)
         return await release(
             common, screen, rollouts, loaded.objects, options, stop, reports, requires_hooks=requires_hooks
         )

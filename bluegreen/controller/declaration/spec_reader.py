@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from typing import Any, Final
 
@@ -57,7 +57,7 @@ class SpecReader:
         all problems, or `BackendError` if `api` fails.
         """
         policies = await _fetch_policies(api, declared) if own_policy else []
-        objects = [_as_authored(declared), *await _fetch_templates(api, declared), *policies, *defaults]
+        objects = [_as_authored(declared), *await fetch_templates(api.get, declared), *policies, *defaults]
         return self._parse(objects, declared["metadata"].get("uid", ""))
 
     def problems_of(self, defaults: Sequence[Object]) -> str:
@@ -124,7 +124,7 @@ def format_problems(problems: Iterable[Problem]) -> str:
     return "; ".join(parts)
 
 
-async def _fetch_templates(api: Api, declared: Object) -> list[Object]:
+async def fetch_templates(get: Callable[[Kind, str, str], Awaitable[Object]], declared: Object) -> list[Object]:
     """Fetch the templates that the Rollout refers to, directly or indirectly. Each is fetched once, even in a cycle."""
     namespace = declared["metadata"]["namespace"]
     templates = dict[tuple[Kind, str], Object]()
@@ -137,7 +137,7 @@ async def _fetch_templates(api: Api, declared: Object) -> list[Object]:
         kind, name = pending.pop()
         if (kind, name) not in templates:
             with suppress(NotFound):  # `read_objects` reports the missing template and where it is referenced
-                template = await api.get(kind, "" if kind is CLUSTER_ANALYSIS_TEMPLATE else namespace, name)
+                template = await get(kind, "" if kind is CLUSTER_ANALYSIS_TEMPLATE else namespace, name)
                 templates[kind, name] = {**_as_authored(template), "apiVersion": kind.version, "kind": kind.name}
                 pending += _template_references(template.get("spec"))
     return list(templates.values())
@@ -170,6 +170,11 @@ def _check(rollout: Rollout) -> tuple[list[Problem], list[Problem]]:
             path = ("spec", "policy", "notify", index, "command")
             errors.append(Problem(path, "the controller does not run commands", "use a webhook instead"))
     return errors, warnings
+
+
+def parse_objects(objects: Iterable[Object]) -> Loaded | SpecError:
+    """Parse a Rollout with its templates and policies as the controller does. An error is returned, not raised."""
+    return _load([_as_authored(obj) for obj in objects])
 
 
 def _load(objects: list[Object]) -> Loaded | SpecError:

@@ -35,7 +35,8 @@ def dependency_state(name: str, namespace: str, record: Record | None, workloads
         return DependencyState(name, namespace, f"has lost its stable revision {record.stable}")
     newer = frozenset(state.id for state in workloads.revisions if state.ordinal > oldest.ordinal)
     obstacle = _obstacle(record, workloads, oldest)
-    return DependencyState(name, namespace, obstacle, oldest.id, _version_of(oldest), newer, _paused_gate(record))
+    version = version_of(oldest.template)
+    return DependencyState(name, namespace, obstacle, oldest.id, version, newer, _paused_gate(record))
 
 
 def live_revisions(record: Record) -> list[RevisionId]:
@@ -60,8 +61,9 @@ def _obstacle(record: Record, workloads: WorkloadsState, stable: RevisionState) 
     return "has no available replicas" if stable.replicas and not stable.available else ""
 
 
-def _version_of(state: RevisionState) -> str:
-    value: object = state.template
+def version_of(template: Mapping[str, object] | None) -> str:
+    """Return the version label of a pod template, or an empty string."""
+    value: object = template
     for key in ("metadata", "labels", VERSION_LABEL):
         value = value.get(key) if isinstance(value, Mapping) else None
     return value if isinstance(value, str) else ""

@@ -12,6 +12,7 @@ from typing import Any, Final
 
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.kinds import MANAGER, Kind, Object
+from bluegreen.backends.kubernetes.dropped_fields import merge_fields
 from bluegreen.errors import BackendError, Conflict
 
 TRIES: Final = 5
@@ -50,7 +51,7 @@ def _move_template(entries: Sequence[Object], applier: str) -> bool:
     target = owners.get((applier, "Apply"))
     if source is None or target is None:
         return False
-    _merge(_spec_fields(target)["f:template"], _spec_fields(source).pop("f:template"))
+    merge_fields(_spec_fields(target)["f:template"], _spec_fields(source).pop("f:template"))
     return True
 
 
@@ -59,8 +60,3 @@ def _spec_fields(entry: Object) -> dict[str, Any]:
     fields: Any = entry.get("fieldsV1") or {}
     spec: dict[str, Any] = fields.get("f:spec", fields)
     return spec
-
-
-def _merge(target: dict[str, Any], added: dict[str, Any]) -> None:
-    for name, children in added.items():
-        _merge(target.setdefault(name, {}), children)

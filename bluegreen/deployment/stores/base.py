@@ -160,8 +160,19 @@ class RolloutStore(Protocol):
         """Return the rollouts that bluegreen's controller manages, or None if Rollout objects cannot be listed."""
         return None
 
+    async def neighbours(self, rollout: Rollout) -> list[RolloutHandle]:
+        """Return the rollouts with and without a controller. In a cluster, those in the namespace of `rollout`."""
+        return await self.all()
+
     def handle_for(self, rollout: Rollout) -> RolloutHandle:
         """Return a handle to the rollout, which does not have to be in the store yet."""
+
+    async def compare(self, objects: Iterable[ManifestObject], rollout: Rollout, report: Callable[[str], None]) -> None:
+        """Compare the manifest with the existing objects that a release does not update, and `report` differences.
+
+        Raises `CommandError` if a difference would give a wrong result.
+        """
+        return
 
     async def create_missing(
         self, objects: Iterable[ManifestObject], rollout: Rollout, report: Callable[[str], None]

@@ -39,6 +39,8 @@ from bluegreen.backends.kubernetes.workloads.workload_ref import KINDS
 from bluegreen.core.snapshot import Key
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.core.spec.identity import unverifiable_approvals
+from bluegreen.deployment.comparison.compare import compare
+from bluegreen.deployment.comparison.revisions import Revisions
 from bluegreen.deployment.hand_over import HandOver
 from bluegreen.deployment.stores.base import ManifestObject, PrintedLine, RolloutHandle, RolloutStore
 from bluegreen.deployment.stores.cluster_calendars import ClusterCalendarStore
@@ -87,12 +89,12 @@ class ClusterRolloutStore(RolloutStore):
         """Return the namespace from --namespace, or else from the kubeconfig context."""
         return self._namespace or (await self.connection()).api.namespace
 
-    async def all(self) -> list[RolloutHandle]:
-        namespace = await self.namespace()
+    async def all(self, namespace: str = "") -> list[RolloutHandle]:
+        namespace = namespace or await self.namespace()
         names = await kubernetes.all_records((await self.connection()).api, namespace)
         return [ClusterRollout(self, name, namespace) for name in names]
 
-    async def controlled(self, name: str) -> RolloutHandle | None:
+    async def controlled(self, name: str) -> ControlledRollout | None:
         namespace, _, plain = name.rpartition("/")
         namespace = namespace or await self.namespace()
         for kind in ROLLOUTS:
@@ -101,9 +103,9 @@ class ClusterRolloutStore(RolloutStore):
                 return ControlledRollout(self, kind, plain, namespace)
         return None
 
-    async def all_controlled(self) -> list[RolloutHandle] | None:
+    async def all_controlled(self, namespace: str = "") -> list[RolloutHandle] | None:
         api = (await self.connection()).api
-        namespace = await self.namespace()
+        namespace = namespace or await self.namespace()
         kinds: dict[str, Kind] | None = None
         for kind in ROLLOUTS:
             with suppress(NotFound, Forbidden):
@@ -114,8 +116,20 @@ class ClusterRolloutStore(RolloutStore):
             return None
         return [ControlledRollout(self, kinds[name], name, namespace) for name in sorted(kinds)]
 
+    async def neighbours(self, rollout: Rollout) -> list[RolloutHandle]:
+        handles = await self.all_controlled(rollout.namespace) or []
+        with suppress(Forbidden):  # a user of the controller may be unable to list ConfigMaps
+            handles += await self.all(rollout.namespace)
+        return handles
+
     def handle_for(self, rollout: Rollout) -> RolloutHandle:
         return ClusterRollout(self, rollout.name, rollout.namespace)
+
+    async def compare(self, objects: Iterable[ManifestObject], rollout: Rollout, report: Callable[[str], None]) -> None:
+        opened = await self.connection()
+        handle = await self.controlled(f"{rollout.namespace}/{rollout.name}")
+        body = await opened.api.get(handle.kind, rollout.namespace, rollout.name) if handle else None
+        await compare(opened.api, rollout, list(objects), Revisions(opened, rollout, body), report)
 
     async def create_missing(
         self, objects: Iterable[ManifestObject], rollout: Rollout, report: Callable[[str], None]

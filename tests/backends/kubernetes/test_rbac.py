@@ -67,7 +67,7 @@ def rules(*rollouts: Rollout) -> dict[str, set[str]]:
 
 
 def test_it_lists_only_what_the_rollouts_need() -> None:
-    kept = {"configmaps", "leases", "rollouts", "rollouts/status"}
+    kept = {"configmaps", "leases", "rollouts", "rollouts/status", "analysistemplates", "rolloutpolicies"}
     assert set(rules(PLAIN)) == {"replicasets", "pods", "services", "endpointslices"} | kept
     more = rules(PLAIN, RICH)
     assert set(more) - set(rules(PLAIN)) == {

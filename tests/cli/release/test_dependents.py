@@ -9,9 +9,9 @@ from bluegreen.cli.exit_codes import Exit
 from tests.cli.in_memory import Machine, play
 
 
-async def release_web(machine: Machine, image: str):
+async def release_web(machine: Machine, image: str, **dependency: str):
     path = Path(machine.write(name="web", image=image))
-    spec = {"rolloutRef": {"name": "web"}, "after": [{"name": "api"}]}
+    spec = {"rolloutRef": {"name": "web"}, "after": [{"name": "api", **dependency}]}
     policy = {"apiVersion": "bluegreen.dev/v1alpha1", "kind": "RolloutPolicy", "metadata": {"name": "web"}}
     path.write_text(f"{path.read_text()}---\n{yaml.safe_dump({**policy, 'spec': spec})}")
     return await machine("run", "-f", str(path), "--until", "paused")
@@ -76,3 +76,34 @@ def test_delete_warns_before_it_asks(tmp_path, capsys, monkeypatch):
 
     play(main(), machine)
     assert shown == ["warning: web depends on api. It may fail after this deletion.\n", ""]
+
+
+def test_a_new_image_warns_only_if_it_keeps_a_version_label_that_is_read(tmp_path, capsys):
+    machine = Machine(tmp_path)
+    label = "app.kubernetes.io/version"
+
+    def api(version):
+        path = Path(machine.write(name="api"))
+        objects = list(yaml.safe_load_all(path.read_text()))
+        rollout = next(obj for obj in objects if obj["kind"] == "Rollout")
+        rollout["spec"]["template"]["metadata"]["labels"][label] = version
+        path.write_text(yaml.safe_dump_all(objects))
+        return str(path)
+
+    async def warns(*words):
+        capsys.readouterr()
+        result = await machine(*words)
+        assert result.code is Exit.OK
+        return label in result.text + "".join(capsys.readouterr())
+
+    async def main():
+        await machine("run", "-f", api("1.0"))
+        await release_web(machine, "web:v1")
+        assert not await warns("set", "image", "api", "api:v2")
+        await release_web(machine, "web:v1", version="1.0")
+        assert await warns("set", "image", "api", "api:v3")
+        assert await warns("run", "-f", api("1.0"), "--image", "api:v4")
+        assert not await warns("run", "-f", api("1.0"), "--image", "api:v4")
+        assert not await warns("run", "-f", api("2.0"), "--image", "api:v5")
+
+    play(main(), machine)

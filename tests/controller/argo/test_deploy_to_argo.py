@@ -10,6 +10,7 @@ from tests.cluster.process import Processes
 from tests.cluster.skipping import skipping
 from tests.controller import handed_over
 from tests.controller.argo.program import argo
+from tests.controller.pipeline import Pipeline, pods
 from tests.controller.shop import template
 from tests.controller.world import World
 
@@ -60,3 +61,18 @@ async def test_a_failed_analysis_is_reported_when_the_traffic_is_back(world, tmp
     spec = {**(await shop.get())["spec"], "template": template("v2")}
     report = await handed_over.deploying(shop, tmp_path, spec, {**analysis, "spec": {"metrics": [metric]}})
     assert (report.result, report.reason, await shop.traffic()) == ("refused", "aborted", ["v1", "v2", "v1"])
+
+
+@pytest.mark.nightly
+async def test_a_lost_port_is_refused_and_a_return_is_not(world, cluster, tmp_path):
+    job = Pipeline(world, cluster, tmp_path)
+    await job.apply()
+    await job.releases("v1")
+    job.spec["template"] = pods("v2", {"containerPort": 9000})
+    assert "8000" in await job.refusal()
+    job.spec["template"] = pods("v2")
+    await job.releases("v2")
+    job.policy["after"] = [{"name": "api"}]
+    assert "kubectl apply" in await job.refusal()
+    job.spec["template"] = pods("v1")
+    await job.releases("v1")

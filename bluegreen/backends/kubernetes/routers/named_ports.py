@@ -70,6 +70,11 @@ def _target_names(service: Object) -> set[str]:
 
 
 def _port_names(template: Mapping[str, Any]) -> set[str]:
+    return {port["name"] for port in container_ports(template) if "name" in port}
+
+
+def container_ports(template: Mapping[str, Any]) -> list[Object]:
+    """Return the ports that the containers of a pod template declare."""
     spec = template.get("spec") or {}
     containers = (*(spec.get("containers") or ()), *(spec.get("initContainers") or ()))  # sidecars are init containers
-    return {port["name"] for container in containers for port in container.get("ports") or () if "name" in port}
+    return [port for container in containers for port in container.get("ports") or ()]

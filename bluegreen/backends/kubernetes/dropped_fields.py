@@ -1,0 +1,107 @@
+"""Lets a server-side apply remove the fields that `kubectl apply` set, and that the manifest no longer has.
+
+An apply removes only fields of its own field manager. So those fields first move to that manager in `managedFields`,
+which changes no value. The apply then makes the whole change at once, and no mixed pod template is ever released.
+"""
+
+from __future__ import annotations
+
+import json
+from contextlib import suppress
+from typing import Any, Final, TypeAlias
+
+from bluegreen.backends.kubernetes.cache.entry import LAST_APPLIED
+from bluegreen.backends.kubernetes.client.api import Api
+from bluegreen.backends.kubernetes.client.kinds import MANAGER, Kind, Object
+from bluegreen.core.spec import JSON
+from bluegreen.errors import Conflict
+
+Fields: TypeAlias = dict[str, Any]
+"""A tree in the format `FieldsV1`. A key is `f:NAME`, `k:KEYS` or `v:VALUE` for a list item, or `.` for the parent."""
+
+_KUBECTL: Final = (("kubectl-client-side-apply", "Update"), ("kubectl", "Apply"))
+_OWN: Final = (MANAGER, "Apply")
+
+
+async def take_dropped_fields(api: Api, kind: Kind, manifest: Object) -> Object:
+    """Become the manager of the fields that `manifest` has dropped, if there are any. Return the body to apply."""
+    place = (kind, manifest["metadata"]["namespace"], manifest["metadata"]["name"])
+    while True:
+        metadata = (await api.get(*place))["metadata"]
+        entries = metadata.get("managedFields") or []
+        own = next((entry for entry in entries if _manager(entry) == _OWN), None)
+        if own is None:
+            own = {"manager": MANAGER, "operation": "Apply", "apiVersion": kind.version, "fieldsType": "FieldsV1"}
+            entries.append(own)
+        body: Object = json.loads(json.dumps(manifest))  # unlike `deepcopy`, this separates the uses of a YAML alias
+        if not (dropped := _pop_dropped(entries, body)):
+            return body
+        merge_fields(own.setdefault("fieldsV1", {}), dropped)
+        change = {"resourceVersion": metadata["resourceVersion"], "managedFields": entries}
+        with suppress(Conflict):
+            await api.patch(*place, {"metadata": change})
+            return body
+
+
+def merge_fields(target: Fields, added: Fields) -> None:
+    """Add one tree of fields to another."""
+    for name, children in added.items():
+        merge_fields(target.setdefault(name, {}), children)
+
+
+def _manager(entry: Object) -> tuple[str, str]:
+    return entry.get("manager", ""), entry["operation"]
+
+
+def _pop_dropped(entries: list[Object], manifest: Object) -> Fields:
+    """Take the fields to remove out of their entries, and return them."""
+    # An autoscaler needs `replicas`, and the next client-side apply needs its annotation.
+    kept: Fields = {"f:spec": {"f:replicas": {}}, "f:metadata": {"f:annotations": {f"f:{LAST_APPLIED}": {}}}}
+    own: Fields = {}
+    sources = list[Fields]()
+    for entry in entries:
+        fields = entry.get("fieldsV1") or {}
+        if _manager(entry) in _KUBECTL:
+            sources.append(fields)
+        elif _manager(entry) == (MANAGER, "Update") and "f:template" in fields.get("f:spec", ()):
+            sources.append(fields)  # only for the pod template, in which an `undo` may have restored a field
+            rest = {key: below for key, below in fields["f:spec"].items() if key != "f:template"}
+            merge_fields(kept, {**fields, "f:spec": rest})
+        else:
+            merge_fields(own if _manager(entry) == _OWN else kept, fields)
+    _pop_missing(own, manifest, kept)  # these fields need not move, but their removal can empty a map too
+    dropped: Fields = {}
+    for fields in sources:
+        merge_fields(dropped, _pop_missing(fields, manifest, kept))
+    return dropped
+
+
+def _pop_missing(fields: Fields, declared: JSON, kept: Fields) -> Fields:
+    """Take out the fields that `declared` lacks. The parent of a `kept` field stays, or both would be removed.
+
+    A map that loses its last field is deleted from `declared`. The API server would turn it into null, and reject that.
+    """
+    missing: Fields = {}
+    for key in fields.keys() - {"."}:
+        value = _child(declared, key)
+        if value is None and key not in kept:
+            missing[key] = fields.pop(key)
+        elif below := _pop_missing(fields[key], value, kept.get(key, {})):
+            missing[key] = below
+            if value == {} and key not in kept:
+                del declared[key.removeprefix("f:")]
+                merge_fields(below, fields.pop(key))
+    return missing
+
+
+def _child(declared: JSON, key: str) -> JSON:
+    """Return the part of a manifest that a key of `Fields` names, or None."""
+    prefix, _, name = key.partition(":")
+    if prefix == "f":
+        return declared.get(name) if isinstance(declared, dict) else None
+    wanted = json.loads(name)
+    for item in declared if isinstance(declared, list) else ():
+        # A port is identified with its protocol, which a manifest may omit.
+        if item == wanted or (prefix == "k" and wanted.items() <= {"protocol": "TCP", **item}.items()):
+            return {**wanted, **item} if prefix == "k" and "protocol" in wanted else item
+    return None

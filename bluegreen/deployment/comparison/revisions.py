@@ -1,0 +1,74 @@
+"""Reads what a comparison needs to know about a rollout's revisions, with any controller or none."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+from attrs import frozen
+
+from bluegreen.backends.kubernetes import ConfigMapRecords, Connection
+from bluegreen.backends.kubernetes.client.errors import Forbidden
+from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, REPLICA_SET, Object
+from bluegreen.backends.kubernetes.owners import controller_of
+from bluegreen.backends.kubernetes.rollout_client import RolloutStatus, is_written_by_argo, record_in, template_digest
+from bluegreen.backends.kubernetes.routers.service_selector import selector_of
+from bluegreen.backends.kubernetes.workloads.pod_template import revision_name, template_hash, template_text
+from bluegreen.backends.kubernetes.workloads.replicasets import ReplicaSets
+from bluegreen.backends.kubernetes.workloads.revisions import read_revisions
+from bluegreen.core.record import Record
+from bluegreen.core.snapshot import WorkloadsState
+from bluegreen.core.spec import Rollout
+from bluegreen.core.undo import is_return
+
+
+@frozen
+class Revisions:
+    """The revisions of a rollout. `body` is its Rollout object in the cluster, if it has one."""
+
+    connection: Connection
+    rollout: Rollout
+    body: Object | None
+
+    async def stable_templates(self, service: Object) -> list[Object]:
+        """Return the stable pod template. Until a ReplicaSet has it, return those of the pods behind `service`."""
+        if self.body is not None:
+            stable: str | None = RolloutStatus.of(self.body).stable
+        else:
+            record = await self._record()
+            stable = record.stable if record else None
+        bodies = await self._replica_sets(f"{HASH_LABEL}={stable}") if stable else []
+        labels = ",".join(f"{key}={value}" for key, value in selector_of(service).items() if key != HASH_LABEL)
+        if labels and not bodies:  # a first release that fails has no stable revision, and must be correctable
+            bodies = [body for body in await self._replica_sets(f"{labels},!{HASH_LABEL}") if body["spec"]["replicas"]]
+        return [body["spec"]["template"] for body in bodies]
+
+    async def is_return(self, template: Object) -> bool:
+        """Return True if declaring this pod template is known to be a return."""
+        record = await self._record()
+        with suppress(Forbidden):
+            if record is None:
+                return self.body is not None and await self._is_return_under_argo(self.body, template)
+            rollout = self.rollout.with_template(template)
+            replica_sets = ReplicaSets(self.connection.api, self.connection.caches, rollout, drives=False)
+            return is_return(record, await replica_sets.observe(rollout))
+        revision = revision_name(template_hash(template_text(template)), ())  # its ID, unless it was adopted
+        return record is not None and is_return(record, WorkloadsState(revision))
+
+    async def _is_return_under_argo(self, body: Object, template: Object) -> bool:
+        """Argo does not record which revisions were stable, so any from before the stable one counts."""
+        status = RolloutStatus.of(body)
+        listed = await self._replica_sets(HASH_LABEL)
+        own = read_revisions(obj for obj in listed if (controller_of(obj) or {}).get("uid") == status.uid)
+        stable = next((revision.number for revision in own if revision.id == status.stable), 0)
+        earlier = (revision for revision in own if revision.number <= stable and revision.id != status.current)
+        return any(template_digest(revision.template) == template_digest(template) for revision in earlier)
+
+    async def _record(self) -> Record | None:
+        if self.body is not None:
+            return None if is_written_by_argo(self.body) else record_in(self.body)
+        opened = self.connection
+        records = ConfigMapRecords(opened.api, opened.caches, self.rollout.name, self.rollout.namespace)
+        return (await records.load()).record
+
+    async def _replica_sets(self, labels: str) -> list[Object]:
+        return (await self.connection.api.list(REPLICA_SET, self.rollout.namespace, labels=labels))[0]

@@ -1,0 +1,62 @@
+"""Compares the workload that `workloadRef` names, which a release does not apply, with its copy in the manifest."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+
+from bluegreen.backends.kubernetes.cache.entry import LAST_APPLIED
+from bluegreen.backends.kubernetes.client.api import Api
+from bluegreen.backends.kubernetes.client.errors import Forbidden, NotFound
+from bluegreen.backends.kubernetes.client.kinds import Object, annotations_of
+from bluegreen.backends.kubernetes.rollout_client import template_digest
+from bluegreen.backends.kubernetes.workloads.pod_template import without_added_metadata
+from bluegreen.backends.kubernetes.workloads.workload_ref import KINDS
+from bluegreen.core.release_variables import container_images
+from bluegreen.core.spec import Rollout
+from bluegreen.errors import CommandError
+from bluegreen.lint import Surroundings
+
+
+async def released_template(
+    api: Api, rollout: Rollout, objects: Sequence[Object], warn: Callable[[str], None]
+) -> Object | None:
+    """Return the pod template that would be released, or None if its workload is missing, which the release reports.
+
+    Raises `CommandError` if that is unknown, or is not the manifest's. A return is no exception, because the job would
+    report a rollback that has not happened.
+    """
+    ref = rollout.workload_ref
+    if ref is None or rollout.template:
+        return rollout.template
+    refusal = f"cannot release {rollout.name}, so nothing was applied: {ref.kind} {ref.name}"
+    try:
+        workload = await api.get(KINDS[ref.kind], rollout.namespace, ref.name)
+    except NotFound:
+        return None
+    except Forbidden as error:
+        raise CommandError(f"{refusal} cannot be read, so the revision to wait for is unknown: {error}") from error
+    live = _template_of(workload)
+    declared = Surroundings(rollout, objects).pod.value
+    if declared and template_digest(without_added_metadata(declared)) != template_digest(live):
+        difference = "has another pod template in the cluster than in the manifest"
+        if not _was_applied(without_added_metadata(declared), workload):
+            raise CommandError(f"{refusal} {difference}. Run kubectl apply first, or leave it out of the manifest")
+        warn(f"{ref.kind} {ref.name} {difference}. The one in the cluster is released")
+    return live
+
+
+def _was_applied(declared: Object, workload: Object) -> bool:
+    """Return True if the differences come from another tool, such as a webhook or `kubectl rollout restart`."""
+    live = _template_of(workload)
+    with suppress(KeyError, ValueError):
+        applied = _template_of(json.loads(annotations_of(workload)[LAST_APPLIED]))
+        if template_digest(applied) == template_digest(declared):
+            return container_images(declared).items() <= container_images(live).items()
+    added = {key: value for key, value in annotations_of(live).items() if key not in annotations_of(declared)}
+    return template_digest(without_added_metadata(live, {"annotations": added})) == template_digest(declared)
+
+
+def _template_of(workload: Object) -> Object:
+    return without_added_metadata(workload.get("spec", workload)["template"])  # a PodTemplate has no spec

@@ -1,0 +1,264 @@
+"""What a job's manifest declares takes effect, or the release is refused before anything is applied."""
+
+import asyncio
+from contextlib import AsyncExitStack
+from copy import deepcopy
+
+import pytest
+import yaml
+from attrs import evolve
+
+from bluegreen.backends.kubernetes.client.kinds import (
+    ANALYSIS_TEMPLATE,
+    CLUSTER_ANALYSIS_TEMPLATE,
+    DEPLOYMENT,
+    OWN_ROLLOUT,
+    ROLLOUT,
+    ROLLOUT_POLICY,
+    SERVICE,
+)
+from bluegreen.backends.kubernetes.rbac_manifest import RIGHTS, rules_of
+from bluegreen.backends.kubernetes.rollout_client import RolloutClient
+from bluegreen.deployment.manifest import read_manifest
+from bluegreen.deployment.stores.cluster import ClusterRolloutStore
+from bluegreen.errors import CommandError
+from bluegreen.manifests import load_path
+from tests.backends.kubernetes.embedding import allow
+from tests.backends.kubernetes.test_cli import bluegreen
+from tests.controller.pipeline import Pipeline, pods
+from tests.controller.shop import ACTIVE
+from tests.support.waiting import until
+
+pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(300)]
+
+ALIASES = [{"ip": "127.0.0.1", "hostnames": ["db"]}]
+URL = "http://127.0.0.1:1/"
+
+
+@pytest.fixture
+def job(world, cluster, tmp_path, monkeypatch):
+    monkeypatch.setenv("KUBECONFIG", str(cluster.kubeconfig))
+    return Pipeline(world, cluster, tmp_path)
+
+
+@pytest.fixture
+def idle(job, cluster, tmp_path):
+    """A pipeline whose Rollout no controller runs."""
+    return Pipeline(evolve(job.world, instance="none"), cluster, tmp_path)
+
+
+async def compared(job):
+    """Return the comparison's refusal, or else its warnings."""
+    lines = []
+    async with AsyncExitStack() as closing:
+        store = ClusterRolloutStore(closing, namespace=job.world.namespace)
+        loaded = read_manifest(store, [job.write()], None)
+        try:
+            await store.compare(loaded.objects, await store.with_namespace(loaded.rollouts[0]), lines.append)
+        except CommandError as error:
+            return f"refused: {error}"
+    return "\n".join(line for line in lines if line.startswith("warning"))
+
+
+def with_analysis(job, kind=ANALYSIS_TEMPLATE):
+    """Add an analysis, and return its metric, which is in a nested template of this kind."""
+    metric = {"name": "errors", "successCondition": "result < 5", "provider": {"web": {"url": URL}}}
+    job.add(kind, job.world.namespace, metrics=[metric])
+    reference = {"templateName": job.world.namespace, "clusterScope": not kind.namespaced}
+    job.add(ANALYSIS_TEMPLATE, "checks", templates=[reference])
+    job.strategy["prePromotionAnalysis"] = {"templates": [{"templateName": "checks"}]}
+    return metric
+
+
+def with_workload(job):
+    job.spec["workloadRef"] = {"apiVersion": "apps/v1", "kind": "Deployment", "name": "shop"}
+    return job.add(DEPLOYMENT, "shop", replicas=0, selector=job.spec["selector"], template=job.spec.pop("template"))
+
+
+async def as_older_account(job, cluster, monkeypatch):
+    rules = rules_of(RIGHTS[""], dict.fromkeys((ROLLOUT, OWN_ROLLOUT), "get patch"))
+    monkeypatch.setenv("KUBECONFIG", await allow(cluster, job.world.namespace, rules))
+
+
+@pytest.mark.sampled("alone")
+@pytest.mark.parametrize("mode", ["controller", "alone"])
+async def test_a_port_moves_only_by_its_name_and_a_return_is_not_refused(job, mode, caplog):
+    if mode == "controller":
+        await job.apply()
+    await job.releases("v1")
+    assert await compared(job) == ""
+    job.spec["template"] = pods("v2", {"containerPort": 9000})
+    job.service["ports"][0]["targetPort"] = 9000
+    job.add(SERVICE, "extra", ports=[{"port": 80}])
+    assert "named port" in await job.refusal()
+    assert list((await job.shop.versions()).values()) == ["v1"]
+    assert len((await job.world.api.list(SERVICE, job.world.namespace))[0]) == 1
+    job.spec["template"] = pods("v2", {"containerPort": 8000, "protocol": "UDP"})
+    assert "8000" in await job.refusal()
+
+    job.spec["template"] = pods("v2", {"containerPort": 8000, "name": "http"})
+    job.service["ports"][0]["targetPort"] = "http"
+    await job.releases("v2")
+    assert "(ports)" in caplog.text
+    await job.world.api.patch(SERVICE, job.world.namespace, ACTIVE, {"spec": {"ports": job.service["ports"]}})
+    job.spec["template"] = pods("v3", {"containerPort": 9000, "name": "http"})
+    assert await compared(job) == ""
+    job.spec["template"] = pods("v3", {"containerPort": 8000, "name": "web"})
+    job.service["ports"][0]["targetPort"] = 8000
+    assert "port http" in await job.refusal()
+    job.spec["template"] = pods("v1")
+    assert (await compared(job)).startswith(f"warning: Service {ACTIVE} targets port http")
+
+
+async def test_a_stricter_template_refuses_a_release_but_not_a_return(job, caplog):
+    await job.apply()
+    await job.releases("v1")
+    job.strategy["autoPromotionEnabled"] = False
+    job.spec["template"] = pods("v2")
+    assert (await job.deploy()).exit_code == 4
+    metric = with_analysis(job)
+    assert "kubectl apply" in await job.refusal()  # the cluster lacks the templates
+    await job.kubectl("apply", "--validate=false", "-f-", stdin=yaml.safe_dump_all(job.objects[-2:]))
+    metric["successCondition"] = "result < 1"
+    before = (await job.shop.get())["spec"]
+    assert "prePromotionAnalysis" in await job.refusal()
+    assert (await job.shop.get())["spec"] == before
+    job.spec["template"] = pods("v1")
+    await job.releases("v1")
+    assert "prePromotionAnalysis would differ" in caplog.text
+    assert f"RolloutPolicy shop, AnalysisTemplate {job.world.namespace}, AnalysisTemplate checks" in caplog.text
+
+
+async def test_only_changes_to_this_rollouts_gates_hooks_and_routers_are_refused(idle):
+    metric = with_analysis(idle)
+    metric["initialDelay"] = "60s"
+    smoke = {"name": "smoke", "provider": {"job": {"spec": {"template": pods("smoke", restartPolicy="Never")}}}}
+    smoke["provider"]["job"]["spec"]["template"]["metadata"] = {"labels": {"app": "smoke"}}
+    idle.objects[-1]["spec"]["metrics"] = [smoke]
+    idle.policy["approvals"] = [{"gate": "qa"}]
+    await idle.apply()
+    metric |= {"initialDelay": "1m", "failureLimit": 0}
+    idle.add(ANALYSIS_TEMPLATE, "unused", metrics=[deepcopy(metric)])
+    assert await compared(idle) == ""
+    changes = {
+        "hooks": {"beforePreview": [{"name": "migrate", "webhook": {"url": URL}}]},
+        "routers": [{"name": "other", "service": {}}],
+        "after": [{"name": "api"}],
+        "windows": [{"kind": "deny", "to": "2041-01-02"}],
+        "approvals": [],
+    }
+    for name, value in changes.items():
+        idle.objects[1]["spec"] = {**idle.policy, name: value}
+        assert f"so {name} would" in await idle.refusal()
+    idle.objects[1]["spec"] = {**idle.policy, "settleSeconds": 1}
+    assert (await compared(idle)).startswith("warning")
+    del idle.objects[1]
+    assert await compared(idle) == ""
+    default = idle.add(ROLLOUT_POLICY, "default", approvals=[{"gate": "business"}])
+    for scope in ("cluster", "namespace"):
+        default["defaultFor"] = scope
+        assert "approvals" in await idle.refusal()
+    await idle.apply()
+    assert await compared(idle) == ""
+
+
+async def test_an_older_role_gets_warnings_and_the_printed_one_can_compare(idle, cluster, monkeypatch):
+    metric = with_analysis(idle, CLUSTER_ANALYSIS_TEMPLATE)
+    await idle.apply()
+    await as_older_account(idle, cluster, monkeypatch)
+    assert (await compared(idle)).count("warning: cannot compare") == 3
+    printed = await asyncio.to_thread(bluegreen, cluster.kubeconfig, idle.world.namespace, "rbac", "-f", idle.write())
+    user = {"subjects": [{"kind": "User", "name": "engine"}]}
+    objects = [obj | user if "subjects" in obj else obj for obj in yaml.safe_load_all(printed)]
+    await idle.kubectl("apply", "-f-", stdin=yaml.safe_dump_all(objects))
+
+    async def can_compare():
+        return await compared(idle) == ""
+
+    await until(can_compare)
+    metric["successCondition"] = "result < 1"
+    assert "ClusterAnalysisTemplate" in await idle.refusal()
+
+
+async def test_a_workload_must_be_applied_and_readable(job, cluster, monkeypatch):
+    workload = with_workload(job)
+    await job.apply()
+    await job.releases("v1")
+    assert await compared(job) == ""
+    await job.kubectl("set", "env", "deployment/shop", "A=1")
+    assert (await compared(job)).startswith("warning: Deployment shop")
+    workload["template"] = pods("v2")
+    assert "kubectl apply" in await job.refusal()
+    await as_older_account(job, cluster, monkeypatch)
+    assert "cannot be read" in await job.refusal()
+
+
+async def test_a_removed_field_is_not_released(job):
+    with_analysis(job)  # it would fail
+    job.spec["template"] = pods("v1", hostAliases=ALIASES)
+    await job.apply()
+    await job.shop.becomes("Healthy")
+    job.spec["template"] = pods("v2")
+    del job.strategy["prePromotionAnalysis"]
+    await job.releases("v2")
+    assert "hostAliases" not in (await job.shop.pods("v2"))[0]["spec"]
+    assert sorted((await job.shop.versions()).values()) == ["v1", "v2"]
+
+
+@pytest.mark.parametrize("kind", [ROLLOUT, OWN_ROLLOUT], ids=["argo", "own"])
+@pytest.mark.parametrize("options", [(), ("--server-side", "--force-conflicts")], ids=["client", "server"])
+async def test_only_the_fields_of_kubectl_apply_are_removed(idle, cluster, tmp_path, kind, options):
+    job = Pipeline(idle.world, cluster, tmp_path, kind)
+    document = job.objects[-1]
+    with_analysis(job)
+    ports = ({"containerPort": 8000}, {"containerPort": 8001})
+    full = pods("v1", *ports, hostAliases=ALIASES, dnsConfig={"nameservers": ["::1"]}, securityContext={"runAsUser": 7})
+    job.spec |= {"replicas": 3, "minReadySeconds": 1, "template": full}
+    document["metadata"]["annotations"] = {"team": "a"}
+    await job.apply(*options)
+    other = '{"spec": {"revisionHistoryLimit": 4, "template": {"spec": {"dnsConfig": {"searches": ["a"]}}}}}'
+    await job.kubectl("patch", f"rollouts.{kind.group}/shop", "--type=merge", "-p", other)
+    undone = {"spec": {"paused": True, "template": {"spec": {"hostname": "old"}}}}
+    await job.world.api.patch(kind, job.world.namespace, "shop", undone)
+    client = RolloutClient(job.world.api, evolve(load_path(job.write()), namespace=job.world.namespace))
+    assert await client.exists()
+
+    del job.spec["replicas"], job.strategy["prePromotionAnalysis"], document["metadata"]["annotations"]
+    job.spec["template"] = pods("v2", {"containerPort": 8000, "protocol": "TCP"}, securityContext={})
+    before = await job.shop.get()
+    await client.declare(document)
+    expected = deepcopy(job.spec) | {"replicas": 3, "revisionHistoryLimit": 4, "paused": True}
+    expected["template"]["spec"]["dnsConfig"] = {"searches": ["a"]}
+    del expected["template"]["spec"]["securityContext"]
+    live = await job.shop.get()
+    assert live["spec"] == expected
+    assert live["metadata"]["generation"] == before["metadata"]["generation"] + 1
+    assert set(live["metadata"].get("annotations", ())) == set(before["metadata"]["annotations"]) - {"team"}
+
+    del job.spec["minReadySeconds"]  # both managers have it by now
+    await client.declare(document)
+    assert "minReadySeconds" not in (await job.shop.get())["spec"]
+    job.spec["template"] = full
+    await job.apply(*options)
+    assert (await job.shop.get())["spec"]["template"]["spec"]["hostAliases"] == ALIASES
+
+
+@pytest.mark.sampled("deploy")
+@pytest.mark.parametrize("way", ["deploy", "set-image", "workload"])
+async def test_a_new_image_warns_of_the_version_label_that_a_rollout_object_reads(job, cluster, caplog, way):
+    job.spec["template"]["metadata"]["labels"]["app.kubernetes.io/version"] = "1.0"
+    web = {**job.spec, "policy": {"after": [{"name": "shop", "version": "1.0"}]}, "template": pods("web")}
+    web["strategy"] = {"blueGreen": {"activeService": "web"}}
+    if way == "workload":
+        with_workload(job)
+    await job.apply()
+    await job.shop.becomes("Healthy")
+    await job.world.make(OWN_ROLLOUT, "web", labels=job.objects[0]["metadata"]["labels"], spec=web)
+    await job.world.until(OWN_ROLLOUT, lambda found: found["web"]["status"].get("phase"), "web has a status")
+    if way == "deploy":
+        await job.releases("v2", image="shop:v2")
+        output = caplog.text
+    else:
+        words = ("set", "image", "shop", "shop:v2")
+        output = await asyncio.to_thread(bluegreen, cluster.kubeconfig, job.world.namespace, *words)
+    assert "app.kubernetes.io/version: 1.0" in output
