@@ -18,7 +18,7 @@ selfServiceNotifications: false
 roles: true
 # Create a ServiceMonitor. This requires the Prometheus Operator.
 serviceMonitor: false
-# Optional features. Each one grants the controller additional RBAC permissions. `approvals` also installs a CRD, two
+# Optional features. Each one grants additional RBAC permissions. `approvals` also installs a CRD, two
 # admission policies and the ClusterRole rollout-approver, unless they exist already.
 features:
   # Routers of kind `istio`
@@ -39,3 +39,5 @@ features:
   ingressWeights: false
   # `approvals` in a policy, on Kubernetes 1.30 or newer
   approvals: false
+  # All ServiceAccounts may read ReleaseCalendars, so that freezes apply to pipelines
+  calendar-readers: true

@@ -42,6 +42,12 @@ class CalendarList:
         """Return True if a selector depends on the labels of this namespace."""
         return any(entry.needs_labels(namespace) for entry in self.calendars)
 
+    def invalid_error(self) -> PermanentBackendError | None:
+        """Return the error that holds all promotions if a calendar is invalid, because it may be meant as a freeze."""
+        if not self.invalid:
+            return None
+        return PermanentBackendError(self.invalid[0], remedy="correct or delete that calendar")
+
     def selected(self, namespace: str, labels: Mapping[str, str] | None) -> tuple[Calendar, ...]:
         """Return the calendars that apply to a namespace. If `labels` is None, omit those that depend on them."""
         decided = (entry for entry in self.calendars if labels is not None or not entry.needs_labels(namespace))
@@ -120,8 +126,8 @@ def _parse(body: Object) -> DeclaredCalendar | str:
 class ClusterCalendars:
     """The calendars of a rollout that runs without the controller. Calling it returns those that apply.
 
-    A calendar that the account may not read, or that is invalid, is left out. With `warns`, each such case is logged
-    once. A temporary failure is raised, so it holds the promotion until a read succeeds.
+    A calendar that the account may not read is left out. With `warns`, each such case is logged once. A temporary
+    failure or an invalid calendar raises `BackendError`, which holds the promotion until a read succeeds.
     """
 
     call_timeout_s = CALL_TIMEOUT_S
@@ -151,10 +157,10 @@ class ClusterCalendars:
             return ()
         if listed.forbidden:
             self._warn(f"release calendars and freezes are ignored: this account may not list them; {remedy}")
-        for problem in listed.invalid:
-            self._warn(f"an invalid release calendar is ignored: {problem}")
         calendars = listed.selected(namespace, labels)
-        self._seen.observe(listed.version if calendars else "")
+        self._seen.observe(listed.version if calendars or listed.invalid else "")
+        if invalid := listed.invalid_error():
+            raise invalid
         return calendars
 
     async def changed(self) -> None:

@@ -100,6 +100,7 @@ def manifest(rollouts: Collection[Rollout], namespace: str, account: str = "blue
     rights = (RIGHTS.get(feature, {}) for feature in features)
     used = ({kind: right for kind, right in table.items() if kind not in unused} for table in rights)
     rules = rules_of(*used, inspected)
+    rules.append(own_namespace_rule(namespace))
     if names := sorted({name for rollout in rollouts for name in _secrets(rollout)}):
         rules.append({**_rule(SECRET, ["get"]), "resourceNames": names})
     group = "rbac.authorization.k8s.io"
@@ -127,7 +128,7 @@ def cluster_template_manifest(names: Collection[str], namespace: str, account: s
 
 def calendar_manifest(namespace: str, account: str) -> str:
     """Return YAML for a ClusterRole and its binding that let an account read the release calendars of its namespace."""
-    rules = [_rule(RELEASE_CALENDAR, ["list", "watch"]), {**_rule(NAMESPACE, ["get"]), "resourceNames": [namespace]}]
+    rules = [_rule(RELEASE_CALENDAR, ["list", "watch"]), own_namespace_rule(namespace)]
     return _cluster_role("calendars", rules, namespace, account)
 
 
@@ -140,6 +141,11 @@ def _cluster_role(purpose: str, rules: Sequence[Object], namespace: str, account
     }
     role = {"apiVersion": f"{group}/v1", "kind": "ClusterRole", "metadata": metadata}
     return to_yaml([{**role, "rules": rules}, {**role, "kind": "ClusterRoleBinding", **binding}])
+
+
+def own_namespace_rule(namespace: str) -> dict[str, Any]:
+    """Return the rule to read a namespace's labels, which calendars select by. A Role in it can grant that."""
+    return {**_rule(NAMESPACE, ["get"]), "resourceNames": [namespace]}
 
 
 def rules_of(*rights: Rights) -> list[dict[str, Any]]:

@@ -201,10 +201,12 @@ def install(
     """
     from bluegreen.backends.kubernetes.rbac_manifest import to_yaml
     from bluegreen.controller.install import argo_crds, installation
-    from bluegreen.controller.install.rbac import FEATURES, USUAL
+    from bluegreen.controller.install.rbac import CALENDAR_READERS, FEATURES, USUAL
 
     if unknown := sorted({*added, *omitted} - FEATURES.keys()):
         raise click.UsageError(f"unknown feature {unknown[0]!r}; choose from: {', '.join(FEATURES)}")
+    if namespaced and CALENDAR_READERS in added:
+        raise click.UsageError(f"{CALENDAR_READERS} needs a cluster-wide installation; use bluegreen rbac --calendars")
     features = {*USUAL, *added} - set(omitted)
     objects = installation(
         image,

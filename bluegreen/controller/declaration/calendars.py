@@ -81,6 +81,8 @@ class CalendarCache:
             raise CacheMiss("the release calendars have not been read")
         if error := self._error(self._listed):
             return Unobserved(now, str(error), permanent=True)
+        if self._namespaced and self._listed.needs_labels(rollout.namespace):
+            raise CacheMiss("a Role allows no watch on namespaces")
         return await _selected(self._listed, cache, rollout.namespace)
 
     @asynccontextmanager
@@ -134,9 +136,7 @@ class CalendarCache:
         """Return the reason why no promotion may start, or None."""
         if listed.forbidden and not self._namespaced:
             return PermanentBackendError("the controller may not list releasecalendars.bluegreen.dev", remedy=_REMEDY)
-        if listed.invalid:
-            return PermanentBackendError(listed.invalid[0], remedy="correct or delete that calendar")
-        return None
+        return listed.invalid_error()
 
     def _log(self, listed: CalendarList) -> None:
         message = ""

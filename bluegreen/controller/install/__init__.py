@@ -14,14 +14,15 @@ from collections.abc import Collection, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Final
 
 from bluegreen import deprecated_names
-from bluegreen.backends.kubernetes.client.kinds import LEASE, Object
-from bluegreen.backends.kubernetes.rbac_manifest import rules_of
+from bluegreen.backends.kubernetes.client.kinds import LEASE, RELEASE_CALENDAR, Object
+from bluegreen.backends.kubernetes.rbac_manifest import own_namespace_rule, rules_of
 from bluegreen.controller.approvals.admission import admission_objects
 from bluegreen.controller.install.crds import approval_crd, argo_crds, bluegreen_crds
 from bluegreen.controller.install.rbac import (
     ADMISSION_RIGHTS,
     APPROVALS,
     APPROVER_ROLE,
+    CALENDAR_READERS,
     NAME,
     USUAL,
     controller_rules,
@@ -67,7 +68,7 @@ def installation(
     that the controller gets RBAC permissions for. With `namespaced`, the controller only manages its own namespace, and
     can be installed by a user who can only write to that namespace. The namespace and bluegreen's CRDs must then exist
     already. Set `flow_schema` to False for Kubernetes versions before 1.29. The feature `approvals` adds cluster-scoped
-    objects, also with `namespaced`.
+    objects, also with `namespaced`. The feature `calendar-readers` belongs only to a cluster-wide installation.
 
     `lease_name`, `lease_duration`, `metrics_address` and `notification_namespace` are passed to the controller's
     options of the same names, unless they are empty. `self_service_notifications` adds the flag `SELF_SERVICE`.
@@ -94,6 +95,7 @@ def installation(
         *prerequisites,
         *(approval_objects(namespace if namespaced else "") if APPROVALS in features else []),
         *roles,
+        *(calendar_readers(namespace) if CALENDAR_READERS in features and not namespaced else []),
         *(body for body in controller_objects if flow_schema or body["kind"] != "FlowSchema"),
     ]
 
@@ -104,6 +106,17 @@ def approval_objects(namespace: str = "") -> list[Object]:
     The approver role is a Role in `namespace`, or a ClusterRole if that is empty.
     """
     return [approval_crd(), *admission_objects(), *user_roles(namespace, roles=APPROVER_ROLE)]
+
+
+def calendar_readers(namespace: str) -> list[Object]:
+    """Return a ClusterRole and a binding that let every ServiceAccount read the calendars, which no Role can grant.
+
+    Their name includes the controller's `namespace`, so that uninstalling one controller leaves those of the others.
+    """
+    rules = rules_of({RELEASE_CALENDAR: "list watch"})
+    role, binding = _role_with_binding("ClusterRole", f"bluegreen-calendars:{namespace}", rules, namespace)
+    accounts = {"apiGroup": _GROUP, "kind": "Group", "name": "system:serviceaccounts"}
+    return [_with_metadata(body, namespace) for body in (role, {**binding, "subjects": [accounts]})]
 
 
 def controller(
@@ -121,6 +134,8 @@ def controller(
 ) -> list[Object]:
     """Return the controller's Deployment and its related objects, including its ServiceAccount and roles."""
     rules = controller_rules(namespaced=namespaced, features=features)
+    if namespaced:
+        rules.append(own_namespace_rule(namespace))
     own_rules = lease_rules(lease_name or NAME)
     options = {
         "--lease-name": lease_name,

@@ -64,6 +64,7 @@ _CONTROLLER: Final[Rights] = {
     CONFIG_MAP: "get: find the record of a rollout that runs without the controller",
 }
 APPROVALS: Final = "approvals"
+CALENDAR_READERS: Final = "calendar-readers"
 ADMISSION_RIGHTS: Final[Rights] = dict.fromkeys(
     (ADMISSION_POLICY, ADMISSION_BINDING), f"{READ}: check that the admission policies for approvals are enforced"
 )
@@ -77,9 +78,10 @@ FEATURES: Final[Mapping[str, str]] = {
     "gatewayApi": "routers of kind `gatewayApi`",
     "ingressWeights": "routers of kind `ingressWeights`",
     APPROVALS: "`approvals` in a policy, on Kubernetes 1.30 or newer",
+    CALENDAR_READERS: "all ServiceAccounts may read ReleaseCalendars, so that freezes apply to pipelines",
 }
 """A description of each feature whose RBAC permissions are optional."""
-USUAL: Final = ("istio", "job", "Deployment", "PodTemplate", "Secret", "notifications")
+USUAL: Final = ("istio", "job", "Deployment", "PodTemplate", "Secret", "notifications", CALENDAR_READERS)
 """The features whose RBAC permissions are granted by default."""
 CONTROLLER: Final[Mapping[str, Rights]] = {
     "": {

@@ -67,8 +67,9 @@ def rules(*rollouts: Rollout) -> dict[str, set[str]]:
 
 
 def test_it_lists_only_what_the_rollouts_need() -> None:
-    kept = {"configmaps", "leases", "rollouts", "rollouts/status", "analysistemplates", "rolloutpolicies"}
+    kept = {"configmaps", "leases", "rollouts", "rollouts/status", "analysistemplates", "rolloutpolicies", "namespaces"}
     assert set(rules(PLAIN)) == {"replicasets", "pods", "services", "endpointslices"} | kept
+    assert rules(PLAIN)["namespaces"] == {"shop"}
     more = rules(PLAIN, RICH)
     assert set(more) - set(rules(PLAIN)) == {
         *("virtualservices", "destinationrules", "jobs", "pods/log", "deployments", "secrets")

@@ -23,11 +23,20 @@ from bluegreen.controller.install import (
     SELF_SERVICE,
     approval_objects,
     bluegreen_crds,
+    calendar_readers,
     controller,
     service_monitor,
     user_roles,
 )
-from bluegreen.controller.install.rbac import APPROVALS, FEATURES, NAME, USUAL, feature_rules
+from bluegreen.controller.install.rbac import (
+    APPROVALS,
+    CALENDAR_READERS,
+    CONTROLLER,
+    FEATURES,
+    NAME,
+    USUAL,
+    feature_rules,
+)
 
 _VALUES: Final = """\
 # The image that is built from deploy/Containerfile.
@@ -50,7 +59,7 @@ selfServiceNotifications: false
 roles: true
 # Create a ServiceMonitor. This requires the Prometheus Operator.
 serviceMonitor: false
-# Optional features. Each one grants the controller additional RBAC permissions. `approvals` also installs a CRD, two
+# Optional features. Each one grants additional RBAC permissions. `approvals` also installs a CRD, two
 # admission policies and the ClusterRole rollout-approver, unless they exist already.
 features:
 {features}
@@ -105,6 +114,9 @@ def chart() -> Mapping[str, str]:
         **{f"crds/{body['metadata']['name']}.yaml": to_yaml([body]) for body in bluegreen_crds()},
         "templates/controller.yaml": "---\n".join(map(_template, [*program, service_monitor(namespace)])),
         "templates/approvals.yaml": _if(_IS_ON.format(APPROVALS, "false"), "".join(map(_shared, approval_objects()))),
+        "templates/calendar-readers.yaml": _if(
+            _IS_ON.format(CALENDAR_READERS, "true"), to_yaml(calendar_readers(namespace))
+        ),
         "templates/roles.yaml": _if(".Values.roles", to_yaml(roles)),
     }
 
@@ -119,7 +131,8 @@ def _template(body: Object) -> str:
     """Return the object as a Helm template, wrapped in the conditions that apply to it."""
     text = to_yaml([body])
     if body["kind"] == "ClusterRole":
-        return text + "".join(_if(_IS_ON.format(name, str(name in USUAL).lower()), _rules(name)) for name in FEATURES)
+        features = (name for name in FEATURES if name in CONTROLLER)
+        return text + "".join(_if(_IS_ON.format(name, str(name in USUAL).lower()), _rules(name)) for name in features)
     if body["kind"] == "Role":
         return text.replace(".Values.leaseName", f'.Values.leaseName | default "{NAME}"')
     if body["kind"] == "Deployment":

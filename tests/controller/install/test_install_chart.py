@@ -45,6 +45,10 @@ def test_helm_installs_beside_argos_kinds_and_leaves_them_alone(kubectl: Kubectl
     command = commands_in("Install with Helm")[0]
     kubectl.shell(command, "helm")
     kubectl("-nbluegreen", "rollout", "status", "deployment", CONTROLLER, "--timeout=100s")
+    pipeline = "system:serviceaccount:default:pipeline"
+    kubectl("get", "releasecalendars", as_=pipeline)
+    kubectl.shell(f"{command.replace('install', 'upgrade')} --set features.calendar-readers=false", "helm")
+    assert "bluegreen-calendars" not in kubectl("get", "clusterroles,clusterrolebindings")
     kubectl("create", "namespace", "staging")
     kubectl("-nstaging", "create", "service", "clusterip", ARGO_SERVICE, "--tcp=8090")
     second = command.replace("-n bluegreen", "-n staging")

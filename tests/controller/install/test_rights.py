@@ -16,7 +16,7 @@ from tests.controller.installed import RBAC_PAGE, printed
 
 def test_the_page_names_each_right_with_its_reason() -> None:
     assert all(right.partition(": ")[2] for rights in CONTROLLER.values() for right in rights.values())
-    assert FEATURES.keys() == CONTROLLER.keys() - {""}
+    assert FEATURES.keys() - {"calendar-readers"} == CONTROLLER.keys() - {""}
     stale = "docs/reference/rbac.md is stale: run python -m tests.controller.install.rights_table"
     assert rights_table() in RBAC_PAGE.read_text(), stale
 
@@ -67,3 +67,9 @@ def test_a_service_monitor_gives_the_metrics_argos_job() -> None:
 def test_each_cluster_role_for_users_can_list_calendars_for_the_note_about_a_freeze() -> None:
     for role in (*user_roles(), *user_roles(roles=APPROVER_ROLE)):
         assert any("releasecalendars" in rule["resources"] and "list" in rule["verbs"] for rule in role["rules"])
+
+
+def test_only_a_cluster_wide_installation_grants_anything_to_all_service_accounts() -> None:
+    assert "system:serviceaccounts" in printed()
+    assert "system:serviceaccounts" not in printed("--without=calendar-readers") + printed("--namespaced")
+    assert CliRunner().invoke(program, ["install", "--namespaced", "--with=calendar-readers"]).exit_code == 2
