@@ -85,18 +85,11 @@ deprecated_names.install()
 _deprecated = deprecated_names.attributes(__name__)
 
 
-def _installed_version() -> str:
-    from importlib import metadata  # slow to import
-
-    try:
-        return metadata.version("bluegreen")
-    except metadata.PackageNotFoundError:  # for example, a copy of the source inside another project
-        return "0+unknown"
-
-
 def __getattr__(name: str) -> Any:
     if name == "__version__":
-        return _installed_version()
+        from bluegreen.io.version import installed_version
+
+        return installed_version()
     if name not in _MODULE_OF:
         return _deprecated(name)
     value = getattr(import_module(f"bluegreen.{_MODULE_OF[name]}"), _ALIASES.get(name, name))

@@ -183,6 +183,18 @@ READER_RULES: Final = (
         "remove it, or change its dates",
     ),
     Rule(
+        "window-unquoted-date",
+        "`from` and `to` of each release window",
+        "tools such as kustomize rewrite an unquoted date as a time in UTC",
+        "put the date in quotes",
+    ),
+    Rule(
+        "window-midnight-utc",
+        "`to` and `timeZone` of each release window",
+        "`to` is midnight UTC, as after a YAML tool has rewritten a date, so the window ends early",
+        "write a date in quotes, or a time without an offset",
+    ),
+    Rule(
         "given-twice",
         "field names",
         "a field appears twice with the same value",

@@ -26,6 +26,7 @@ from typing import Any, Final
 from attrs import frozen
 from multidict import CIMultiDict
 
+from bluegreen.core.json_values import printable
 from bluegreen.core.spec import JSON
 from bluegreen.errors import BackendError, PermanentBackendError, Problem
 from bluegreen.io.aws_session import aws_client
@@ -252,7 +253,8 @@ def _data_query(fields: Fields) -> Mapping[str, JSON]:
     if query["Id"] and not _ID.fullmatch(query["Id"]):
         fields.wrong("an id must start with a lower-case letter and contain only letters, digits and _", "", "id")
     expression = fields.any_text("expression").strip() if fields.json("expression") else ""
-    texts = {"Expression": expression, "Label": fields.text("label"), "AccountId": _account_id(fields)}
+    label = printable(fields.any_text("label")).strip()
+    texts = {"Expression": expression, "Label": label, "AccountId": _account_id(fields)}
     query |= {key: text for key, text in texts.items() if text}
     returned = fields.flag("returnData")
     if "returnData" in fields:

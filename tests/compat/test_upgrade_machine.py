@@ -9,7 +9,9 @@ from contextlib import closing
 
 import pytest
 
+from bluegreen.backends.local import DriverLock
 from bluegreen.cli.exit_codes import Exit
+from tests.cli.commands.test_freeze import HOLIDAYS
 from tests.cli.conftest import manifest
 from tests.cli.state.conftest import shop
 from tests.cli.support import PATIENCE_S, ROOT, environment
@@ -27,9 +29,9 @@ MANUAL = {"strategy": {"autoPromotionEnabled": False, "scaleDownDelaySeconds": 6
 class OldVersion:
     """The released command, on the state directory of `shop`. `shop.cli` is the checkout's command."""
 
-    def __init__(self, shop):
+    def __init__(self, shop, release=SCHEMA_1_RELEASE):
         self._shop = shop
-        self._command = command_of(SCHEMA_1_RELEASE)
+        self._command = command_of(release)
 
     def __call__(self, *words, code=Exit.OK):
         """Run a command, check its exit code, and return its output."""
@@ -203,3 +205,31 @@ def test_the_old_version_adopts_the_live_revision_once_the_record_is_removed(sho
         old("undo")
         assert standing(shop) == (1, "Healthy", "shop:v1")
     assert set(answers) == {"shop:v1", "shop:v2"}
+
+
+@pytest.mark.sampled("ea02583")
+@pytest.mark.parametrize("release", ["e6d8419", "ea02583"])
+def test_a_freeze_is_refused_until_a_supervisor_that_ignores_it_is_restarted(shop, release):
+    old = OldVersion(shop, release)
+    old("run", "-f", shop.file(**MANUAL))
+    serve, _ = old.serve()
+    calendar = shop.root / "holidays.yaml"
+    calendar.write_text(HOLIDAYS)
+    for words in (["--why", "outage"], ["-f", str(calendar)]):
+        assert f"process {serve.pid} " in shop.cli("freeze", *words, code=Exit.BAD_INPUT).stderr
+    assert not (shop.cli.state_dir / "calendars").exists()
+    serve.kill()
+    serve.wait()
+    shop.cli("freeze", "--why", "no supervisor")
+    with DriverLock(shop.place):  # a new supervisor that has only just started
+        assert f"process {os.getpid()} " not in shop.cli("freeze", "--why", "outage").stderr
+        assert int((shop.place.folder / "driver.lock").read_text()) == os.getpid()  # as older versions read it
+
+
+@pytest.mark.nightly
+def test_a_supervisor_that_reads_calendars_but_states_no_version_can_be_frozen(shop, old):
+    old("run", "-f", shop.file(policy={"settleSeconds": 0}))
+    serve, _ = old.serve()
+    assert f"process {serve.pid} " in shop.cli("freeze", "--why", "year\xa0end\u200d").stderr
+    assert "(year end)" in old("run", "-f", shop.file("shop:v2", policy={"settleSeconds": 0}), code=Exit.PAUSED)
+    assert shop.manifest.live() == "shop:v1"

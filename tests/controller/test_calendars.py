@@ -16,10 +16,11 @@ import yaml
 
 from bluegreen.backends.kubernetes.client.api import Api, connect
 from bluegreen.backends.kubernetes.client.errors import Refused
-from bluegreen.backends.kubernetes.client.kinds import NAMESPACE, RELEASE_CALENDAR
+from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, NAMESPACE, RELEASE_CALENDAR, SERVICE
+from bluegreen.backends.kubernetes.lease import DriverLease
 from bluegreen.backends.kubernetes.rbac_manifest import calendar_manifest
 from bluegreen.controller.declaration.calendars import CalendarCache
-from bluegreen.controller.install import bluegreen_crds
+from bluegreen.controller.install import bluegreen_crds, calendar_readers
 from bluegreen.controller.manager import ManagerOptions, run_manager
 from bluegreen.deployment.stores.calendars import Freeze, freeze_name, freeze_object
 from bluegreen.deployment.stores.cluster_calendars import ClusterCalendarStore
@@ -27,6 +28,8 @@ from bluegreen.manifests import load_path
 from tests.backends.kubernetes.test_rbac import allowed
 from tests.cli.support import ROOT
 from tests.cluster.cluster import Cluster
+from tests.compat.releases import command_of
+from tests.controller.program import installed
 from tests.controller.world import RBAC, World, account, beside
 from tests.support.waiting import until, until_blocking
 
@@ -194,3 +197,83 @@ async def test_the_controller_holds_promotions_only_if_calendars_exist_and_canno
             assert await shop.live() == "v1"
             await api.delete(RELEASE_CALENDAR, "", "typo")
             await shop.shows("v2")
+
+
+async def freeze_by_label(cluster: Cluster, api: Api, **window: str) -> None:
+    """Let all ServiceAccounts read calendars, and create one that selects the namespace `default` by a label."""
+    for body in calendar_readers("bluegreen"):
+        cluster.ask("POST", f"/apis/{RBAC}/v1/{body['kind'].lower()}s", json.dumps(body))
+    labels = {"tier": "live"}
+    await api.patch(NAMESPACE, "", "default", {"metadata": {"labels": labels}})
+    spec = {"windows": [{"kind": "deny", **window}], "namespaceSelector": {"matchLabels": labels}}
+    await api.create(RELEASE_CALENDAR, "", {"metadata": {"name": "holidays"}, "spec": spec})
+
+
+async def test_a_freeze_or_an_invalid_calendar_holds_a_pipeline_with_the_usual_role_but_not_its_return(
+    own_cluster: Cluster, tmp_path: Path
+) -> None:
+    async def run(version: str, code: int = 0) -> str:
+        """Release this version, and return the live revision."""
+        file.write_text(MANIFEST % version)
+        bluegreen(pipeline, "run", "-f", str(file), code=code)
+        return str((await api.get(SERVICE, "default", "till"))["spec"]["selector"][HASH_LABEL])
+
+    install_calendars(own_cluster)
+    file = tmp_path / "till.yaml"
+    file.write_text(MANIFEST % "v1")
+    pipeline = allowed(own_cluster, "default", [load_path(file)], tmp_path)
+    async with connect(kubeconfig=str(own_cluster.kubeconfig)) as api:
+        first = await run("v1")
+        second = await run("v2")
+        await freeze_by_label(own_cluster, api)
+        assert await run("v3", code=4) == second
+        invalid = {"windows": [{"kind": "allow", "timeZone": "Europe/Atlantis"}]}
+        await api.patch(RELEASE_CALENDAR, "", "holidays", {"spec": invalid})
+        assert await run("v3", code=4) == second
+        assert await run("v1") == first != second
+
+
+@pytest.mark.nightly
+async def test_a_namespaced_controller_follows_a_calendar_that_selects_by_label(
+    own_cluster: Cluster, tmp_path: Path
+) -> None:
+    install_calendars(own_cluster)
+    access = installed(own_cluster, "default", tmp_path, namespaced=True)
+    options = ManagerOptions(str(access), namespace="default", instance="test", metrics_port=0, leader_elect=False)
+    async with connect(kubeconfig=str(own_cluster.kubeconfig)) as api:
+        with beside(run_manager(options)):
+            shop = await World(api, "default", "test").deploy("v1")
+            await freeze_by_label(own_cluster, api, description="year\xa0end\n")
+            await shop.release("v2")
+            await shop.becomes("Progressing", "(year end)")
+            await api.patch(NAMESPACE, "", "default", {"metadata": {"labels": {"tier": None}}})
+            await shop.shows("v2")
+
+
+@pytest.mark.sampled("ea02583")
+@pytest.mark.parametrize("release", ["ea02583", "09603f7"])
+async def test_a_supervisor_that_ignores_freezes_is_found_by_its_lease(
+    cluster: Cluster, api: Api, namespace: str, tmp_path: Path, release: str
+) -> None:
+    file = tmp_path / "till.yaml"
+    file.write_text(MANIFEST % "v1")
+    options = ["--backend", "kubernetes", "--namespace", namespace]
+    command = ["env", f"KUBECONFIG={cluster.kubeconfig}", *command_of(release)]
+    run = await asyncio.create_subprocess_exec(*command, "run", "-f", file, *options)
+    assert await run.wait() == 0
+    store = ClusterCalendarStore(api)
+    lease = DriverLease(api, "till", namespace)
+    async with lease.held():
+        assert f"{namespace}/till" not in str(await store.old_supervisors(namespace))
+    serve = await asyncio.create_subprocess_exec(*command, "serve", *options)
+    try:
+        await until(lease.holder)
+        process = f"(process {serve.pid})"
+        old, unknown = await store.old_supervisors(namespace)
+        assert (process in str(old), process in str(unknown)) == (release == "ea02583", release == "09603f7")
+        assert process not in str(await store.old_supervisors("another"))
+        if old:
+            assert process in bluegreen(cluster.kubeconfig, "freeze", "--why", "outage", "-n", namespace, code=2)
+    finally:
+        serve.kill()
+        await serve.wait()

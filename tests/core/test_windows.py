@@ -107,7 +107,6 @@ def test_the_next_opening_is_the_first_open_hour(allow_at, allow_hours, deny_at,
         ({"windows": (Window("block"),)}, "kind"),
         *(({"windows": (Window(DENY, time_zone=zone),)}, "timeZone") for zone in ("Berlin", "Europe", "", "../x")),
         ({"windows": (Window(DENY, time_zone="localtime"),)}, "timeZone"),
-        ({"windows": (Window(DENY, description="a\x1b[2J"),)}, "description"),
         *(({"windows": (Window(DENY, text, 1),)}, "schedule") for text in ("0 0 30 2 *", "* * * * * *", "0 25 * * *")),
         ({"windows": (Window(DENY, "0 9 * * *"),)}, "duration"),
         ({"windows": (Window(DENY, duration_seconds=5),)}, "duration"),
@@ -133,3 +132,19 @@ def test_an_invalid_value_is_refused_with_its_place_and_a_remedy(fields, place):
 def test_windows_and_approvals_are_stored_with_the_rollout():
     declared = rollout(windows=(OFFICE, YEAR_END), approvals=(ApprovalRule("business", 2, 60, OnDeadline.ABORT),))
     assert load_rollout(dump_rollout(declared)) == declared
+
+
+@pytest.mark.parametrize(
+    ("text", "shown"),
+    [("a\x1b[2J\n", "a [2J"), ("a\udcffb", "a b"), ("a  b", "a  b"), ("a" * 501, "a" * 499 + "…")],
+    ids=["escape", "surrogate", "printable", "long"],
+)
+def test_a_description_is_cleaned_for_display(text, shown):
+    assert Window(DENY, description=text).description == shown
+
+
+def test_a_recurring_window_causes_no_wake_up_during_a_freeze_without_an_end():
+    daily = Window(ALLOW, "0 9 * * *", 3600)
+    now = at("2026-06-06T09:30")
+    assert sorted(WindowGate((daily,)).next_changes(now)) == [at("2026-06-06T10:00"), at("2026-06-07T09:00")]
+    assert not list(WindowGate((daily, Window(DENY))).next_changes(now))

@@ -125,3 +125,35 @@ def test_a_deny_window_without_an_end_gets_a_warning_in_a_policy_but_not_in_a_ca
 def test_the_remedy_for_an_invalid_window_fits_the_mistake(fields: str, remedy: str) -> None:
     with pytest.raises(ManifestError, match=remedy):
         load(ROLLOUT % f"{{kind: deny, {fields}}}")
+
+
+@pytest.mark.parametrize(
+    ("fields", "expected"),
+    [
+        ("from: 2090-01-01, to: 2090-01-02", [("from", "window-unquoted-date"), ("to", "window-unquoted-date")]),
+        ("to: 2090-01-02 18:00:00, timeZone: Europe/Berlin", [("to", "window-unquoted-date")]),
+        ('to: "2090-01-02T00:00:00Z", timeZone: Europe/Berlin', [("to", "window-midnight-utc")]),
+        ("to: 2090-01-02T00:00:00.000Z, timeZone: Europe/London", [("to", "window-midnight-utc")]),
+        ('from: !!str 2090-01-01, to: "2090-01-02", timeZone: Europe/London', []),
+        ("to: 2090-01-02T01:00, timeZone: Europe/Berlin", []),
+        ("to: 2090-01-02T00:00:00+00:00", []),  # as `freeze --until` writes it
+    ],
+)
+def test_a_date_that_yaml_tools_rewrite_gets_a_warning(fields: str, expected: list[tuple[str, str]]) -> None:
+    window = f"{{kind: deny, {fields}}}"
+    for manifest in (ROLLOUT % window, ROLLOUT % "" + OTHER % ("ReleaseCalendar", f"{{windows: [{window}]}}")):
+        warnings = [(warning.path[-1], warning.rule) for warning in read_text(manifest).warnings]
+        assert [warning for warning in warnings if warning[1].startswith("window-")] == expected
+
+
+@pytest.mark.parametrize(
+    ("written", "shown"),
+    [
+        (">\n        year\n        end\n", "year end"),
+        ("\xa0year\xa0end\xa0", "year end"),
+        ("holi\xadday 👩\u200d💻", "holiday 👩💻"),
+    ],
+)
+def test_no_description_makes_a_window_invalid(written: str, shown: str) -> None:
+    [window] = load(ROLLOUT.replace(" [%s]", f"\n    - kind: deny\n      description: {written}")).policy.windows
+    assert window.description == shown

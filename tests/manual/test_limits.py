@@ -44,7 +44,7 @@ CONSTANTS = {
     "Length of a Service or namespace name": "manifests.schema.readers._HOST_PART_MAX",
     "Routers in one policy": "manifests.kinds.policy.ROUTERS_MAX",
     "Windows in one policy or calendar": "core.spec.restriction_check.WINDOWS_MAX",
-    "Length of a window's `description`, or of the reason for a freeze": "core.spec.restriction_check.DESCRIPTION_MAX",
+    "Text kept of a window's `description`, or of the reason for a freeze": "core.spec.windows.DESCRIPTION_MAX",
     "Hooks at one hook point": "manifests.kinds.hooks.HOOKS_MAX",
     "Approval gates of a rollout": "core.spec.restriction_check.APPROVAL_RULES_MAX",
     "`minApprovals` of a gate": "core.spec.restriction_check.APPROVERS_MAX",

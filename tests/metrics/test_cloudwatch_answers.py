@@ -131,3 +131,8 @@ def test_what_is_empty_is_as_good_as_absent() -> None:
 def test_an_account_that_yaml_made_another_number_of_is_refused() -> None:
     (problem,) = CloudWatch.check({"metricDataQueries": [{"id": "a", "expression": "1", "accountId": 1402434131}]})
     assert "in quotes" in problem.remedy
+
+
+def test_a_label_is_free_text() -> None:
+    query = {"id": "a", "label": "error\xa0rate\n", "expression": "SUM(METRICS())"}
+    assert CloudWatch.check({"metricDataQueries": [query]}) == []

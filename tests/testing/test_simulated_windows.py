@@ -60,3 +60,23 @@ def test_a_closed_window_causes_no_finding_but_its_own() -> None:
     without = {answer.fault for answer in verify(rollout_with()).answers}
     closed = {answer.fault for answer in verify(rollout_with(Window(WindowKind.DENY))).answers}
     assert closed == {*without, "window-never-opens"} - {"no-gate"}
+
+
+@pytest.mark.parametrize(
+    ("windows", "promoted_after"),
+    [
+        ((MONDAYS, Window(WindowKind.DENY, end=SATURDAY + timedelta(days=4))), timedelta(days=9)),
+        ((MONDAYS, Window(WindowKind.DENY, "0 9 * * sun", 86400 + 1800)), timedelta(days=2, minutes=30)),
+        ((MONDAYS, Window(WindowKind.DENY, start=SATURDAY + timedelta(hours=1))), None),
+    ],
+)
+def test_the_engine_wakes_when_another_window_becomes_the_reason(
+    windows: tuple[Window, ...], promoted_after: timedelta | None
+) -> None:
+    rollout = rollout_with(*windows)
+    trace = simulate(rollout, evolve(SimulatedWorld.of(rollout), begins_at=SATURDAY))
+    assert not list(invariants.violations(trace))
+    if promoted_after is None:
+        assert isinstance(trace.phase, Paused)
+    else:
+        assert abs(trace.promotions[-1].at - promoted_after) < timedelta(minutes=6)

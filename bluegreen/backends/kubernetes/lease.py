@@ -10,6 +10,7 @@ import asyncio
 import getpass
 import logging
 import os
+import re
 import socket
 from collections import Counter
 from collections.abc import AsyncGenerator, Awaitable, Generator
@@ -22,6 +23,7 @@ from bluegreen.backends.kubernetes.client.errors import AlreadyExists, Forbidden
 from bluegreen.backends.kubernetes.client.kinds import LEASE, Object
 from bluegreen.backends.kubernetes.owners import may_adopt, owned_by
 from bluegreen.errors import BackendError, BluegreenError, Conflict, DriverBusy
+from bluegreen.io.version import installed_version
 
 LASTS_S: Final = 15
 """The duration of the Lease, in seconds. It is longer while writes are slow."""
@@ -39,12 +41,22 @@ _wanted = Counter[tuple[str, str, str]]()
 
 
 def identity() -> str:
-    """Return this process's holder identity: its user, host name and process ID."""
+    """Return this process's holder identity: its user, host name, process ID and version of bluegreen.
+
+    An annotation could not hold the version, because it would remain when an older version takes the Lease over.
+    """
     try:
         user = getpass.getuser()
     except (OSError, KeyError):
         user = f"user {os.getuid()}"
-    return f"{user}@{socket.gethostname()} (process {os.getpid()})"
+    return f"{user}@{socket.gethostname()} (process {os.getpid()}) v{installed_version()}"
+
+
+def unversioned_holder(lease: Object) -> tuple[str, bool] | None:
+    """Return the holder, and whether it is a controller, if it is a bluegreen process that states no version."""
+    spec = lease.get("spec") or {}
+    match = re.fullmatch(r".*@.* \(process [0-9]+\)(?P<replica> [0-9a-f]{8})?", spec.get("holderIdentity") or "")
+    return (match[0], bool(match["replica"])) if match and not _is_expired(spec) else None
 
 
 def lease_spec(holder: str, lasts_s: int) -> dict[str, Any]:

@@ -17,10 +17,11 @@ from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.plain import echo
 from bluegreen.cli.output.screen import Screen
 from bluegreen.core.spec import JSON
-from bluegreen.core.spec.restriction_check import DESCRIPTION_MAX
+from bluegreen.core.spec.windows import cleaned_description
 from bluegreen.core.units import UnitError, duration_s
 from bluegreen.deployment.stores.calendars import (
     FREEZE,
+    CalendarStore,
     Freeze,
     LocalCalendarStore,
     freeze_name,
@@ -65,9 +66,9 @@ async def freeze(
         if why or until or duration:
             raise click.UsageError("-f cannot be combined with --why, --until or --for")
         return await _install(common, screen, _calendars_in(common, files, "apply"))
-    reason = " ".join((why or "").split())
-    if not reason or len(reason) > DESCRIPTION_MAX or not reason.isprintable():
-        raise click.UsageError(f"pass a reason of at most {DESCRIPTION_MAX} printable characters: --why TEXT")
+    reason = cleaned_description(" ".join((why or "").split()))
+    if not reason:
+        raise click.UsageError("pass a reason: --why TEXT")
     end = _end(until, duration)
     body = freeze_object(common.namespace, reason, end)
     calendar_of(body)  # an invalid calendar would hold every namespace
@@ -79,6 +80,7 @@ async def freeze(
         if not await store.require_namespace(common.namespace):
             problem = f"this account may not get namespaces, so it cannot check that {common.namespace} exists"
             echo(f"warning: {problem}; a freeze of a misspelled namespace holds nothing", err=True)
+    await _refuse_old_supervisors(store, common.namespace)
     new = Freeze(reason, end)
     replaced = await store.save_freeze(body, partial(_refuse_to_shorten, common, new))
     screen.echo(f"Froze {_scope(common)}, {new}")
@@ -126,6 +128,21 @@ async def unfreeze(common: CommonOptions, screen: Screen, files: tuple[str, ...]
 for _option in (*freeze.params, *unfreeze.params):
     if isinstance(_option, click.Option) and _option.name == "namespace":
         _option.help = _NAMESPACE_HELP
+
+
+async def _refuse_old_supervisors(store: CalendarStore, namespace: str | None) -> None:
+    """Raise `CommandError` if a running process would promote despite a calendar. Warn if that is unknown."""
+    problem = "bluegreen 0.1 ignores freezes and calendars"
+    try:
+        old, unknown = await store.old_supervisors(namespace)
+    except BackendError as error:  # a freeze is urgent, and needs no permission for this check
+        echo(f"warning: {problem}, and this command cannot check whether it still runs: {error}", err=True)
+        return
+    if old:
+        remedy = f"Restart these supervisors with this version, and run the command again: {', '.join(old)}"
+        raise CommandError(f"{problem}, and is still running, so nothing was changed\n{remedy}")
+    if unknown:
+        echo(f"warning: {problem}; check the version of {', '.join(unknown)}", err=True)
 
 
 def _refuse_to_shorten(common: CommonOptions, new: Freeze, existing: Freeze) -> None:
@@ -187,6 +204,7 @@ def _calendars_in(common: CommonOptions, files: tuple[str, ...], verb: str) -> l
 async def _install(common: CommonOptions, screen: Screen, calendars: Sequence[DeclaredCalendar]) -> Exit:
     store = await calendar_store_of(common)
     assert isinstance(store, LocalCalendarStore)
+    await _refuse_old_supervisors(store, None)
     for entry in calendars:
         await store.save(entry.body)
         screen.echo(f"Installed calendar {entry.calendar.name} in {store_of(common).where}")

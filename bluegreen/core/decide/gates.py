@@ -50,6 +50,7 @@ from bluegreen.core.record import (
 )
 from bluegreen.core.restrictions.approvals import ApprovalGate
 from bluegreen.core.restrictions.unfit import UnfitGate
+from bluegreen.core.restrictions.windows import WindowGate
 from bluegreen.core.retirement import unfinished_hooks
 from bluegreen.core.runs import AnalysisRun
 from bluegreen.core.snapshot import Key
@@ -191,6 +192,9 @@ def ask(
     skipped in this attempt.
     """
     for gate in _required_gates(plan, stage) if only is None else only:
+        if isinstance(gate, WindowGate):
+            for moment in gate.next_changes(plan.now):
+                plan.wake(moment)
         if isinstance(gate, MissingGate) and _is_unresolved(plan, gate, stage):
             if stage is Stage.PRE_PREVIEW and _has_preview(plan):
                 continue

@@ -49,6 +49,11 @@ class Closure:
             return f"outside the allowed windows of {source}"
         return f"denied by {source}" + (f" ({self.window.description})" if self.window.description else "")
 
+    @property
+    def warning(self) -> str:
+        """The calendar's warning, to append to a message, or ""."""
+        return f"; warning: {self.calendar.warning}" if self.calendar.warning else ""
+
     def local_time(self, moment: datetime) -> str:
         """Format a time in the window's zone."""
         local = moment.astimezone(ZoneInfo(self.window.time_zone))
@@ -167,10 +172,25 @@ class WindowGate:
         if closed is None:
             return None
         schedules = sum(bool(window.schedule) for calendar in calendars for window in calendar.windows)
-        moment, is_open = search_opening(calendars, now, max(GATE_STEPS // max(schedules, 1), 2))
-        message = f"promotion is {closed.reason}"
+        steps = max(GATE_STEPS // max(schedules, 1), 2)
+        # A search from `now` would have a moving horizon, so its result could change at any time.
+        moment, is_open = search_opening(calendars, closed.until or now, steps - 1)
+        message = f"promotion is {closed.reason}{closed.warning}"
         if moment is None:
             return CannotSay(f"{message}; no opening is scheduled")
         if is_open:
             return Opening(moment, f"{message}; the window opens {closed.local_time(moment)}")
         return WaitUntil(moment, f"{message}; the window stays closed at least until {closed.local_time(moment)}")
+
+    def next_changes(self, now: datetime) -> Iterator[datetime]:
+        """Yield the next start and end of each window. The answer or its reason can change only at such a time."""
+        if self.exemption or isinstance(self.calendars, Unobserved):
+            return
+        now = now.astimezone(UTC)
+        calendars = (Calendar("", self.windows), *self.calendars)
+        closed = closure(calendars, now)
+        is_endless = closed is not None and closed.until is None  # no recurring window can outlast that reason
+        for window in (window for calendar in calendars for window in calendar.windows):
+            if not (is_endless and window.schedule):
+                end = _active_until(window, now) if _is_active(window, now) else None
+                yield from filter(None, (_next_start(window, now), end))

@@ -19,7 +19,7 @@ WINDOWS_MAX: Final = 100
 """Maximum number of windows in one policy or calendar."""
 DURATION_MAX_S: Final = 366 * 86400
 """Maximum for the duration of a recurring window, and for the deadline of an approval."""
-DESCRIPTION_MAX: Final = 500
+_SCHEDULE_MAX: Final = 500
 
 _Fault: TypeAlias = tuple[str, str, str]
 """A field's name in the manifest, the message and the remedy."""
@@ -75,9 +75,6 @@ def _window_faults(window: Window) -> Iterator[_Fault]:
         yield "kind", f"unknown kind {window.kind!r}", "use allow or deny"
     if not is_time_zone(window.time_zone):
         yield "timeZone", f"unknown time zone {window.time_zone!r}", "use an IANA name, such as Europe/Berlin or UTC"
-    if len(window.description) > DESCRIPTION_MAX or not window.description.isprintable():
-        remedy = f"use one line of at most {DESCRIPTION_MAX} characters"
-        yield "description", "the description is too long, or has unprintable characters", remedy
     yield from _schedule_faults(window) if window.schedule else _range_faults(window)
 
 
@@ -97,7 +94,7 @@ def _schedule_faults(window: Window) -> Iterator[_Fault]:
 
     remedy = 'use five fields (minute, hour, day, month, weekday), such as "0 9 * * mon-fri"'
     try:
-        if len(window.schedule.split()) != 5 or len(window.schedule) > DESCRIPTION_MAX:
+        if len(window.schedule.split()) != 5 or len(window.schedule) > _SCHEDULE_MAX:
             raise CronSimError("wrong number of fields")
         remedy = (
             "use minutes 0-59, hours 0-23, days 1-31 that the month has, months 1-12 and weekdays 0-7 or mon to sun"

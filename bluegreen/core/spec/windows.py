@@ -2,12 +2,25 @@
 
 from __future__ import annotations
 
+import unicodedata
 from datetime import datetime
 from enum import StrEnum
+from typing import Final
 
-from attrs import frozen
+from attrs import field, frozen
 
 from bluegreen.core.spec.values import convert_enums
+
+DESCRIPTION_MAX: Final = 500
+"""Maximum number of characters that are kept of a description."""
+
+
+def cleaned_description(text: str) -> str:
+    """Return free text as one printable line of limited length. Older versions cannot load a window with other text."""
+    if not text.isprintable():
+        visible = (char for char in text if unicodedata.category(char) != "Cf")  # a soft hyphen splits no word
+        text = " ".join("".join(char if char.isprintable() else " " for char in visible).split())
+    return text if len(text) <= DESCRIPTION_MAX else f"{text[: DESCRIPTION_MAX - 1]}…"
 
 
 class WindowKind(StrEnum):
@@ -33,12 +46,16 @@ class Window:
     start: datetime | None = None
     end: datetime | None = None
     time_zone: str = "UTC"
-    description: str = ""
+    description: str = field(default="", converter=cleaned_description)
 
 
 @frozen
 class Calendar:
-    """Windows that apply to many rollouts, such as a freeze of a whole cluster."""
+    """Windows that apply to many rollouts, such as a freeze of a whole cluster.
+
+    `warning` describes a probable mistake in them. A calendar has no status, so the rollouts that it holds show it.
+    """
 
     name: str
     windows: tuple[Window, ...]
+    warning: str = ""

@@ -29,6 +29,9 @@ TIME_PATTERN: Final = (
 TIME_EXAMPLES: Final = "use a value such as 2030-12-24, 2030-12-24T18:00 or 2030-12-24T18:00+01:00"
 WINDOWS_DESCRIPTION: Final = "Periods in which promotions are allowed or denied. Rollbacks are never held."
 _DATE_LENGTH: Final = len("2030-12-24")
+_YAML_LOCAL_TIME: Final = re.compile("[0-9-]{10}([T ][0-9:]{8}([.][0-9]+)?)?")
+"""A date or a time without an offset that YAML 1.1 reads as a timestamp in UTC. A time without seconds is a string."""
+_MIDNIGHT_UTC: Final = re.compile("[0-9-]{10}[T ]00:00(:00([.]0+)?)? ?(Z|[+-]00(:?00)?)")
 
 
 class LabelOperator(StrEnum):
@@ -178,7 +181,27 @@ def _window(at: Field, table: Table) -> Window:
         at.child("to").warn(
             f"this window is over, so it {effect}", "remove it, or change its dates", rule="window-over"
         )
+    _warn_of_unquoted_dates(at)
+    if warning := _midnight_warning(at):
+        at.child("to").warn(*warning, rule="window-midnight-utc")
     return window
+
+
+def _warn_of_unquoted_dates(window: Field) -> None:
+    for at in (window.child("from"), window.child("to")):
+        if _YAML_LOCAL_TIME.fullmatch(str(at.value)) and at.document.is_unquoted(at.path):
+            message = "tools such as kustomize rewrite an unquoted date as a time in UTC, which can move the window"
+            at.warn(message, f'write "{at.value}" in quotes', rule="window-unquoted-date")
+
+
+def _midnight_warning(window: Field) -> tuple[str, str] | None:
+    """Return a message and a remedy if the window's `to` looks like a date that a YAML tool has rewritten."""
+    end = str(window.child("to").value)
+    zone = window.child("timeZone").value
+    if not (zone and _MIDNIGHT_UTC.fullmatch(end)):
+        return None
+    message = f"{end} is midnight UTC, not the end of that day in {zone}; a YAML tool may have rewritten a date"
+    return message, f'write "{end[:_DATE_LENGTH]}" in quotes to include that day, or a time without an offset'
 
 
 @reads(list_of(_window).schema)
@@ -250,4 +273,6 @@ def calendar(at: Field) -> DeclaredCalendar:
     except SpecError as error:
         for problem in error.problems:
             spec.descend(problem.path[2:]).error(problem.message, problem.remedy)
-    return DeclaredCalendar(Calendar(name, values["windows"]), values.get("namespaceSelector", ()), at.value)
+    warning = next(filter(None, map(_midnight_warning, spec.child("windows").children())), ())
+    read = Calendar(name, values["windows"], ": ".join(warning))
+    return DeclaredCalendar(read, values.get("namespaceSelector", ()), at.value)

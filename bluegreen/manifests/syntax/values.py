@@ -10,6 +10,7 @@ from attrs import frozen
 
 from bluegreen.core.spec import JSON
 from bluegreen.errors import Problem
+from bluegreen.lint import ALLOW
 from bluegreen.manifests.syntax.copied_text import HIDDEN, HIDDEN_AT_AN_END, hidden_character
 from bluegreen.manifests.syntax.escapes import PAIR, character
 from bluegreen.manifests.syntax.merges import is_merge, kubectl_pairs, merged_pairs, pair_at
@@ -34,6 +35,8 @@ _SILENT_TAGS = {ScalarNode: _TEXT_TAG, ListNode: f"{_TAG}seq", MapNode: f"{_TAG}
 
 _FILE_MODES = ("mode", "defaultMode")
 """The pod volume fields that hold a file mode."""
+_FREE_TEXT = ("description", "kubernetes.io/description", "kubernetes.io/change-cause", ALLOW)
+"""The fields and annotations whose text is only displayed, so that an invisible character does no harm."""
 
 _HEX = {"x": 2, "u": 4, "U": 8}
 _ESCAPES = dict(zip("0abt\tnvfreN_LP", "\0\a\b\t\t\n\v\f\r\x1b\x85\xa0\u2028\u2029", strict=True))
@@ -67,6 +70,11 @@ class Document:
         node = self._locate(path)[1]
         mark = text_position(self.source, node, index) if isinstance(node, ScalarNode) else None
         return mark or self.mark(path)
+
+    def is_unquoted(self, path: Path) -> bool:
+        """Return True if the value at `path` is a scalar whose type YAML tools guess from its text."""
+        node = self._locate(path)[1]
+        return isinstance(node, ScalarNode) and not node.quoted and node.tag != _TEXT_TAG
 
     def _locate(self, path: Path) -> tuple[Mark, Node | None]:
         """Return the position of the key or list item at `path`, and its node (None if it is missing)."""
@@ -150,7 +158,7 @@ class DocumentReader:
     def _scalar(self, node: ScalarNode, path: Path) -> JSON:
         if node.quoted or node.tag == _TEXT_TAG:
             return node.word
-        if self._reports_hidden(node, path, HIDDEN_AT_AN_END):
+        if path[-1] not in _FREE_TEXT and self._reports_hidden(node, path, HIDDEN_AT_AN_END):
             return None
         if path[-1] in _FILE_MODES and (mode := file_mode(node.word)) is not None:
             return mode

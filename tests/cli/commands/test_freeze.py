@@ -183,3 +183,8 @@ async def test_a_waiting_supervisor_is_woken_by_a_new_calendar_and_an_idle_one_i
     (waiting.folder / "holidays.yaml").write_text(HOLIDAYS)
     await asyncio.wait_for(woken, 60)
     assert sleeping.cancel()
+
+
+def test_no_reason_is_refused_for_its_characters_or_its_length(tmp_path: Path) -> None:
+    assert invoke(tmp_path, "freeze", "--why", "on\xa0call\n👩\u200d💻\udcff")["why"] == "on call 👩💻"
+    assert invoke(tmp_path, "freeze", "--why", "a" * 600)["why"] == "a" * 499 + "…"

@@ -82,3 +82,13 @@ def test_a_promotion_waits_while_the_calendars_fail_and_continues_afterwards() -
         assert play.team.shows(NAME) != live
 
     play(scene)
+
+
+def test_a_held_rollout_shows_that_the_calendar_has_a_rewritten_date() -> None:
+    async def scene(play: Play) -> None:
+        window = {"kind": "deny", "to": "2090-01-02T00:00:00Z", "timeZone": "Europe/Berlin"}
+        play.server.create(RELEASE_CALENDAR, "", {"metadata": {"name": "year-end"}, "spec": {"windows": [window]}})
+        await release(play)
+        assert '"2090-01-02"' in play.status("message")
+
+    play(scene)
