@@ -2,6 +2,7 @@
 
 import pytest
 
+from bluegreen.manifests import ManifestError, read_text
 from bluegreen.manifests.syntax.masking import masked_line, masked_message
 
 
@@ -19,6 +20,10 @@ from bluegreen.manifests.syntax.masking import masked_line, masked_message
         "headers: [{key: X-Custom, value hunter2}]",
         "password: ab,hunter2",
         "password: ab}hunter2",
+        "    export DSN='a, hunter2'",
+        "    db.login = hunter2",
+        "command: [env, DSN=hunter2, ./migrate]",
+        "STRIPE_KEY: hunter2",
     ],
 )
 def test_a_secret_is_masked_and_the_columns_stay(line):
@@ -34,10 +39,34 @@ def test_a_secret_is_masked_and_the_columns_stay(line):
         "url: http://prometheus:9090/api/v1",
         "valueFrom: {secretKeyRef: {name: db, key: url}}",
         "topologyKey: zone",
+        "    result == 1",
+        'query: up{job="shop"}',
     ],
 )
 def test_a_line_without_a_secret_is_unchanged(line):
     assert masked_line(line) == line
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "STRIPE_KEY=hunter2\nDSN=hunter2\n",
+        "# kind: production\nexport DSN='hunter2 a, hunter2'\n",
+        "A=1\nB=hunter2: hunter2\n",
+        "[default]\nlogin = hunter2\n",
+        "hunter2\n",
+        "hunter2==\n",
+        "*hunter2\n",
+        "db:5432:shop:shop:hunter2\n",
+        '{"auths": {"auth": "hunter2"}}',
+        "DSN: hunter2\n",
+        "DSN=hunter2\n---\napiVersion: v1\nkind: ConfigMap\n",
+    ],
+)
+def test_a_file_that_is_no_manifest_is_quoted_without_its_values(text):
+    with pytest.raises(ManifestError) as raised:
+        read_text(text)
+    assert "hunter2" not in f"{raised.value} {raised.value.problems!r}"
 
 
 def test_the_word_value_in_a_message_is_not_taken_for_a_field():
@@ -45,7 +74,7 @@ def test_the_word_value_in_a_message_is_not_taken_for_a_field():
     assert masked_message(message) == message
 
 
-@pytest.mark.parametrize("piece", ["://a:", "url:a:", ",value", "token:a,", "token", "a-", " ", ","])
+@pytest.mark.parametrize("piece", ["://a:", "url:a:", ",value", "token:a,", "token", "a-", "A", "A=,", " ", ","])
 def test_a_very_long_line_is_masked_without_quadratic_work(piece):
     line = piece * 100_000  # Quadratic work would exceed the test timeout.
     assert len(masked_line(line)) == len(line)

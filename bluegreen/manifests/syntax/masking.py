@@ -20,7 +20,7 @@ _FIELD = re.compile(
     r"""(?ix) (?<![\w-]) ["']?
         (?! secretName ["']? \s* : | (?: secretKeyRef | secretRef | imagePullSecrets ) ["']? \s* : \s* [{\[] )
         (?: v[aleu]{2,5} | (?= [\w-]*? (?: password | passwd | secret | token | credential | api_?key ) ) [\w-]++
-          | [\w-]* (?: authorization | cookie | -key | -auth ) )
+          | [\w-]* (?: authorization | cookie | [-_]key | -auth ) )
         ["']? \s* [:=] \s*"""
     + _VALUE
 )
@@ -31,6 +31,9 @@ _NO_SCHEME = re.compile(
     r"""(?ix) (?: url | address ) ["']? : \s*+ ["']? (?P<secret> [^\s/@"':]++ : (?!//) [^\s@"']{0,256}+ ) @"""
 )
 _NO_COLON = re.compile(r"""(?x) (?: ^ [\s-]*+ | [{,] \s*+ ) value \s++ (?! : )""" + _VALUE)
+# A line of an env or properties file, as in a ConfigMap, and a variable that a command line sets.
+_ASSIGNMENT = re.compile(r"^\s*+(?:export\s++)?\w[\w.-]*+\s*+=(?![=~])\s*+(?P<secret>.*)")
+_VARIABLE = re.compile(r"(?x) (?<![\w-]) [A-Z][A-Z0-9_]*+ = (?![=~])" + _VALUE)
 CHAT_WEBHOOK = re.compile(
     r"""(?ix) (?: hooks\.slack(?:-gov)?\.com | discord(?:app)?\.com/api(?:/v\d+)?/webhooks | webhook\.office\.com
         | chat\.googleapis\.com ) / (?P<secret> [^\s"',}\]]+ )"""
@@ -44,10 +47,12 @@ _URL_PATH = re.compile(
 _NOTIFICATION_KEY = re.compile(r"""(?<![\w.-]) (?: notify | webhook | service\.[\w.-]++ ) ["']? \s*+ :""", re.VERBOSE)
 
 _SECRET_KIND = re.compile(r"""\b kind ["']? : \s*+ ["']? Secret ["']? \s*+ (?: [\#,}] | $ )""", re.VERBOSE)
-_AFTER_FIELD_NAME = re.compile(r"^\s*+(?>[\w.-]++:(?:\s++|$))?+(?P<secret>.*)")
+_OBJECT_FIELD = re.compile(r"""(?: ^ [\s-]*+ | [{,] \s*+ ) ["']? (?: apiVersion | kind ) ["']? \s*+ :""", re.VERBOSE)
+# The `=` that pads base64 does not end a name.
+_AFTER_FIELD_NAME = re.compile(r"^\s*+(?>[\w.-]++:(?:\s++|$)|(?:export )?[A-Z0-9_]++=(?=[\w\"']))?+(?P<secret>.*)")
 
 _IN_MESSAGES = (_FIELD, _URL_USER, _SLASH_IN_PASSWORD, CHAT_WEBHOOK)
-_IN_LINES = (*_IN_MESSAGES, _NO_SCHEME, _NO_COLON)
+_IN_LINES = (*_IN_MESSAGES, _NO_SCHEME, _NO_COLON, _ASSIGNMENT, _VARIABLE)
 
 
 def masked_line(line: str) -> str:
@@ -56,7 +61,12 @@ def masked_line(line: str) -> str:
 
 
 def secret_lines(lines: Sequence[str]) -> set[int]:
-    """Return the indexes of the lines of each YAML document that declares a Secret. Any of them may hold a value."""
+    """Return the indexes of the lines of each YAML document that declares a Secret. Any of them may hold a value.
+
+    All lines count if the file declares no object at all. It may be an env file or a key that was passed by mistake.
+    """
+    if not any(_OBJECT_FIELD.search(line) for line in lines):
+        return set(range(len(lines)))
     starts = [0, *(index for index, line in enumerate(lines) if line.startswith("---")), len(lines)]
     documents = (range(start, end) for start, end in pairwise(starts))
     return {index for part in documents if any(_SECRET_KIND.search(lines[at]) for at in part) for index in part}
