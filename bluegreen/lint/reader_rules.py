@@ -58,7 +58,7 @@ READER_RULES: Final = (
     Rule(
         "same-data",
         "the query of a metric that has a `comparison`",
-        "both revisions get the same data, so the comparison always passes",
+        "both revisions get the same data, so the comparison is always Inconclusive",
         "select the revision in the query with {{{{revision}}}}",
     ),
     Rule(

@@ -13,7 +13,7 @@ from bluegreen.core.actions import Measure
 from bluegreen.core.analysis.measurement import join_outcomes
 from bluegreen.core.analysis.verdict import add_measurement, verdict
 from bluegreen.core.placeholders import filled
-from bluegreen.core.runs import AnalysisRun, MetricResult
+from bluegreen.core.runs import AnalysisPhase, AnalysisRun, MetricResult
 from bluegreen.core.snapshot import Key, Outcome
 from bluegreen.core.spec import JSON, Analysis, Arg, Metric, PodTemplateHash, RevisionId, SecretKeyRef
 from bluegreen.core.units import backoff_s
@@ -64,6 +64,8 @@ def advance(
     by_key = {(outcome.key.metric, outcome.key.number): outcome for outcome in outcomes if outcome.key.run == run.id}
     known = resolve_args(analysis.args, about)
     results = tuple(_take_outcomes(metric, run, by_key, known) for metric in analysis.metrics)
+    if about.stable is None:
+        results = tuple(map(_without_baseline, analysis.metrics, results))
     phase = verdict(results)
     if phase.is_terminal:
         results = tuple(result.stopped(phase) for result in results)
@@ -109,6 +111,14 @@ def _take_outcomes(
         both = join_outcomes(halves[f"{metric.name}/{PREVIEW}"], halves[f"{metric.name}/{ACTIVE}"])
         return add_measurement(metric, result, both)
     return evolve(result, half=tuple(halves.values()))
+
+
+def _without_baseline(metric: Metric, result: MetricResult) -> MetricResult:
+    """Keep a comparison from passing when there is no stable revision, so that both sides measured the new one."""
+    if metric.comparison is None or result.phase is not AnalysisPhase.SUCCESSFUL:
+        return result
+    message = f"metric {metric.name}: there is no stable revision to compare with"
+    return evolve(result, phase=AnalysisPhase.INCONCLUSIVE, message=message)
 
 
 def _due(metric: Metric, result: MetricResult, run: AnalysisRun) -> datetime:

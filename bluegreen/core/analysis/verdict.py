@@ -15,10 +15,12 @@ from bluegreen.core.record import elapsed
 from bluegreen.core.runs import AnalysisPhase, Measurement, MetricResult, ResultKind, SequentialScore
 from bluegreen.core.snapshot import Outcome
 from bluegreen.core.spec import Metric, SequentialTest
+from bluegreen.core.spec.analysis import ignores_revision
 from bluegreen.core.units import plural
 
 WORST_FIRST = (AnalysisPhase.FAILED, AnalysisPhase.ERROR, AnalysisPhase.INCONCLUSIVE)
 """The phases that are worse than Successful, worst first. Argo uses this order to combine the metrics of a run."""
+SAME_QUERY = "the comparison gets the same data for both revisions; select the revision in the query with {{revision}}"
 
 
 def add_measurement(metric: Metric, result: MetricResult, outcome: Outcome) -> MetricResult:
@@ -161,6 +163,8 @@ def _final_verdict(metric: Metric, result: MetricResult) -> MetricResult:
         phase = AnalysisPhase.INCONCLUSIVE if metric.failure_limit >= 0 else AnalysisPhase.FAILED
         required = f"needed {metric.consecutive_success_limit} successes in a row"
         return _finished(result, phase, f"{result.message}; {required}, got {result.consecutive_success}")
+    if ignores_revision(metric):  # only now, so that the metric's conditions can still fail it
+        return _finished(result, AnalysisPhase.INCONCLUSIVE, f"{name}: {SAME_QUERY}")
     if metric.comparison is not None:
         compared = compare(result.preview, result.active, metric.comparison)
         return _finished(result, compared.phase, f"{name}: {compared.why}")

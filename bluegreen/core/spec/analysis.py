@@ -151,6 +151,14 @@ class Metric:
         return self.comparison is not None or _mentions_revision(self.query)
 
 
+def ignores_revision(metric: Metric) -> bool:
+    """Return True if the metric has a comparison, but its query is the same for both revisions.
+
+    Only `{{revision}}` differs between the two measurements. Arguments and image variables have one value for both.
+    """
+    return metric.comparison is not None and not _mentions_revision(metric.query)
+
+
 def _mentions_revision(value: JSON) -> bool:
     if isinstance(value, str):
         return re.search(r"\{\{\s*revision\s*\}\}", value) is not None

@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-from attrs import evolve
-
-from bluegreen.core.spec import Metric
+from bluegreen.core.spec.analysis import ignores_revision
 from bluegreen.manifests.analysis.metric import ResolvedMetric
 from bluegreen.manifests.analysis.query_text import is_cumulative, is_per_second, longest_range
 from bluegreen.manifests.analysis.ratios import ratio_threshold_above_one
@@ -36,18 +34,13 @@ def _warn_ratio(entry: ResolvedMetric) -> None:
             entry.at.child(key).warn(message, remedy, rule="ratio-above-one")
 
 
-def ignores_revision(metric: Metric) -> bool:
-    """Return True if the metric has a comparison, but its query is the same for both revisions."""
-    return metric.comparison is not None and not evolve(metric, comparison=None).both
-
-
 def _warn_comparison(entry: ResolvedMetric) -> None:
     metric = entry.metric
     at = entry.settings["comparison"].at
     if ignores_revision(metric):
         message = (
             f"the query of {metric.name} has no {{{{revision}}}}, so both revisions get the same data and the "
-            "comparison always passes"
+            "comparison is always Inconclusive"
         )
         at.warn(message, "select the revision in the query with {{revision}}", key=True, rule="same-data")
     if not (metric.success_condition or metric.failure_condition):

@@ -6,8 +6,10 @@ import math
 from collections.abc import Iterator, Sequence
 from typing import Final
 
+from bluegreen.core.analysis.verdict import SAME_QUERY
 from bluegreen.core.json_values import printable
 from bluegreen.core.runs import AnalysisPhase
+from bluegreen.core.spec.analysis import ignores_revision
 from bluegreen.core.units import duration_text
 from bluegreen.testing.backtest.judging import Judge
 from bluegreen.testing.backtest.recording import SECOND, Recording, microseconds
@@ -56,4 +58,6 @@ def _about_verdicts(judge: Judge, phases: Sequence[AnalysisPhase]) -> Iterator[s
             reason += ", or too few successes in a row"
         if example := judge.explanations.get(AnalysisPhase.INCONCLUSIVE):
             reason = printable(example)
+        if ignores_revision(metric):
+            reason = SAME_QUERY
         yield f"it made {inconclusive:,} of {len(phases):,} runs inconclusive: {reason}"

@@ -211,6 +211,7 @@ def _parse_options(owner: type, source: str) -> tuple[str, dict[str, Any]]:
         name, _, text = item.partition(" ")
         if name == "comparison":
             options[name] = Comparison(Direction(text))
+            options["query"] = {"revision": "{{revision}}"}
         else:
             options[fields[name][0]] = _parse_value(name, text.strip(), fields[name][1])
     return head.strip(), options

@@ -14,6 +14,7 @@ from bluegreen.core.analysis.measurement import judge
 from bluegreen.core.runs import AnalysisPhase
 from bluegreen.core.snapshot import Key, Outcome
 from bluegreen.core.spec import JSON, Analysis, Metric, RevisionId, Rollout
+from bluegreen.core.spec.analysis import ignores_revision
 from bluegreen.core.spec.check import POST_ANALYSIS, PRE_ANALYSIS
 from bluegreen.core.spec.sequential_check import NAMED_VALUES
 from bluegreen.errors import BackendError
@@ -50,7 +51,7 @@ def with_simulated_queries(rollout: Rollout) -> Rollout:
     """
 
     def query(metric: Metric, gate: str) -> Metric:
-        revision = {"revision": "{{revision}}"} if metric.both else {}  # which of the two revisions is measured
+        revision = {"revision": "{{revision}}"} if metric.both and not ignores_revision(metric) else {}
         # A sequential test is valid only if the query still names its counts.
         named = [key for key in NAMED_VALUES.values() if metric.sequential_test and key in metric.query]
         counts = {key: {"errors": "", "requests": ""} for key in named}

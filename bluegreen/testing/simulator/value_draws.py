@@ -18,9 +18,9 @@ from bluegreen.core.analysis.measurement import Judged, judge, numbers
 from bluegreen.core.json_values import encoded
 from bluegreen.core.runs import AnalysisPhase
 from bluegreen.core.spec import JSON, Direction, Metric, Rollout
+from bluegreen.core.spec.analysis import ignores_revision
 from bluegreen.core.units import UnitError, duration_s
 from bluegreen.manifests.analysis.provider_fields import provider_fields
-from bluegreen.manifests.analysis.statistics import ignores_revision
 from bluegreen.testing.simulator.metric_series import Series, Silence
 from bluegreen.testing.simulator.metric_values import (
     Errors,

@@ -7,9 +7,10 @@ from typing import Any
 import pytest
 from attrs import evolve
 
-from bluegreen.core.analysis import settled
+from bluegreen.core.analysis import RunContext, advance, settled
 from bluegreen.core.analysis.comparison import SAMPLES_MAX
-from bluegreen.core.runs import AnalysisPhase, MetricResult
+from bluegreen.core.runs import AnalysisPhase, AnalysisRun, MetricResult
+from bluegreen.core.snapshot import Outcome
 from bluegreen.core.spec import Analysis, Comparison, Direction, OnNoData
 from tests.support.measuring import E, F, I, N, S, at, ended, metric, phase_of, result_of
 from tests.support.slow_verdicts import Seen
@@ -175,6 +176,7 @@ def test_the_time_of_errors_is_over_when_the_clock_says_so_and_not_when_it_was_s
 
 COMPARED: dict[str, Any] = {
     "comparison": Comparison(Direction.HIGHER),
+    "query": {"pods": ["{{ revision }}"]},
     "success_condition": "",
     "failure_condition": "",
     "count": 5,
@@ -194,6 +196,24 @@ def test_a_comparison_decides_when_all_is_measured() -> None:
         "metric success-rate: preview 50% higher than active (median shift +50, 98% sure of at least +50; 25% allowed)"
     )
     assert ended(wanted, both(150.0, 100.0, 4)).phase is RUNNING
+
+
+@pytest.mark.parametrize("query", ["latency", 'latency{hash="{{args.revision}}"}'])
+def test_a_comparison_of_a_query_with_itself_is_inconclusive_unless_a_condition_fails(query: str) -> None:
+    settings = {**COMPARED, "query": {"query": query}, "failure_condition": "result.preview > 500"}
+    wanted = Analysis((metric(**settings),))
+    same, noisy, bad = (ended(wanted, both(preview, 100.0, 5)) for preview in (100.0, 150.0, 600.0))
+    assert (same.phase, noisy.phase, bad.phase) == (INCONCLUSIVE, INCONCLUSIVE, FAILED)
+    assert "{{revision}}" in same.message
+
+
+@pytest.mark.parametrize(("stable", "phase"), [(None, INCONCLUSIVE), ("old", SUCCESSFUL)])
+def test_a_comparison_passes_only_against_a_stable_revision(stable: Any, phase: AnalysisPhase) -> None:
+    wanted = Analysis((metric(**{**COMPARED, "count": 1}),))
+    about = RunContext("new", stable)
+    started = advance(wanted, AnalysisRun("pre", "new", 1, at(0)), (), about, at(0))
+    outcomes = [Outcome(task.key, at(0), at(0), [100.0] * 5) for task in started.tasks]
+    assert advance(wanted, started.run, outcomes, about, at(0)).run.phase is phase
 
 
 def test_a_comparison_is_not_decided_early_by_successes_in_a_row() -> None:

@@ -68,7 +68,7 @@ def draw_case(rng, name):
     metric = Metric(
         name,
         "prometheus",
-        {"query": 'up{hash="{{revision}}"}' if kind == "both" else "up"},
+        {"query": 'up{hash="{{revision}}"}' if kind in ("both", "comparison") else "up"},
         *rng.choice(CONDITIONS[kind]),
         count=count,
         interval_seconds=rng.choice([20, 30, 45, 60] + [0, 0, 0] * (count == 1)),

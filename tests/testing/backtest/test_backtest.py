@@ -144,8 +144,18 @@ def test_a_file_with_a_column_for_each_revision_is_rejected(csv):
         replay(compared, csv(["9,2"] * 5, "Preview,active"))
 
 
-def test_a_comparison_gets_the_regression_only_in_the_new_revision(csv):
+def test_a_comparison_of_a_query_with_itself_is_inconclusive_as_in_a_release(csv):
     compared = metric("", count=10, comparison=Comparison(Direction.HIGHER, 0.25))
+
+    result = backtest(Analysis((compared,)), data={"latency": csv([100, 101] * 8)}, inject=["latency=*2"])
+
+    assert counts(result.analyses[0]) == (7, 0, 0, 7)
+    assert not result.analyses[0].injected[0].detection_rate
+    assert any("{{revision}}" in warning for warning in result.warnings)
+
+
+def test_a_comparison_gets_the_regression_only_in_the_new_revision(csv):
+    compared = metric("", count=10, query={"query": "up{{revision}}"}, comparison=Comparison(Direction.HIGHER, 0.25))
 
     result = backtest(Analysis((compared,)), data={"latency": csv([100, 101] * 8)}, inject=["latency=*1.3"])
 

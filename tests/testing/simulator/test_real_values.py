@@ -10,7 +10,7 @@ import pytest
 from attrs import evolve
 
 from bluegreen.backends.memory import NEVER
-from bluegreen.core.record import Degraded, Healthy
+from bluegreen.core.record import Degraded, Healthy, PauseReason
 from bluegreen.core.spec import Comparison, Direction, Metric, SequentialTest
 from bluegreen.testing import invariants
 from bluegreen.testing.simulator import (
@@ -50,6 +50,11 @@ def reading(condition):
 
 def draws(value, metric=ERRORS, count=2000):
     return [measured(metric, value, 0, str(seed)) for seed in range(count)]
+
+
+def test_a_comparison_of_a_query_with_itself_pauses_the_release():
+    assert isinstance(released(shop(COMPARED)).phase, Healthy)
+    assert released(shop(evolve(COMPARED, query={}))).phase.reason is PauseReason.INCONCLUSIVE
 
 
 def test_a_wrong_threshold_promotes_a_build_that_the_right_one_rolls_back():

@@ -121,7 +121,12 @@ GIVEN = {
     "sequential test with little traffic": (SEQUENTIAL, {"errors.requests": 5}, {}, ["rejects"]),
     "comparison": (COMPARED, {"latency": 200}, {"latency": 400}, []),
     "comparison misses": (COMPARED, {"latency": 200}, {"latency": 202}, ["accepts"]),
-    "comparison of the same data": (evolve(COMPARED, query={}), {"latency": 200}, {"latency": 400}, ["cannot"]),
+    "comparison of the same data": (
+        evolve(COMPARED, query={}),
+        {"latency": 200},
+        {"latency": 400},
+        ["rejects", "cannot"],
+    ),
     "success is not checked": (LATENCY, {}, {"check.success": 0.5}, ["accepts"]),
     "dry run": (evolve(TYPO, dry_run=True), {"errors": 6}, {"errors": 0.08}, []),
 }

@@ -6,9 +6,9 @@ from collections.abc import Iterator
 
 from bluegreen.core.runs import AnalysisPhase
 from bluegreen.core.spec import Metric
+from bluegreen.core.spec.analysis import ignores_revision
 from bluegreen.core.units import plural
 from bluegreen.manifests.analysis.provider_fields import provider_fields, unknown_fields
-from bluegreen.manifests.analysis.statistics import ignores_revision
 from bluegreen.testing.simulator.sample_search import TRIES_MAX, SampleSearch
 from bluegreen.testing.verification.assumed_metrics import AssumedMetric, written_value
 from bluegreen.testing.verification.phrases import listed, span, with_verb
@@ -74,6 +74,8 @@ def _once(metrics: list[AssumedMetric]) -> list[AssumedMetric]:
 
 def _threshold(metric: Metric) -> str:
     """Name the settings that decide whether a value passes the metric."""
+    if ignores_revision(metric):
+        return f"the query of metric {metric.name}"
     settings = [f"`{condition}`" for condition in (metric.success_condition, metric.failure_condition) if condition]
     settings += ["the rates in sequentialTest"] if metric.sequential_test else []
     settings += ["the tolerance and direction in comparison"] if metric.comparison else []
@@ -197,13 +199,13 @@ def _check_unreal_results(evidence: Evidence) -> Iterator[Answer]:
             )
             remedy = f"use one of: {', '.join(provider_fields(metric))}"
             yield BAD_METRICS.fault("unknown-result-field", message, remedy, rests_on=FROM_MANIFEST)
-        elif ignores_revision(metric) and not any(conditions):
+        elif ignores_revision(metric):
             message = (
                 f"The query of metric {metric.name} has no {{{{revision}}}}, so both revisions get the same data and "
-                "the comparison always passes. The other findings assume that you have corrected this."
+                "the comparison is always Inconclusive. No release passes it without an operator."
             )
-            finding = BAD_METRICS.fault if assumed.bad_given or len(deciding) == 1 else BAD_METRICS.warning
-            yield finding("cannot-fail", message, "select the revision with {{revision}}", rests_on=FROM_MANIFEST)
+            remedy = "select the revision with {{revision}}"
+            yield BAD_METRICS.fault("cannot-pass", message, remedy, rests_on=FROM_MANIFEST)
         elif not assumed.bad_given and isinstance(good, float) and isinstance(bad, float) and bad < 0 <= good:
             message = f"Metric {metric.name} fails only with a negative value, such as {written_value(bad)}."
             remedy = f"correct {_threshold(metric)}, or give a failing value with --bad"
