@@ -178,7 +178,7 @@ class HandOver:
             return False
         if status.digest and declared.digest and status.digest != declared.digest:
             return True
-        # The digest is unknown if the workload cannot be read, and it ignores fields that are false or zero.
+        # The digest is unknown if the workload cannot be read, and revisions of earlier versions can share it.
         revision = self._evidence.revision
         return status.seen and revision is not None and status.current not in ("", revision)
 

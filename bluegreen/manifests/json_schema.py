@@ -1,6 +1,6 @@
 """The JSON Schema of one document in a manifest file, which `bluegreen schema` prints.
 
-It is put together from the tables of the kinds, and from the Kubernetes types in `pod_types.json`. It describes field
+It is put together from the tables of the kinds, and from the types in `kubernetes_types.json`. It describes field
 names and types. The manifest reader also checks values and references between objects.
 """
 
@@ -8,13 +8,13 @@ from __future__ import annotations
 
 from typing import Final
 
+from bluegreen.io.kubernetes_types import pod_types
 from bluegreen.manifests.analysis.provider_options import PROVIDER
 from bluegreen.manifests.analysis.templates import RUN, TEMPLATE
 from bluegreen.manifests.kinds.policy import POLICY_SPEC
 from bluegreen.manifests.kinds.rollout import ARGO_SPEC, OWN_SPEC
 from bluegreen.manifests.kinds.service import SERVICE
 from bluegreen.manifests.kinds.windows import CALENDAR
-from bluegreen.manifests.schema.pod_types import pod_types
 from bluegreen.manifests.schema.table import (
     BOOLEAN,
     INTEGER,
@@ -91,7 +91,7 @@ def _object(spec: Schema) -> Schema:
 
 
 def _kubernetes_definitions() -> dict[str, Schema]:
-    """Return the schema of each object type in `pod_types.json`, by name."""
+    """Return the schema of each object type in `kubernetes_types.json`, by name."""
     types = pod_types()
     definitions = dict[str, Schema]()
     for name, fields in types.fields.items():

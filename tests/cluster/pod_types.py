@@ -1,7 +1,7 @@
 """Writes down Kubernetes' own types, by which pod templates are checked: `make types`.
 
 The source is the OpenAPI description that the test cluster's API server gives of itself. Only what a Job and its pod
-template reach is kept, without the descriptions.
+template reach is kept, without the descriptions. That does not say which fields are pointers, so the Go source is read.
 """
 
 from __future__ import annotations
@@ -9,14 +9,14 @@ from __future__ import annotations
 import json
 import os
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Any, Final
 
-from bluegreen.manifests.schema import pod_types
+from bluegreen.io import kubernetes_types
 from tests.cluster.cluster import Cluster
 from tests.cluster.network import Network
-from tests.cluster.programs import MODULES
+from tests.cluster.programs import MODULES, go
 
 DESCRIPTION: Final = "/openapi/v3/apis/batch/v1"
 ROOTS: Final = ("io.k8s.api.batch.v1.JobSpec",)
@@ -29,12 +29,13 @@ OPTIONAL: Final = {
     "Sysctl": "value",
 }
 """What is called required, and may be left out all the same: a server takes nothing for 0, or an empty text."""
+GO_PACKAGES: Final = {"k8s.io/api": ("core/v1", "batch/v1"), "k8s.io/apimachinery": ("pkg/apis/meta/v1",)}
 
 Schema = Mapping[str, Any]
 
 
 def compact(description: Schema, version: str) -> str:
-    """The types of an OpenAPI description as JSON with a line for each; `pod_types` says how they are written."""
+    """The types of an OpenAPI description as JSON with a line for each; `kubernetes_types` has the notation."""
     schemas: Schema = description["components"]["schemas"]
     found: dict[str, dict[str, str]] = {}
     required: dict[str, list[str]] = {}
@@ -48,9 +49,26 @@ def compact(description: Schema, version: str) -> str:
         needed = sorted(key for key in schema.get("required", ()) if key not in OPTIONAL.get(name, "").split())
         required |= {name: needed} if needed else {}
         waiting += _references(schema)
-    groups = {"fields": found, "required": required}
+    groups = {"fields": found, "required": required, "pointers": pointer_fields(found)}
     lines = [f'"version": {json.dumps(version)}', *(f'"{name}": {_lines(one)}' for name, one in groups.items())]
     return "{\n" + ",\n".join(lines) + "\n}\n"
+
+
+def pointer_fields(types: Iterable[str]) -> dict[str, list[str]]:
+    """Return the JSON names of the fields that are pointers in Go, for each of these types that has any."""
+    structs: dict[str, str] = {}
+    for module, packages in GO_PACKAGES.items():
+        folder = Path(json.loads(go("mod", "download", "-json", module, module="kubernetes"))["Dir"])
+        for package in packages:
+            source = (folder / package / "types.go").read_text()
+            structs |= re.findall(r"(?ms)^type (\w+) struct \{$(.*?)^\}", source)
+
+    def pointers(name: str) -> Iterator[str]:
+        yield from re.findall(r'(?m)^\t\w+ +\*\S+ +`.*?json:"(\w+)', structs[name])
+        for embedded in re.findall(r'(?m)^\t(\w+) +`json:"[,"]', structs[name]):
+            yield from pointers(embedded)
+
+    return {name: fields for name in types if (fields := sorted(pointers(name)))}
 
 
 def _lines(types: Mapping[str, Any]) -> str:
@@ -98,7 +116,7 @@ def described(cluster: Cluster) -> str:
 def main() -> None:
     """Writes the file, from the cluster that is lent to this program."""
     folder = Path(os.environ["BLUEGREEN_CLUSTER"])
-    pod_types.FILE.write_text(described(Cluster(folder, Network(folder / "network"))))
+    kubernetes_types.FILE.write_text(described(Cluster(folder, Network(folder / "network"))))
 
 
 if __name__ == "__main__":

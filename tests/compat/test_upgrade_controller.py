@@ -1,4 +1,4 @@
-"""Aborts while a controller replica that reads only record schema 1 has the Lease, as it can during an upgrade.
+"""Upgrades from a controller that reads only record schema 1: aborts while it has the Lease, and its revisions.
 
 `tests/pods/test_upgrade.py` has the whole upgrade, on real pods.
 """
@@ -10,7 +10,7 @@ from urllib.request import urlopen
 import pytest
 from attrs import evolve
 
-from bluegreen.backends.kubernetes.client.kinds import LEASE, OWN_ROLLOUT, REPLICA_SET, ROLLOUT, SERVICE
+from bluegreen.backends.kubernetes.client.kinds import JOB, LEASE, OWN_ROLLOUT, REPLICA_SET, ROLLOUT, SERVICE
 from bluegreen.controller.status.command_requests import request_types
 from tests.backends.kubernetes import server
 from tests.backends.kubernetes.load import load
@@ -18,6 +18,7 @@ from tests.backends.kubernetes.shop import template
 from tests.cluster.process import Processes
 from tests.compat import scenario
 from tests.compat.releases import REFUSAL, SCHEMA_1_RELEASE, command_of
+from tests.controller import shop as scripted
 from tests.controller.program import bluegreen, installed
 from tests.controller.world import World
 from tests.support.waiting import until
@@ -121,3 +122,66 @@ async def test_an_old_controller_carries_out_the_abort_of_the_new_command(cluste
     aborted = await shop.becomes("Degraded")
     assert (scenario.cluster_record(aborted).get("schema", 1), request_types(aborted)) == (1, [])
     assert await shop.traffic() == ["v1", "v2", "v1"]
+
+
+def with_empty(version, **fields):
+    """Return a pod template with more fields in its spec."""
+    plain = scripted.template(version)
+    return {**plain, "spec": {**plain["spec"], **fields}}
+
+
+async def attempt_after_reconcile(shop):
+    """Return the attempt and its revision, once the running controller has acted on a harmless edit."""
+    await shop.declare(revisionHistoryLimit=(await shop.get())["spec"].get("revisionHistoryLimit", 10) + 1)
+    record = scenario.cluster_record(await shop.becomes("Healthy|Progressing|Paused|Degraded"))
+    return record["attempt"], record["current"]
+
+
+@pytest.mark.sampled("v1-migrating")
+@pytest.mark.parametrize("moment", ["migrating", "released"])
+@pytest.mark.parametrize("version", ["v1", "v2"])
+async def test_an_upgrade_starts_no_release(cluster, api, namespace, replicas, tmp_path, version, moment):
+    """With `v1`, the old controller makes a second revision that differs only in an empty value."""
+    old, new = replicas
+    log, may_end = tmp_path / "migrations", tmp_path / "may-end"
+    script = f"echo start >> {log}; until [ -e {may_end} ]; do sleep 0.1; done; echo end >> {log}"
+    pod = scripted.template("migrate", run="true")
+    pod["metadata"]["labels"] = {}
+    pod["spec"]["containers"][0]["command"] = ["sh", "-c", script]
+    hooks = {"beforePreview": [{"name": "migrate", "job": {"spec": {"template": pod}}}]}
+    world = World(api, namespace, namespace)
+    await world.make(LEASE, "bluegreen-controller", spec={})
+    old.start()
+    may_end.touch()
+    shop = await world.deploy(kind=OWN_ROLLOUT, policy={"hooks": hooks}, strategy={"scaleDownDelaySeconds": 600})
+    first = (await shop.status())["stableRS"]
+    may_end.unlink()
+    await shop.declare(template=with_empty(version, priorityClassName=""))
+    await until(lambda: log.read_text().split() == ["start", "end", "start"])
+    if moment == "released":
+        may_end.touch()
+        await shop.becomes("Healthy")
+    _, second = before = await attempt_after_reconcile(shop)
+    assert second != first
+
+    await asyncio.to_thread(old.stop)
+    new.start()
+    assert await attempt_after_reconcile(shop) == before
+    may_end.touch()
+    assert (await shop.becomes("Healthy"))["status"]["stableRS"] == second
+
+    await shop.declare(template=with_empty(version, nodeSelector={}))  # no revision has exactly this template
+    assert await attempt_after_reconcile(shop) == before
+    assert (await shop.versions()).keys() == {first, second}
+    assert len((await api.list(JOB, namespace))[0]) == 2
+    assert log.read_text().split() == ["start", "end"] * 2
+
+    # A command knows the template's revision even if no controller has seen the spec.
+    await asyncio.to_thread(new.stop)
+    await shop.declare(template=with_empty(version, hostname=""))
+    aborting = asyncio.create_task(abort(shop, "command", cluster))
+    await until(shop.status, "the request", holds=lambda status: status.get("abort") or aborting.done())
+    new.start()
+    await aborting
+    phase = "Healthy" if version == "v1" else "Degraded"  # the template of v1 also fits the first revision
+    assert (await shop.becomes(phase))["status"]["blueGreen"]["activeSelector"] == first

@@ -4,8 +4,8 @@ import json
 
 import pytest
 
+from bluegreen.io.kubernetes_types import pod_types
 from bluegreen.manifests import ManifestError, load, read_text
-from bluegreen.manifests.schema.pod_types import pod_types
 from tests.manifests.pod_templates import BAD, GOOD, pod_template
 from tests.manifests.test_manifests import MINIMAL
 

@@ -41,7 +41,7 @@ from attrs import evolve, frozen
 
 from bluegreen import deprecated_names
 from bluegreen.backends.dependencies import DependencyReader
-from bluegreen.backends.kubernetes.adapters import Declarations, FollowedReplicaSets, open_routers
+from bluegreen.backends.kubernetes.adapters import Declarations, open_routers
 from bluegreen.backends.kubernetes.cache.informer import Informers
 from bluegreen.backends.kubernetes.calendars import ClusterCalendars
 from bluegreen.backends.kubernetes.client.api import QPS, Api, RequestInterceptor
@@ -185,8 +185,7 @@ async def backend_for(
     records = records or ConfigMapRecords(api, caches, name, rollout.namespace, (*rollout.gates, *gates), owner=owning)
     runner = hooks or Jobs(api, caches, rollout, owner=owning)
     declarations = Declarations(api, rollout, records, owning, drives=drive)
-    workloads = FollowedReplicaSets(api, caches, rollout, owner=owning, drives=drive, addressed=not drive)
-    workloads.follow = declarations.follow
+    workloads = declarations.workloads(caches)
     lease = DriverLease(api, name, rollout.namespace, owner=owning).held_when_free
     providers = {} if metrics is None else metrics
     async with AsyncExitStack() as stack:

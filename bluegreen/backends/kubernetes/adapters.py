@@ -70,6 +70,21 @@ class Declarations:
         self._may_have_argo_marks = drives and self.marker.kind is None
         self._urls: dict[str, str | None] = {}
 
+    def workloads(self, caches: Informers) -> FollowedReplicaSets:
+        """Return the backend's ReplicaSets, which pass each rollout that they observe to `follow`."""
+        drives = self._drives
+        workloads = FollowedReplicaSets(
+            self._api,
+            caches,
+            self._first,
+            owner=self._owner,
+            drives=drives,
+            addressed=not drives,
+            records=self._records,
+        )
+        workloads.follow = self.follow
+        return workloads
+
     async def prepare(self, rollout: Rollout) -> None:
         """Create the rollout's missing Services. Raises `SpecError` if this backend cannot run the rollout."""
         if problems := [*errors_of(rollout), *self._fixed_settings(rollout)]:

@@ -68,7 +68,7 @@ class ClusterDependencies:
             return unreadable(name, namespace, cause) if refusal else missing(name, namespace)
         if stored.rollout is None:
             return missing(name, namespace)
-        workloads = await self._workloads(stored.rollout)
+        workloads = await self._workloads(stored.rollout, stored.record)
         state = dependency_state(name, namespace, stored.record, workloads)
         if not state.obstacle or stored.record is None:
             return state
@@ -98,7 +98,7 @@ class ClusterDependencies:
             return DependencyState(name, namespace, "is a Rollout object that bluegreen's controller has not started")
         record = load_record(str(text))
         rollout = _declared(body)
-        workloads = await self._workloads(rollout)
+        workloads = await self._workloads(rollout, record)
         if RolloutStatus.of(body).seen and record.current and rollout.workload_ref is None:
             workloads = evolve(workloads, template=record.current)  # the controller has parsed this very spec
         state = dependency_state(name, namespace, record, workloads)
@@ -119,9 +119,10 @@ class ClusterDependencies:
             raise _ObjectsForbidden(str(refusal))
         return None
 
-    async def _workloads(self, rollout: Rollout) -> WorkloadsState:
+    async def _workloads(self, rollout: Rollout, record: Record | None) -> WorkloadsState:
         pods = self._pods[rollout.name, rollout.namespace]
-        return await ReplicaSets(self._api, self._caches, rollout, drives=False).observe_as_dependency(pods)
+        replica_sets = ReplicaSets(self._api, self._caches, rollout, drives=False, record=record)
+        return await replica_sets.observe_as_dependency(pods)
 
 
 class _ObjectsForbidden(BackendError):

@@ -12,13 +12,14 @@ from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import Forbidden, NotFound, NotInstalled
 from bluegreen.backends.kubernetes.client.kinds import OWN_ROLLOUT, ROLLOUT, Object, annotations_of
 from bluegreen.backends.kubernetes.dropped_fields import take_dropped_fields
-from bluegreen.backends.kubernetes.workloads.pod_template import template_hash, template_text, without_added_metadata
+from bluegreen.backends.kubernetes.workloads.empty_values import stored_hash, without_dropped_values
+from bluegreen.backends.kubernetes.workloads.pod_template import template_text, without_added_metadata
 from bluegreen.backends.kubernetes.workloads.workload_ref import KINDS
 from bluegreen.codec import load_record
 from bluegreen.core.gate_names import AFTER_GATE_PREFIX, APPROVAL_GATE_PREFIX, UNFIT_GATE, WINDOW_GATE
 from bluegreen.core.hook_runs import holding_hooks, waits_for_hooks
 from bluegreen.core.record import RECOVERING, Paused, Record
-from bluegreen.core.spec import JSON, Rollout
+from bluegreen.core.spec import Rollout
 from bluegreen.core.standing import Standing
 from bluegreen.errors import CommandError, RecordError
 
@@ -82,7 +83,8 @@ class RolloutStatus:
     def of(obj: Object, workload: Object | None = None) -> RolloutStatus:
         """Return the status of a Rollout object. `workload` is what its `workloadRef` names, if that can be read."""
         status = obj.get("status") or {}
-        template = obj["spec"].get("template") if _without_empty(obj["spec"].get("template")) else None
+        # Argo's controller writes the Rollout back from Go structs, which adds some empty fields and drops others.
+        template = obj["spec"].get("template") if without_dropped_values(obj["spec"].get("template")) else None
         released = template or (workload and without_added_metadata(workload.get("spec", workload)["template"]))
         seen = str(status.get("observedGeneration", "")) == str(obj["metadata"]["generation"])
         record = None
@@ -187,21 +189,7 @@ def _is_workload_seen(obj: Object, workload: Object | None) -> bool:
 
 def template_digest(template: Object) -> str:
     """Return a hash of a pod template that stays the same when the API server or Argo's controller rewrites it."""
-    return template_hash(template_text(_without_empty(template)))
-
-
-def _without_empty(value: JSON) -> JSON:
-    """Return part of a pod template without fields that are empty, zero or false.
-
-    Argo's controller writes the Rollout back from Go structs, which adds some such fields and drops others.
-    """
-    if isinstance(value, list):
-        return [_without_empty(item) for item in value]
-    if not isinstance(value, dict):
-        return value
-    # A quantity of zero is kept, because it comes back as the string "0".
-    fields = {key: item if key in ("limits", "requests") else _without_empty(item) for key, item in value.items()}
-    return {key: item for key, item in fields.items() if item}
+    return stored_hash(template_text(template))
 
 
 def workload_ref_in(obj: Object) -> Object:

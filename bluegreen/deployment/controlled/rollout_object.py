@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from contextlib import suppress
 from datetime import UTC, datetime
 from typing import Any
@@ -10,7 +11,7 @@ from attrs import evolve, frozen
 
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import NotFound, NotInstalled
-from bluegreen.backends.kubernetes.client.kinds import Kind, Object
+from bluegreen.backends.kubernetes.client.kinds import REPLICA_SET, ROLLOUT_LABEL, Kind, Object
 from bluegreen.backends.kubernetes.rollout_client import (
     INVALID_SPEC,
     RolloutStatus,
@@ -20,7 +21,8 @@ from bluegreen.backends.kubernetes.rollout_client import (
     record_text,
     referenced_workload,
 )
-from bluegreen.backends.kubernetes.workloads.pod_template import revision_name, template_hash, template_text
+from bluegreen.backends.kubernetes.workloads.revisions import ReplicaSetRevision, read_revisions
+from bluegreen.backends.kubernetes.workloads.template_match import TemplateMatch
 from bluegreen.controller.status.client_requests import apply_client_requests
 from bluegreen.core.record import Record, is_given_up
 from bluegreen.deployment.stores.base import NoSuchRollout, RolloutHandle
@@ -36,7 +38,8 @@ class NotManaged(IllegalCommand):
 class RolloutObject:
     """One version of a Rollout object. `record` is what the controller saved, without the requests that wait.
 
-    `workload` is what its `workloadRef` names, if that can be read.
+    `workload` is what its `workloadRef` names, if that can be read. `revisions` are read only if the controller has not
+    seen the spec.
     """
 
     api: Api
@@ -44,6 +47,7 @@ class RolloutObject:
     body: Object
     record: Record
     workload: Object | None = None
+    revisions: Sequence[ReplicaSetRevision] = ()
 
     @staticmethod
     async def read(handle: RolloutHandle, *, may_be_new: bool = False) -> RolloutObject:
@@ -73,7 +77,12 @@ class RolloutObject:
             argo = ", or use kubectl argo rollouts if Argo's controller manages it" if handle.has_plugin else ""
             problem = f"{handle.name} is a Rollout object that bluegreen's controller does not manage"
             raise NotManaged(f"{problem}: start that controller{argo}")
-        return RolloutObject(api, handle.kind, body, record, await watched_workload(api, body))
+        current = RolloutObject(api, handle.kind, body, record, await watched_workload(api, body))
+        if record.current and body["spec"].get("template") and not current.status.seen:
+            with suppress(BackendError):  # an abort must not depend on it
+                bodies, _ = await api.list(REPLICA_SET, handle.namespace, labels=f"{ROLLOUT_LABEL}={handle.plain}")
+                return evolve(current, revisions=read_revisions(bodies))
+        return current
 
     @property
     def status(self) -> RolloutStatus:
@@ -103,7 +112,11 @@ class RolloutObject:
         if self.status.seen:
             return True
         template = self.body["spec"].get("template")
-        return bool(template) and revision_name(template_hash(template_text(template)), ()) == self.record.current
+        with suppress(AttributeError, KeyError, TypeError):  # nothing has validated this template yet
+            return (
+                bool(template) and TemplateMatch(template, self.revisions).revision(self.record) == self.record.current
+            )
+        return False
 
     async def patch_status(self, fields: dict[str, Any]) -> None:
         """Change status fields. Raises `Conflict` if the object has changed since it was read."""

@@ -1,36 +1,25 @@
 """Validate Jobs and pod templates against the Kubernetes API schema.
 
 The API server's checks that go beyond types are in `pod_rules`.
-
-`pod_types.json` holds the schema and its Kubernetes version. `make types` generates it from an API server's published
-schema. Types are written as follows:
-
-    string, int32, Quantity ...     a scalar
-    =Always|Never                   an enumeration
-    []TYPE, {}TYPE                  a list; a mapping with arbitrary keys
-    Container                       an object, whose fields are listed under this name
 """
 
 from __future__ import annotations
 
-import json
 from collections.abc import Mapping
 from contextlib import suppress
 from difflib import SequenceMatcher
-from functools import cache
 from itertools import islice
-from pathlib import Path
 from typing import Final
 
 from attrs import evolve, frozen
 
 from bluegreen.errors import did_you_mean, nearest
+from bluegreen.io.kubernetes_types import pod_types
 from bluegreen.manifests.schema.fields import Field, Reader, Unreadable, items, mapping
 from bluegreen.manifests.schema.pod_rules import ONE_OF, REQUIRED, RULES
 from bluegreen.manifests.schema.readers import amount, any_text, boolean, integer, port_or_name, seconds
 from bluegreen.manifests.syntax.problems import dotted
 
-FILE: Final = Path(__file__).with_suffix(".json")
 _UNKNOWN_MAX: Final = 20
 """Maximum number of unknown fields to report for one object."""
 _SCALAR_READERS: Final[Mapping[str, Reader]] = {
@@ -45,26 +34,11 @@ _SCALAR_READERS: Final[Mapping[str, Reader]] = {
 
 
 @frozen
-class PodTypes:
-    """The schema of one Kubernetes version: the field types and the required fields of each object type."""
-
-    version: str
-    fields: Mapping[str, Mapping[str, str]]
-    required: Mapping[str, list[str]]
-
-
-@frozen
 class _Object:
     """A parent object of the field being checked, with its schema. Used to suggest where a misplaced field belongs."""
 
     at: Field
     fields: Mapping[str, str]
-
-
-@cache
-def pod_types() -> PodTypes:
-    """Load the Kubernetes schema from `pod_types.json` on first use."""
-    return PodTypes(**json.loads(FILE.read_text()))
 
 
 def check_type(at: Field, kind: str, ancestors: tuple[_Object, ...] = ()) -> None:

@@ -1,7 +1,8 @@
 """Compares pod templates, and adds or removes the labels and anti-affinity rules that are specific to one revision.
 
 The API server adds defaults to a template and normalises quantities, such as `1000m` to `1`. Neither changes the
-template's meaning, so the hash that serves as a revision's ID ignores those differences.
+template's meaning, so the hash that serves as a revision's ID ignores those differences. That hash must never change,
+because records and approvals name revisions by it. `empty_values` has a comparison that ignores more.
 """
 
 from __future__ import annotations
@@ -160,6 +161,17 @@ def affinity_patch(template: Mapping[str, JSON]) -> dict[str, JSON]:
     affinity = (template.get("spec") or {}).get("affinity") or {}
     rules = affinity.get("podAntiAffinity") or {}
     return {"spec": {"affinity": {"podAntiAffinity": {kind: rules.get(kind) for kind in _KINDS}}}}
+
+
+def avoids_revisions(template: Mapping[str, JSON]) -> bool:
+    """Return True if a pod template has anti-affinity rules that keep its pods away from other revisions."""
+    spec = template.get("spec") or {}
+    return _without_anti_affinity(spec) != spec
+
+
+def as_after_anti_affinity(template: Mapping[str, JSON]) -> dict[str, JSON]:
+    """Return the template as it is after such rules were added and removed, which also removes `affinity: {}`."""
+    return without_added_metadata(with_anti_affinity(template, {_KINDS[0]: {}}, {"any"}))
 
 
 def _without_anti_affinity(spec: Mapping[str, JSON]) -> Mapping[str, JSON]:

@@ -5,8 +5,6 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from functools import cached_property
-from itertools import chain
 from typing import Any, Final
 
 from attrs import evolve, frozen
@@ -19,13 +17,7 @@ from bluegreen.backends.kubernetes.owners import is_live
 from bluegreen.backends.kubernetes.workloads.deleted_owners import split_by_owner
 from bluegreen.backends.kubernetes.workloads.deleted_revisions import RevisionMemory
 from bluegreen.backends.kubernetes.workloads.pod_metadata import pod_metadata_problem
-from bluegreen.backends.kubernetes.workloads.pod_template import (
-    affinity_patch,
-    revision_name,
-    template_hash,
-    template_text,
-    with_hash_label,
-)
+from bluegreen.backends.kubernetes.workloads.pod_template import affinity_patch, with_hash_label
 from bluegreen.backends.kubernetes.workloads.pods import container_port, pods_of, ready_addresses, unready_reasons
 from bluegreen.backends.kubernetes.workloads.readiness_gates import with_readiness_gates
 from bluegreen.backends.kubernetes.workloads.rejected_pods import rejected_pods
@@ -33,12 +25,15 @@ from bluegreen.backends.kubernetes.workloads.replicaset_metadata import ReplicaS
 from bluegreen.backends.kubernetes.workloads.replicaset_template import add_anti_affinity, create_replicaset
 from bluegreen.backends.kubernetes.workloads.restore_evidence import has_history
 from bluegreen.backends.kubernetes.workloads.revisions import DEADLINE, ORDINAL, ReplicaSetRevision, read_revisions
+from bluegreen.backends.kubernetes.workloads.template_match import TemplateMatch
 from bluegreen.backends.kubernetes.workloads.terminating import TerminatingPods
 from bluegreen.backends.kubernetes.workloads.workload_ref import KINDS, ReferencedWorkload, scaled_down
 from bluegreen.backends.last_observed import LastObserved
+from bluegreen.core.record import Record
 from bluegreen.core.snapshot import RevisionState, WorkloadsState
 from bluegreen.core.spec import JSON, HookPoint, RevisionId, Rollout
-from bluegreen.errors import BackendError, Conflict
+from bluegreen.errors import BackendError, Conflict, RecordError, SpecError
+from bluegreen.ports import Records
 
 AVAILABLE: Final = "availableReplicas"
 LABEL_ROUTERS: Final = frozenset({"service", "istio", "gatewayApi", "ingressWeights"})
@@ -56,19 +51,12 @@ class _Listing:
     replica_sets: list[ReplicaSetRevision]
     template: Mapping[str, JSON]
     version: str
+    declared: RevisionId
+    """The revision ID for `template`, whether or not its ReplicaSet exists yet."""
     garbage: tuple[str, ...] = ()
     """The names of the ReplicaSets that were left out because their Rollout object has been deleted."""
     deleted: Sequence[ReplicaSetRevision] = ()
     """The revisions that were deleted from outside, and can be recreated."""
-
-    @cached_property
-    def declared(self) -> RevisionId:
-        """The revision ID for the rollout's current pod template, whether or not its ReplicaSet exists yet."""
-        digest = template_hash(template_text(self.template))
-        known = (*self.replica_sets, *self.deleted)
-        same = (replica_set.id for replica_set in known if replica_set.digest == digest)
-        undone = (replica_set.id for replica_set in known if replica_set.is_template_of(self.template))
-        return next(chain(same, undone), None) or revision_name(digest, {replica_set.id for replica_set in known})
 
     def get(self, revision: RevisionId) -> ReplicaSetRevision | None:
         """Return a revision, or None if it does not exist."""
@@ -82,6 +70,9 @@ class ReplicaSets:
     ReplicaSets (see `replicaset_metadata`). Otherwise `observe` is read-only. If `addressed` is True, pod addresses are
     reported even if no router needs them. Instances that share a `memory` can recreate each other's revisions.
     Terminating pods are reported only for a rollout with `afterRetirement` hooks, and only `with_terminating`.
+
+    The revision of a template can depend on the record (see `TemplateMatch`). Pass the `record`, or else the store
+    `records`, from which `observe` loads it when that is so.
 
     Each revision has a concurrency token for conditional writes, which changes only when its spec is written. The
     resourceVersion would not do, because it also changes with every status update.
@@ -100,6 +91,8 @@ class ReplicaSets:
         addressed: bool = False,
         memory: RevisionMemory | None = None,
         with_terminating: bool = True,
+        record: Record | None = None,
+        records: Records | None = None,
     ) -> None:
         self._api = api
         self._caches = caches
@@ -107,6 +100,8 @@ class ReplicaSets:
         self._rollout = rollout
         self._workload_ref = ReferencedWorkload(api)
         self._sync = ReplicaSetSync(api, caches, self._workload_ref, owner) if drives else None
+        self._record = record
+        self._records = records
         self._addressed = addressed
         self._with_terminating = with_terminating
         self._memory = memory or (RevisionMemory() if drives else None)
@@ -122,9 +117,9 @@ class ReplicaSets:
         return self._rollout.name, "--backend", "kubernetes", "--namespace", self._rollout.namespace
 
     async def observe(self, rollout: Rollout) -> WorkloadsState:
-        listing = await self._read(rollout)
+        listing = await self._read(rollout, self._records)
         if self._sync is not None and await self._sync.sync(rollout, listing.replica_sets, listing.declared):
-            listing = await self._read(rollout)
+            listing = await self._read(rollout, self._records)
         clock_s = self._api.server_time_s()
         self._seen.observe(listing.version)
         self._observed = listing
@@ -171,6 +166,7 @@ class ReplicaSets:
         """Copy the last read of the ReplicaSets from the instance `other`, so that the next write needs no new read."""
         self._rollout = other._rollout
         self._observed = other._observed
+        self._record = other._record
 
     async def ensure(self, rollout: Rollout, revision: RevisionId, replicas: int) -> None:
         for attempt in range(MAX_WRITE_ATTEMPTS):
@@ -260,7 +256,8 @@ class ReplicaSets:
             ):
                 await first_of(*waits)
 
-    async def _read(self, rollout: Rollout | None = None) -> _Listing:
+    async def _read(self, rollout: Rollout | None = None, records: Records | None = None) -> _Listing:
+        """List the revisions. Without `records`, as for a write, the record of the last observation applies."""
         rollout = self._rollout = rollout or self._rollout  # keep it local: a concurrent read may replace the spec
         name = rollout.name
         namespace = rollout.namespace
@@ -273,7 +270,12 @@ class ReplicaSets:
         template, referenced = await self._workload_ref.read(rollout, has_revisions=bool(bodies))
         revisions = [*([referenced] if referenced else []), *read_revisions(bodies)]
         deleted = self._memory.update(revisions, self._owner) if self._memory else ()
-        return _Listing(revisions, template, version, tuple(body["metadata"]["name"] for body in garbage), deleted)
+        match = TemplateMatch(template, (*revisions, *deleted))
+        if records is not None and match.needs_record:
+            with suppress(RecordError, SpecError):  # an undo observes a Rollout even if its spec is invalid
+                self._record = (await records.load()).record
+        left_out = tuple(body["metadata"]["name"] for body in garbage)
+        return _Listing(revisions, template, version, match.revision(self._record), left_out, deleted)
 
     async def _read_for_write(self, rollout: Rollout, attempt: int) -> _Listing:
         """Return the rollout's ReplicaSets, for a caller that is about to change one.

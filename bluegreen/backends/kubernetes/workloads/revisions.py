@@ -18,7 +18,14 @@ from bluegreen.backends.kubernetes.client.kinds import (
     annotations_of,
     labels_of,
 )
-from bluegreen.backends.kubernetes.workloads.pod_template import template_hash, template_text, without_added_metadata
+from bluegreen.backends.kubernetes.workloads.empty_values import stored_hash
+from bluegreen.backends.kubernetes.workloads.pod_template import (
+    as_after_anti_affinity,
+    avoids_revisions,
+    template_hash,
+    template_text,
+    without_added_metadata,
+)
 from bluegreen.core.spec import JSON, RevisionId
 
 MANAGED_BY: Final = "app.kubernetes.io/managed-by"
@@ -92,6 +99,15 @@ class ReplicaSetRevision:
         plain = without_added_metadata(template, ephemeral_metadata_in(self.body))
         may_be_copy = plain != template or TEMPLATE_DIGEST in annotations_of(self.body)
         return may_be_copy and template_hash(template_text(plain)) in (self.digest, template_hash(self.text))
+
+    def is_stored_like(self, template: Mapping[str, JSON]) -> bool:
+        """Return True if the API server would store `template`, which may be such a copy, like this revision's."""
+        own = self.text
+        forms = [template, without_added_metadata(template, ephemeral_metadata_in(self.body))]
+        if avoids_revisions(self.body["spec"].get("template", {})) and not avoids_revisions(self.template):
+            own = template_text(as_after_anti_affinity(self.template))
+            forms = [as_after_anti_affinity(form) for form in forms]
+        return any(stored_hash(template_text(form)) == stored_hash(own) for form in forms)
 
     @property
     def template(self) -> dict[str, JSON]:

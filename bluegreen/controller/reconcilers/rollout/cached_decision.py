@@ -134,11 +134,12 @@ async def decide_from_cache(
     Raises `BackendError` if an object is missing from the cache or is invalid.
     """
     rollout = stored.rollout
+    record = stored.record
     assert rollout is not None, "the state loaded from a Rollout object must include its spec"
     # Finding terminating pods takes a scan of the namespace's pods. No hook starts without an uncached read.
-    awaits_pods = stored.record is not None and has_pending_hooks(rollout, stored.record)
+    awaits_pods = record is not None and has_pending_hooks(rollout, record)
     workloads = ReplicaSets(
-        cache, caches, rollout, owner=owner, drives=False, memory=memory, with_terminating=awaits_pods
+        cache, caches, rollout, owner=owner, drives=False, memory=memory, with_terminating=awaits_pods, record=record
     )
     state = await workloads.observe(rollout)
     marker = Marker(rollout_kind(owner)) if owner else Marker(only_reads=True)
@@ -146,7 +147,7 @@ async def decide_from_cache(
         LayerSeen(router.name, Observed(await router.observe(), now, live=trusted))
         for router in routers_of(rollout, cache, caches, marker=marker)
     ]
-    calendars = calendars if may_be_restricted(stored.record, state.template, routers) else None
+    calendars = calendars if may_be_restricted(record, state.template, routers) else None
     snapshot = Snapshot(
         Observed(state, now, live=trusted),
         tuple(routers),
@@ -158,7 +159,7 @@ async def decide_from_cache(
         running=tasks.running() if tasks else frozenset(),
         troubles=tasks.obstacles() if tasks else (),
     )
-    decision = decide(rollout, stored.record, snapshot, now)
+    decision = decide(rollout, record, snapshot, now)
     draft = Draft(Observation(stored, rollout, snapshot), decision, now)
     return CachedDecision(draft, _is_settled(stored, decision, now), workloads, trusted)
 

@@ -109,7 +109,7 @@ async def open_engine(
     api = connection.api
     caches = connection.caches
     secrets = KubernetesSecrets(api, rollout.namespace)
-    workloads = ReplicaSets(api, caches, rollout, owner=owner, memory=memory)
+    workloads = ReplicaSets(api, caches, rollout, owner=owner, memory=memory, records=records)
     read_only = ReplicaSets(api, caches, rollout, owner=owner, drives=False, addressed=True)
     async with (
         hooks.with_webhooks("job", jobs) as hook_runners,

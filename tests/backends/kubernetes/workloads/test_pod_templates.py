@@ -5,8 +5,8 @@ import json
 import pytest
 import yaml
 
+from bluegreen.io import kubernetes_types
 from bluegreen.manifests import ManifestError, read_text
-from bluegreen.manifests.schema import pod_types
 from tests.cluster.cluster import Cluster
 from tests.cluster.pod_types import described
 from tests.manifests.pod_templates import BAD, GOOD, pod_template
@@ -68,4 +68,4 @@ def test_an_api_server_takes_and_refuses_the_same_jobs(cluster: Cluster, name: s
 @pytest.mark.recent
 def test_the_types_are_those_that_an_api_server_describes(cluster: Cluster) -> None:
     """`make types` writes them anew."""
-    assert pod_types.FILE.read_text() == described(cluster)
+    assert kubernetes_types.FILE.read_text() == described(cluster)
