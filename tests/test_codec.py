@@ -22,6 +22,7 @@ from bluegreen.core.record import (
     Hold,
     Phase,
     Request,
+    Restriction,
     TrafficMove,
     Waiver,
     Write,
@@ -80,6 +81,7 @@ def lived() -> list[Record]:
     records.append(evolve(late.memory, queued=V1, called_off=CalledOff(V1, "ann", interrupted=True), move=move))
     records.append(evolve(late.memory, preview_hooks=("beforePreview/migrate",)))
     records.append(evolve(late.memory, is_return=True, hold=Hold(START), incarnation="20260101000000000000"))
+    records.append(evolve(late.memory, restrictions=(Restriction("window", "0 9 * * 1 UTC 60s", allows=True),)))
     return [*records, started().memory]
 
 

@@ -22,6 +22,7 @@ from bluegreen.backends.kubernetes.client.errors import NotInstalled
 from bluegreen.backends.kubernetes.client.kinds import ROLLOUT_APPROVAL, ROLLOUT_LABEL, ROLLOUT_POLICY, Object
 from bluegreen.controller.status.conditions import Condition, merge_conditions
 from bluegreen.controller.status.parser import conditions_in
+from bluegreen.core.gate_names import UNREADABLE_RULE
 from bluegreen.core.record import Healthy, Record
 from bluegreen.core.spec import ApprovalRule, OnDeadline, Rollout
 from bluegreen.core.spec.restriction_check import approval_problems
@@ -31,7 +32,7 @@ from bluegreen.manifests.kinds.policy import DefaultFor
 
 APPROVALS: Final = "bluegreen.dev/Approvals"
 """The type of the status condition whose message holds the approval rules of the current attempt."""
-UNKNOWN: Final = ApprovalRule("unreadable-policy")
+UNKNOWN: Final = ApprovalRule(UNREADABLE_RULE)
 """Stands for rules that cannot be read. No decision counts while a rollout has this rule."""
 _FIELDS: Final = {"gate": str, "minApprovals": int, "deadlineSeconds": int, "onDeadline": str}
 

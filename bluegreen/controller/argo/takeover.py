@@ -58,7 +58,14 @@ def latest_record(declared: Object, rollout: Rollout, record: Record | None, now
     if adopted is None or record is None:
         return adopted
     # What a revision needs, and what a hook has removed, stays true whichever controller ran in the meantime.
-    return evolve(adopted, needs=record.needs, unfit=record.unfit, incarnation=record.incarnation, schema=record.schema)
+    return evolve(
+        adopted,
+        needs=record.needs,
+        unfit=record.unfit,
+        incarnation=record.incarnation,
+        restrictions=record.restrictions,
+        schema=record.schema,
+    )
 
 
 def record_from_argo(declared: Object, rollout: Rollout, now: datetime, *, attempts: int = 0) -> Record | None:

@@ -177,6 +177,9 @@ def _entry_event(
             return RolloutEvent("RolloutRetry", f"Rollout is retrying {revision} and skipping all gates{by}")
         case EntryKind.IGNORED if entry.request and entry.request.refused:
             return RolloutEvent("RolloutRequestIgnored", f"Ignored the request {entry.why}{by}", warning=True)
+        case EntryKind.RESTRICTION_REMOVED:
+            message = f"A restriction no longer applies, as of {revision}{because}"
+            return RolloutEvent("RolloutRestrictionRemoved", message, warning=True, about=message)
         case EntryKind.PROGRESS_DEADLINE:
             return RolloutEvent("ProgressDeadlineExceeded", entry.why, warning=True)
         case EntryKind.BACKEND:

@@ -95,6 +95,7 @@ Modules
     phases, progressing_phase   one function for each phase
     suspension                  how checks wait while the rollout is scaled to zero
     restrictions                when approvals, dependencies and windows apply
+    removed_restrictions        what the history says when the policy loses one of them
     gates                       which gates an attempt skips, and evaluating the others
     hook_rules                  which hooks an attempt must run or let finish, and when one may start
     queued_release              when the next attempt waits for a hook
@@ -133,6 +134,7 @@ from bluegreen.core.decide.phases import run_phase
 from bluegreen.core.decide.preview_route import point_preview
 from bluegreen.core.decide.queued_release import report_hooks
 from bluegreen.core.decide.release_lifecycle import adopt, follow_template
+from bluegreen.core.decide.removed_restrictions import note_removed_restrictions
 from bluegreen.core.decide.replicas import ensure_replicas, forget_oldest, prepare_layers, retire_expired
 from bluegreen.core.decide.restrictions import closed_window as closed_window
 from bluegreen.core.decide.restrictions import report_dependencies
@@ -168,6 +170,7 @@ def _decide(
         _advance_release(plan, keeps_time=keeps_time)
         if keeps_time:
             _name_incarnation(plan, before)
+        note_removed_restrictions(plan)  # after an attempt has started, so that the entry names its revision
         _warn(plan)
         _fit_revisions(plan)
         report_open_connections(plan)  # it needs the scale-down timers

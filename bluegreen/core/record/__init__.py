@@ -28,6 +28,7 @@ from bluegreen.core.record.notes import DueHook as DueHook
 from bluegreen.core.record.notes import DueHooks as DueHooks
 from bluegreen.core.record.notes import FreedCapacity as FreedCapacity
 from bluegreen.core.record.notes import Hold as Hold
+from bluegreen.core.record.notes import Restriction as Restriction
 from bluegreen.core.record.notes import TimerStart as TimerStart
 from bluegreen.core.record.notes import TrafficMove as TrafficMove
 from bluegreen.core.record.notes import UnfitMark as UnfitMark
@@ -90,6 +91,7 @@ class Record:
     - `is_return`: the latest attempt is a rollback, such as an undo or a revert.
     - `dead_since`: the first time in the current `hold` at which the live revision had no available replica.
     - `layers`: what is known about each router's active and preview route.
+    - `restrictions`: the policy's approvals, dependencies and windows, kept to notice their removal.
     - `findings`: the facts behind the phase's message.
     - `interrupted`: the attempt was aborted only because the job that applied it was stopped.
     - `unserved`: the revisions that no router has routed to since they last had zero replicas.
@@ -145,6 +147,7 @@ class Record:
     preview_hooks: tuple[str, ...] = field(default=(), metadata=SINCE_SCHEMA_2)
     move: TrafficMove | None = field(default=None, metadata=SINCE_SCHEMA_2)
     incarnation: str = field(default="", metadata=SINCE_SCHEMA_2)
+    restrictions: tuple[Restriction, ...] = field(default=(), metadata=SINCE_SCHEMA_2)
 
     def __attrs_post_init__(self) -> None:
         # Here, so that it covers every way to get a record: the codec, a pickle, a command, and a program's own store.

@@ -130,3 +130,15 @@ class DependencyNeed:
     gate: str
     served: str = ""
     version: str = ""
+
+
+@frozen
+class Restriction:
+    """An entry of the policy's `approvals`, `after` or `windows`.
+
+    `value` is its `minApprovals`, its `version` or its times, and may be empty. `allows` marks an `allow` window.
+    """
+
+    gate: str
+    value: str = ""
+    allows: bool = False

@@ -198,6 +198,8 @@ class EntryKind(StrEnum):
     APPROVED = "Approved"
     REJECTED = "Rejected"
     WITHDRAWN = "Withdrawn"
+    RESTRICTION_REMOVED = "RestrictionRemoved"
+    """The policy has lost an approval rule, a dependency or a window, or has a weaker one."""
     RETRIED = "Retried"
     TERMINATED = "Terminated"
     IGNORED = "Ignored"

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from attrs import evolve
 
-from bluegreen.core.gate_names import AFTER_GATE_PREFIX, APPROVER_PREFIX
+from bluegreen.core.gate_names import AFTER_GATE_PREFIX, APPROVAL_GATE_PREFIX, APPROVER_PREFIX, UNREADABLE_RULE
 from bluegreen.core.record.notes import (
     AttemptImages,
     ContainerImage,
@@ -27,6 +27,7 @@ from bluegreen.core.record.notes import (
     DueHook,
     DueHooks,
     FreedCapacity,
+    Restriction,
     TimerStart,
     UnfitMark,
 )
@@ -94,9 +95,16 @@ def derived_fields(record: Record) -> dict[str, Any]:
         "approvals": tuple(map(_approval, record.approvals)),
         "runs": tuple(map(_run, record.runs)),
         "history": history,
+        "restrictions": _restrictions(record),
         **_releases(record, history),
         **_notes(record.layers),
     }
+
+
+def _restrictions(record: Record) -> tuple[Restriction, ...]:
+    """Return the rules that the last attempt evaluated. Its window gate may have come from a calendar instead."""
+    gates = (memory.gate for memory in record.gates if memory.gate != APPROVAL_GATE_PREFIX + UNREADABLE_RULE)
+    return tuple(Restriction(gate) for gate in gates if gate.startswith((APPROVAL_GATE_PREFIX, AFTER_GATE_PREFIX)))
 
 
 def _releases(record: Record, history: tuple[Entry, ...]) -> dict[str, Any]:

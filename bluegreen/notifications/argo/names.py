@@ -16,6 +16,7 @@ EVENT_REASONS: Final = (
     *(f"AnalysisRun{phase}" for phase in ("Running", "Successful", "Inconclusive", "Failed", "Error")),
     *("ReplicaSetCreateError", "TrafficRoutingError", "ReconciliationError", "RolloutHookFailed"),
     *("RolloutApproved", "RolloutRejected", "RolloutApprovalIgnored", "RolloutRequestIgnored", "DependencyUnmet"),
+    "RolloutRestrictionRemoved",
 )
 """The reasons of the Events that the controller records on a Rollout."""
 

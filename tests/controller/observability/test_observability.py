@@ -114,6 +114,7 @@ def test_the_page_names_every_metric_with_its_type_and_labels() -> None:
 def test_the_page_names_every_event() -> None:
     happened = {one.reason for scene in SCENES for one in story(scene).said}
     approvals = {"RolloutApproved", "RolloutRejected", "RolloutApprovalIgnored"}  # see tests/controller/approvals
+    approvals |= {"RolloutRestrictionRemoved"}  # see tests/controller/declaration/test_policy_changes.py
     dependencies = {"DependencyUnmet"}  # see tests/controller/reconcilers/rollout/test_dependencies.py
     hooks = {"RolloutHookFailed"}  # see tests/controller/test_retirement_records.py
     requests = {"RolloutRequestIgnored"}  # see tests/controller/test_clients_undo.py
