@@ -159,6 +159,8 @@ def abort(record: Record, revision: RevisionId, by: str, now: datetime, *, why: 
     _must_be_current(record, revision, "abort")
     if record.queued and not record.called_off:
         record = evolve(record, called_off=CalledOff(record.queued, by))
+    if record.queued and isinstance(record.phase, Healthy) and record.findings.awaits_policy:
+        return record  # the abort is for the waiting release, as it would be if that had started
     if is_given_up(record):
         return evolve(record, request=None) if record.request else record
     if isinstance(record.phase, Healthy) and record.is_return:

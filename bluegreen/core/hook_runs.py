@@ -38,7 +38,7 @@ def holding_hooks(record: Record) -> list[str]:
 
 
 def waits_for_hooks(record: Record) -> bool:
-    """Return True if a new template waits for a hook, even one that has yet to start."""
+    """Return True if a new template waits for a hook, even one that has yet to start, or for its policy."""
     return bool(record.queued or record.findings.hooks_due or holding_hooks(record))
 
 

@@ -20,7 +20,7 @@ class Standing(Enum):
     """The phase of an attempt, combined with what is known about live traffic."""
 
     RUNNING = auto()
-    """Replicas are starting, or traffic is moving."""
+    """Replicas are starting, traffic is moving, or the declared revision waits for its policy."""
     SUSPENDED = auto()
     """The attempt cannot continue, because the rollout is scaled to zero."""
 
@@ -82,6 +82,8 @@ def standing_of(record: Record, serving: Serving | None = None) -> Standing:
     phase = record.phase
     if isinstance(phase, Degraded):
         return _after_failure(record, serving)
+    if record.findings.awaits_policy and (isinstance(phase, Healthy) or serving.is_scaled_to_zero):
+        return Standing.RUNNING
     if isinstance(phase, Healthy):
         return _after_completion(phase, serving)
     # A paused attempt needs no replicas to stay paused, and a record without a revision has no attempt yet.

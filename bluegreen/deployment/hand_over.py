@@ -41,6 +41,7 @@ That covers a change of leader, and a slow write of the status.
 """
 OBSERVE_S: Final = 5.0
 """How long, in seconds, one call of `observe` may take."""
+_STILL_DECLARED: Final = "the job was stopped, but its release starts when the policy arrives, unless you withdraw it"
 _DELETED: Final = JobOutcome(ReleaseResult.REFUSED, "deleted", "the Rollout was deleted", Exit.DEGRADED)
 
 
@@ -187,7 +188,8 @@ class HandOver:
             result = ReleaseResult.REFUSED if status.active != self._evidence.revision else ReleaseResult.LATE
             return JobOutcome(result, SUPERSEDED, "another pod template was applied to the Rollout", Exit.DEGRADED)
         if not status.seen:
-            return None
+            cannot_abort = status.awaits_policy and (not status.current or (status.aborted and not self._aborted_at))
+            return evolve(_continued(stopped), why=_STILL_DECLARED) if stopped and cannot_abort else None
         standing = status.standing
         # A stalled release is Degraded before the abort too, so its phase does not show that the controller has acted.
         is_unanswered = status.aborted and self._aborted_at is not None and status.is_stalled
@@ -225,7 +227,8 @@ class HandOver:
     def _must_abort(self, status: RolloutStatus, outcome: JobOutcome | None, stopped: Exit | None) -> bool:
         is_open = outcome is None or outcome.reason in (STALLED, "paused")
         wanted = stopped is not None or (self._options.abort_on_stop and status.is_stalled)
-        return wanted and is_open and status.seen and not status.aborted and status.stable != status.current
+        is_unfinished = status.stable != status.current if status.seen else bool(stopped and status.awaits_policy)
+        return wanted and is_open and is_unfinished and not status.aborted
 
     async def _abort(self, status: RolloutStatus) -> None:
         """Request an abort. After a conflict or a transient error, the next status shows whether to try again."""

@@ -11,6 +11,7 @@ from attrs import evolve, frozen
 from bluegreen.core.record import Healthy, elapsed
 from bluegreen.core.retirement import has_pending_hooks
 from bluegreen.core.spec import Rollout
+from bluegreen.core.spec.policy_version import POLICY_VERSION, policy_mismatch
 from bluegreen.deployment.file_calendars import check_calendars
 from bluegreen.deployment.follow import run_or_follow
 from bluegreen.deployment.progress import ProgressOutput
@@ -22,7 +23,7 @@ from bluegreen.engine.job.exit_code import Exit
 from bluegreen.engine.job.job import RETRY_DELAY_S, JobOptions, ReleaseJob, RolloutGone
 from bluegreen.engine.job.report import ReleaseReport
 from bluegreen.engine.job.signals import StopSignal
-from bluegreen.errors import BackendError
+from bluegreen.errors import BackendError, Problem, SpecError
 from bluegreen.notifications.policy.notifier import shared_notify_queue
 
 
@@ -58,6 +59,9 @@ async def release_manifest(
     await handle.check_secrets(rollout)
     await check_calendars(store, handle, objects, rollout)
     controller = await store.controller_for(objects, rollout, options)
+    if controller is None and (mismatch := policy_mismatch(rollout)):  # only a controller can get the policy later
+        path = ("metadata", "annotations", POLICY_VERSION)
+        raise SpecError([Problem(path, mismatch, "pass that policy together with the Rollout")])
     if stop.received not in (Exit.INTERRUPTED, Exit.TERMINATED):
         await store.compare(objects, rollout, progress.echo)
         await store.create_missing(objects, rollout, progress.echo)

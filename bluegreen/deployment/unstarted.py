@@ -65,11 +65,13 @@ async def must_have_started(handle: RolloutHandle, engine: Engine, order: Operat
 
 def may_abort_both(record: Record) -> bool:
     """Return True if a revision waits for a hook of a release that can be aborted. The abort then stops both."""
-    return record.queued is not None and not unfinished_hooks(record)
+    return record.queued is not None and record.current is not None and not unfinished_hooks(record)
 
 
 def must_not_be_queued(handle: RolloutHandle, record: Record, flags: str) -> None:
-    """Raise `IllegalCommand` if the declared revision, whose release has not started, waits for a hook."""
+    """Raise `IllegalCommand` if the declared revision, whose release has not started, waits for a hook or a policy."""
+    if record.findings.awaits_policy:
+        raise IllegalCommand(f"{record.phase.message}. Apply that policy, or withdraw the revision")
     target = f"{shlex.quote(handle.name)}{flags}"
     for hook in holding_hooks(record):
         raise IllegalCommand(

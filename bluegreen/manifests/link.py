@@ -10,6 +10,7 @@ from attrs import evolve, frozen
 
 from bluegreen.core.spec import JSON, PolicySource, Rollout
 from bluegreen.core.spec.check import POST_ANALYSIS, PRE_ANALYSIS
+from bluegreen.core.spec.policy_version import POLICY_VERSION, policy_mismatch
 from bluegreen.errors import Problem, SpecError, did_you_mean
 from bluegreen.lint import KINDS, Finding, ObjectIndex
 from bluegreen.manifests.allowance_report import report_allowances
@@ -127,9 +128,17 @@ def _report_findings(
             problem = finding.problem
             _finding_field(finding, entry, fields_by_id).warn(problem.message, problem.remedy, rule=problem.rule)
         if check_around:
+            _check_policy_version(entry)
             after.report_warnings(entry.rollout, index.around)
     if check_around and linked:
         report_allowances(objects)
+
+
+def _check_policy_version(entry: _Linked) -> None:
+    """Report files whose Rollout would wait for ever. In a cluster, the two objects may differ for a while."""
+    if entry.policy.own and (mismatch := policy_mismatch(entry.rollout)):
+        annotation = entry.declared.at.descend(("metadata", "annotations", POLICY_VERSION))
+        annotation.error(mismatch, "give the annotation the same value in both objects")
 
 
 def _finding_field(finding: Finding, entry: _Linked, fields_by_id: Mapping[int, Field]) -> Field:

@@ -295,6 +295,8 @@ def _observed_phase(rollout: Rollout, record: Record | None, snapshot: Snapshot)
             return Healthy.__name__, message
         case Standing.UNAVAILABLE:
             return Progressing.__name__, message
+        case Standing.RUNNING if record.findings.awaits_policy:
+            return Progressing.__name__, message
         case Standing.UNOBSERVED:
             return "Unknown", message or f"cannot read the state of the replicas or a router: {_errors(snapshot)[0]}"
         case _:

@@ -133,6 +133,7 @@ def test_no_shape_of_an_object_makes_a_rule_fail():
         binding(""),
         *map(workload, ("CronJob", "Deployment"), "ab"),
         scaler("name: shop"),
+        "{kind: RolloutPolicy, spec: {rolloutRef: {name: shop}, after: [{name: api}]}}",
     ]
     objects = [yaml.safe_load(one) for one in samples]
     assert {one["kind"] for one in objects} >= KINDS - {"StatefulSet", "GRPCRoute", "TLSRoute", "ScaledObject"}

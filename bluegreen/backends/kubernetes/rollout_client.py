@@ -56,9 +56,10 @@ class RolloutStatus:
     held: Paused | None = None
     has_old_replicas: bool = False
     hook_wait: str = ""
-    """Which hook a new pod template has to wait for, as a sentence. It is empty if there is none."""
+    """Which hook or policy a new pod template has to wait for, as a sentence. It is empty if there is none."""
     reason: str = ""
     """Why the rollout is in its phase, such as `InvalidSpec` or `ProgressDeadlineExceeded`."""
+    awaits_policy: bool = False
 
     @property
     def is_stalled(self) -> bool:
@@ -107,6 +108,7 @@ class RolloutStatus:
             hook_wait=_hook_wait(record),
             has_old_replicas=status.get("replicas", 0) > status.get("updatedReplicas", 0),
             reason=reason_in(obj),
+            awaits_policy=record is not None and record.findings.awaits_policy,
         )
 
 
@@ -167,6 +169,8 @@ def has_controller(body: Object) -> bool:
 def _hook_wait(record: Record | None) -> str:
     if record is None or not waits_for_hooks(record):
         return ""
+    if record.findings.awaits_policy:
+        return record.phase.message
     for hook in holding_hooks(record):
         return f"waiting for hook {hook} of the previous release to finish; approve --gate {hook} ends the wait"
     return "waiting for the hooks of the previous release"

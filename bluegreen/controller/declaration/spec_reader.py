@@ -20,11 +20,13 @@ from bluegreen.backends.kubernetes.client.kinds import (
     ROLLOUT_POLICY,
     Kind,
     Object,
+    annotations_of,
 )
 from bluegreen.backends.kubernetes.workloads.revisions import ARGO_REVISION
 from bluegreen.controller.runtime.cached_client import CachedClient
 from bluegreen.core.caches import LruDict
 from bluegreen.core.spec import JSON, Rollout
+from bluegreen.core.spec.policy_version import POLICY_VERSION
 from bluegreen.errors import Problem, SpecError
 from bluegreen.manifests import Loaded, ManifestError, read_objects
 from bluegreen.notifications.argo.names import NOTIFIED
@@ -74,7 +76,7 @@ class SpecReader:
     ) -> Rollout:
         """Parse a Rollout object, ignoring its analysis templates and everything in its policy except the routes.
 
-        The policy's `routers` and `closePreview` are kept. This works even if the ignored parts are missing or invalid.
+        The policy's `routers`, `closePreview` and version are kept, even if the other parts are missing or invalid.
         If `routers` is not empty, it replaces the policy's routers. `notify` becomes the policy's `notify` list.
 
         Raises `SpecError` if the rest is invalid, or `BackendError` if `api` fails.
@@ -92,7 +94,9 @@ class SpecReader:
         policy_objects = [{**head, "spec": policy}] if fields else []
         rollout = self._parse([_as_authored({**declared, "spec": spec}), *policy_objects]).rollouts[0]
         closes = any(source.get("closePreview") is True for source in policies)
-        return evolve(rollout, policy=evolve(rollout.policy, close_preview=True)) if closes else rollout
+        owners = [declared] if declared["spec"].get("policy") is not None else await _fetch_policies(api, declared)
+        version = annotations_of(owners[0]).get(POLICY_VERSION) if owners else None
+        return evolve(rollout, policy=evolve(rollout.policy, close_preview=closes, version=version))
 
     def _parse(self, objects: list[Object], uid: str = "") -> Loaded:
         """Parse a Rollout and its related Kubernetes objects, or return the cached result if they are unchanged.

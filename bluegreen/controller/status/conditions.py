@@ -49,7 +49,7 @@ def conditions_of(
     """
     is_served = bool(counts.active) and not counts.unserved and not unreadable
     available = (is_served or not rollout.replicas) and counts.available >= rollout.replicas
-    completed = record.stable is not None and record.stable == record.current
+    completed = record.stable is not None and record.stable == record.current and not record.findings.awaits_policy
     paused = phase.phase is ArgoPhase.PAUSED
     healthy = phase.phase is ArgoPhase.HEALTHY and available
     return (

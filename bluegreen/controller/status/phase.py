@@ -73,6 +73,8 @@ def phase_status(
         return PhaseStatus(ArgoPhase.DEGRADED, f"{Reason.NOT_AVAILABLE}: {detail}", str(Reason.NOT_AVAILABLE), detail)
     if rollout.paused:
         return PhaseStatus(ArgoPhase.PAUSED, "manually paused", PAUSED, detail)
+    if record.findings.awaits_policy and not requests.pause:
+        return PhaseStatus(ArgoPhase.PROGRESSING, detail, "RolloutPolicyAwaited", detail)
     if standing is Standing.RETRYING and record.request:
         message = f"{record.request.what} was requested: the next attempt is about to start"
         return PhaseStatus(ArgoPhase.PROGRESSING, message, RETRIED, message)

@@ -31,6 +31,7 @@ Safety rules
        in three cases, and each waiver is recorded: the first deployment, promote-full, and a fast-track rollback.
        - Losing the record waives nothing. It is never a first deployment while another revision has replicas.
          A revision is not started while a router that selects all revisions would give it traffic before its gates.
+       - Except for a return, no release starts until the policy has the version that the rollout names.
        - Only the scale-down delay, a hold and the rollback window give a fast track.
        - Approvals, dependencies (`after`) and release windows also hold a first deployment and promote-full. They must
          still pass when the first router moves, or a first replica starts that would get live traffic at once.
@@ -99,6 +100,7 @@ Modules
     gates                       which gates an attempt skips, and evaluating the others
     hook_rules                  which hooks an attempt must run or let finish, and when one may start
     queued_release              when the next attempt waits for a hook
+    awaited_policy              when a release waits for its policy
     always_hooks                when hooks with `always` run
     retirement_hooks            when `afterRetirement` hooks run
     images                      which container images a revision has
@@ -123,6 +125,7 @@ from attrs import evolve
 
 from bluegreen.core.actions import Cancel, Ensure, Measure, RunHook
 from bluegreen.core.decide.advice import report_fast_track, report_mistakes, report_open_connections, report_outage
+from bluegreen.core.decide.awaited_policy import report_policy
 from bluegreen.core.decide.capacity import retry_rejected
 from bluegreen.core.decide.decision import Decision, Plan
 from bluegreen.core.decide.forecast import Waits as Waits
@@ -221,6 +224,7 @@ def _warn(plan: Plan) -> None:
     report_dependencies(plan)
     report_unfit(plan)
     report_hooks(plan)
+    report_policy(plan)
 
 
 def _fit_revisions(plan: Plan) -> None:

@@ -8,6 +8,7 @@ from typing import assert_never
 from bluegreen.core.actions import PREPARE_LABEL, Ensure, revision_label, reworded, router_names
 from bluegreen.core.decide.advice import awaited_route, report_stranded
 from bluegreen.core.decide.always_hooks import run_always_hooks
+from bluegreen.core.decide.awaited_policy import holds_current_attempt
 from bluegreen.core.decide.decision import Plan
 from bluegreen.core.decide.gates import ask, checks_due, failure_message, gates_asked, reason_of
 from bluegreen.core.decide.hook_rules import remember_preview_hooks
@@ -89,6 +90,9 @@ def _advance(plan: Plan) -> None:
 
 def _may_start(plan: Plan, current: RevisionId, stable: RevisionId | None, forced: bool) -> bool:
     """Return True if the revision may have replicas. Otherwise set the phase that says what it is waiting for."""
+    if holds_current_attempt(plan):
+        _keep_progressing(plan, f"the release of revision {current} is on hold", working=False)
+        return False
     if not (forced or stable is None or _may_prepare(plan, stable)):
         _wait_for_rollback(plan, current, stable)
         return False

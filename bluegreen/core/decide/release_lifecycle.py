@@ -9,6 +9,7 @@ from attrs import evolve
 
 from bluegreen.core.commands import abort, failed, marked_failed
 from bluegreen.core.decide.advice import awaited_route, frozen_message
+from bluegreen.core.decide.awaited_policy import must_wait_for_policy
 from bluegreen.core.decide.connection_draining import is_unserved, mark_unserved
 from bluegreen.core.decide.decision import Plan
 from bluegreen.core.decide.gates import follow_started_hooks
@@ -95,7 +96,7 @@ def follow_template(plan: Plan) -> bool:
 
     Return False if the new attempt has to wait, because a traffic switch that the last attempt requested could still
     take effect. This function then adds actions to cancel that switch, and the caller must do nothing else in this
-    decision. Otherwise return True.
+    decision. Also return False while the first attempt waits, because there is no phase to run. Otherwise return True.
     """
     follow_started_hooks(plan)
     record = plan.record
@@ -111,8 +112,11 @@ def follow_template(plan: Plan) -> bool:
     if template is None or (template == record.current and request is None):
         note_queued(plan, template, waits=False)
         return True
-    waits = must_wait_for_hooks(plan, template) or _complete_waived(plan)
+    waits = must_wait_for_hooks(plan, template) or _complete_waived(plan) or must_wait_for_policy(plan, template)
     note_queued(plan, template, waits=waits)
+    if waits and record.current is None:
+        plan.set_message("")
+        return False
     if waits:
         return True
     if record.stable is not None and plan.pending_layers():
@@ -129,7 +133,7 @@ def follow_template(plan: Plan) -> bool:
     close_hooks(plan, is_retry=template == record.current and failed_hook(record) is not None)
     begin(plan, template, waiver)
     if called_off and called_off.revision == template != record.current:
-        why = f"the release was waiting for a hook of revision {record.current}"
+        why = "the release was waiting to start"
         plan.record = abort(plan.record, template, called_off.by, plan.now, why=why)
         plan.remember(called_off=called_off, interrupted=called_off.interrupted)
     return True

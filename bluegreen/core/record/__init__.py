@@ -97,7 +97,7 @@ class Record:
     - `unserved`: the revisions that no router has routed to since they last had zero replicas.
     - `hold`, `freed`, `deadline_time`, `timer_starts`, `images`, `due_hooks`, `unfit`, `needs`: notes that parts of the
       state machine keep for later decisions. Their classes describe them.
-    - `queued`: the declared revision, while its attempt waits for a hook.
+    - `queued`: the declared revision, while its attempt waits for a hook or for its policy.
     - `called_off`: the abort of a revision that was queued. Its attempt fails at once, without `onAbort` hooks.
     - `preview_hooks`: the `beforePreview` hooks that the policy had when a release last read it.
     - `move`: where live traffic last settled, for `always` hooks.

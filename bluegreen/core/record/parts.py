@@ -125,7 +125,7 @@ class Request:
 
 @frozen
 class CalledOff:
-    """The abort of a revision whose attempt was waiting for a hook. `interrupted` is as in `Record`."""
+    """The abort of a revision whose attempt was waiting to start. `interrupted` is as in `Record`."""
 
     revision: RevisionId
     by: str

@@ -147,6 +147,7 @@ class Findings:
     - `window_opens`: the release waits for a window that opens at the phase's `until`.
     - `backend_retries`: the backend is retrying an update of the workloads.
     - `unmet_needs`: the dependencies that are missing, or older than a live revision needs.
+    - `awaits_policy`: the next attempt is due, and waits for the version of the policy that the rollout names.
     - `hooks_due`: a hook that follows the failure of the attempt is running, or has yet to start.
     """
 
@@ -159,6 +160,7 @@ class Findings:
     backend_retries: bool = False
     unmet_needs: tuple[UnmetNeed, ...] = ()
     hooks_due: bool = False
+    awaits_policy: bool = False
 
 
 NO_FINDINGS: Final = Findings()

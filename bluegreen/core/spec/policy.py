@@ -169,6 +169,7 @@ def _defaults_in(sources: Mapping[str, PolicySource]) -> Mapping[str, PolicySour
     return {name: source for name, source in sources.items() if source is not PolicySource.ROLLOUT}
 
 
+@opens_old_pickles
 @frozen(field_transformer=convert_enums)
 class RolloutPolicy:
     """The settings of a rollout that Argo's Rollout has no fields for, such as routers, hooks and draining.
@@ -197,3 +198,5 @@ class RolloutPolicy:
     notify: tuple[NotifyRule, ...] = field(default=(), converter=as_tuple, kw_only=True)
     after: tuple[Dependency, ...] = field(default=(), kw_only=True)
     close_preview: bool = field(default=False, kw_only=True)
+    version: str | None = field(default=None, kw_only=True)
+    """The annotation `bluegreen.dev/policy-version` of the object that declares the rollout's own policy."""

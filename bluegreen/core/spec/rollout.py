@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import evolve, field, frozen
 
+from bluegreen.core.added_fields import opens_old_pickles
 from bluegreen.core.spec.analysis import Analysis, Metric
 from bluegreen.core.spec.policy import RolloutPolicy
 from bluegreen.core.spec.values import JSON, RevisionId, at_least, convert_enums, keys_only, without_models
@@ -115,6 +116,7 @@ def _as_gates(given: Iterable[Gate | GateFunction]) -> tuple[Gate, ...]:
     return as_gates(given)
 
 
+@opens_old_pickles
 @frozen
 class Rollout:
     """A complete, validated rollout configuration.
@@ -160,6 +162,8 @@ class Rollout:
     gates: tuple[Gate, ...] = field(default=(), converter=_as_gates)
     forced_revision: RevisionId | None = field(default=None, kw_only=True)
     """The revision that a forced `undo` has declared, although it is from before an `afterRetirement` hook."""
+    policy_version: str | None = field(default=None, kw_only=True)
+    """The annotation `bluegreen.dev/policy-version`. If set, a release waits until `policy.version` equals it."""
 
     def __attrs_post_init__(self) -> None:
         from bluegreen.core.spec.check import problems  # imported here because `check` refers to Rollout

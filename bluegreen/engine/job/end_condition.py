@@ -296,10 +296,10 @@ def _rollback_ending(goal: Goal, decision: Decision, snapshot: Snapshot) -> Endi
 
 
 def called_off_notice(record: Record) -> str:
-    """Return the notice that an abort has also stopped a revision that was waiting for a hook, or ""."""
+    """Return the notice that an abort has also stopped a revision that was waiting to start, or ""."""
     if record.called_off is None:
         return ""
-    return f"Revision {record.called_off.revision} was waiting for a hook, and is aborted too. Use retry to release it."
+    return f"Revision {record.called_off.revision} was waiting to start, and is aborted too. Use retry to release it."
 
 
 def is_holding_hook(gate: str) -> bool:

@@ -21,7 +21,7 @@ from bluegreen.manifests.kinds.notify import notify
 from bluegreen.manifests.kinds.router_options import ROUTER_TYPES
 from bluegreen.manifests.kinds.windows import WINDOWS_DESCRIPTION, policy_windows
 from bluegreen.manifests.schema.fields import Field, Reader, Unreadable, fields, items, mapping, report_unknown
-from bluegreen.manifests.schema.object_meta import name_and_namespace
+from bluegreen.manifests.schema.object_meta import name_and_namespace, policy_version
 from bluegreen.manifests.schema.readers import (
     boolean,
     choice,
@@ -76,6 +76,7 @@ class DeclaredPolicy:
     namespace: str = ""
     rollout: str = ""
     default_for: DefaultFor | None = None
+    version: str | None = None
 
     @property
     def metrics(self) -> SettingsByMetric:
@@ -291,7 +292,7 @@ def policy(at: Field) -> DeclaredPolicy:
         spec.child("rolloutRef").error("rolloutRef and defaultFor cannot both be set", "remove one of the two fields")
     elif not is_default:
         spec.require("rolloutRef", "a policy must refer to a rollout", "write rolloutRef: {name: NAME}")
-    return DeclaredPolicy(spec, values, name, namespace, rollout, default_for)
+    return DeclaredPolicy(spec, values, name, namespace, rollout, default_for, policy_version(at))
 
 
 @reads(POLICY.schema)

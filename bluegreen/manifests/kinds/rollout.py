@@ -6,14 +6,14 @@ from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any
 
-from attrs import frozen
+from attrs import evolve, frozen
 
 from bluegreen.core.spec import JSON, BlueGreen, Rollout, ScaleDown, WorkloadRef
 from bluegreen.core.spec.check import POST_ANALYSIS, PRE_ANALYSIS
 from bluegreen.manifests.analysis.templates import DeclaredAnalysis, rollout_analysis
 from bluegreen.manifests.kinds.policy import POLICY, DeclaredPolicy, inline_policy
 from bluegreen.manifests.schema.fields import Field, Unreadable, mapping
-from bluegreen.manifests.schema.object_meta import added_metadata, check_selector, name_and_namespace
+from bluegreen.manifests.schema.object_meta import added_metadata, check_selector, name_and_namespace, policy_version
 from bluegreen.manifests.schema.pod import PodTemplate, pod
 from bluegreen.manifests.schema.readers import (
     any_mapping,
@@ -276,11 +276,12 @@ def rollout(at: Field, *, own_group: bool) -> DeclaredRollout:
             check_selector(spec.child("selector"), template.labels if template else None)
     strategy: dict[str, Any] = {"activeService": "", **values.pop("strategy", {})}
     analyses = {key: strategy.pop(key) for key in (PRE_ANALYSIS, POST_ANALYSIS) if key in strategy}
-    policy = values.pop("policy", None)
+    version = policy_version(at)
+    policy = evolve(values.pop("policy"), version=version) if "policy" in values else None
     values.pop("selector", None)
     history_limits = _HISTORY_LIMITS.attributes(values.pop("analysis", {}))
     rollback_window = _ROLLBACK_WINDOW.attributes(values.pop("rollbackWindow", {}))
-    attributes = table.attributes(values) | history_limits | rollback_window
+    attributes = table.attributes(values) | history_limits | rollback_window | {"policy_version": version}
     blue_green = BlueGreen(**BLUE_GREEN.attributes(strategy))
     return DeclaredRollout(at, name, namespace, blue_green, template, policy, analyses, attributes)
 

@@ -6,8 +6,9 @@ from collections.abc import Mapping
 from contextlib import suppress
 
 from bluegreen.core.spec import PodMetadata
+from bluegreen.core.spec.policy_version import POLICY_VERSION
 from bluegreen.manifests.schema.fields import Field, Reader, Unreadable, fields
-from bluegreen.manifests.schema.readers import anything, host_name, name, string_map, text, texts, unchecked
+from bluegreen.manifests.schema.readers import any_text, anything, host_name, name, string_map, text, texts, unchecked
 from bluegreen.manifests.schema.table import FieldRow, instance_of
 
 HASH_LABEL = "rollouts-pod-template-hash"
@@ -46,6 +47,14 @@ def name_and_namespace(at: Field, name_reader: Reader = name) -> tuple[str, str]
         remedy = "generateName only works on an API server: set name instead" if "generateName" in parsed else ""
         metadata.child("name").error("missing: a name is required", remedy)
     return parsed.get("name", ""), parsed.get("namespace", default)
+
+
+def policy_version(at: Field) -> str | None:
+    """Read an object's annotation `bluegreen.dev/policy-version`. Return None if it is absent or invalid."""
+    annotation = at.descend(("metadata", "annotations", POLICY_VERSION))
+    with suppress(Unreadable):
+        return None if annotation.value is None else any_text(annotation)
+    return None
 
 
 def check_selector(at: Field, labels: Mapping[str, str] | None) -> None:

@@ -43,6 +43,8 @@ ALWAYS_THE_SAME = {
     "RolloutPolicy.approvals",
     "RolloutPolicy.windows",
     "RolloutPolicy.after",
+    "RolloutPolicy.version",
+    "Rollout.policy_version",
     "BlueGreen.active_service",
     "Analysis.values",
 }
