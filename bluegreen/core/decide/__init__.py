@@ -173,13 +173,13 @@ def _decide(
         _advance_release(plan, keeps_time=keeps_time)
         if keeps_time:
             _name_incarnation(plan, before)
-        note_removed_restrictions(plan)  # after an attempt has started, so that the entry names its revision
         _warn(plan)
         _fit_revisions(plan)
         report_open_connections(plan)  # it needs the scale-down timers
     report_mistakes(plan)  # last, so that it repeats no error that a stage has reported
     if plan.findings != plan.record.findings:
         plan.remember(findings=plan.findings)
+    note_removed_restrictions(plan, may_save=stored.schema == SCHEMA or plan.record != before)
     if keeps_time and _all_live(snapshot):  # after all other changes, because the notes ride along with those
         update_time_notes(plan, saving=_has_new_facts(before, plan.record))
     changed = record is None or (plan.record is not before and plan.record != before)
