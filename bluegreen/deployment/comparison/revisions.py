@@ -49,7 +49,9 @@ class Revisions:
             if record is None:
                 return self.body is not None and await self._is_return_under_argo(self.body, template)
             rollout = self.rollout.with_template(template)
-            replica_sets = ReplicaSets(self.connection.api, self.connection.caches, rollout, drives=False)
+            replica_sets = ReplicaSets(
+                self.connection.api, self.connection.caches, rollout, drives=False, record=record
+            )
             return is_return(record, await replica_sets.observe(rollout))
         revision = revision_name(template_hash(template_text(template)), ())  # its ID, unless it was adopted
         return record is not None and is_return(record, WorkloadsState(revision))
