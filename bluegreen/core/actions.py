@@ -129,6 +129,11 @@ class RunHook:
 
 
 @frozen
+class AwaitHook(RunHook):
+    """Read the result of a hook that was started and is no longer declared. Its `hook` is empty, and nothing starts."""
+
+
+@frozen
 class Cancel:
     """An action that stops the measurement or hook identified by `key`, and reports its result as cancelled."""
 

@@ -11,7 +11,7 @@ from typing import Any, Self
 
 from attrs import evolve
 
-from bluegreen.core.actions import CallGate, Cancel, Measure, RunHook, task_label
+from bluegreen.core.actions import AwaitHook, CallGate, Cancel, Measure, RunHook, task_label
 from bluegreen.core.json_values import encoded, truncated
 from bluegreen.core.placeholders import filled, secret_refs, unfilled
 from bluegreen.core.snapshot import ActionFailure, Key, Outcome
@@ -23,7 +23,7 @@ from bluegreen.engine.providers import find_provider
 from bluegreen.engine.secrets import secrets_of
 from bluegreen.engine.unexpected_errors import UnexpectedErrors
 from bluegreen.errors import BackendError, PermanentBackendError, error_text, is_permanent
-from bluegreen.ports import Backend, MetricProvider, NoData, Reading
+from bluegreen.ports import Backend, Hooks, MetricProvider, NoData, Reading
 from bluegreen.ports.abilities import secret_refs_of
 from bluegreen.ports.functions import call_function
 from bluegreen.ports.hook_secrets import collect_secrets
@@ -280,12 +280,24 @@ class Tasks:
             raise LookupError("this backend does not support hooks")
         collect_secrets(secrets)
         INCARNATION.set(self.incarnation)
+        if isinstance(task, AwaitHook):
+            return await _result_without_output(hooks, task.key)
         # An image is data: a placeholder in it must not put a secret into a command's arguments.
         hook = {name: value if name == "release" else filled(value, secrets) for name, value in task.hook.items()}
         await hooks.start(task.key, hook)
         while (ended := await hooks.poll(task.key)) is None:  # noqa: ASYNC110 (polls another process)
             await asyncio.sleep(POLL_S)
         return evolve(ended, value=encoded(ended.value))
+
+
+async def _result_without_output(hooks: Hooks, key: Key) -> Outcome:
+    """Wait for a hook that is no longer declared. Its output is dropped, because its secrets cannot be masked."""
+    while True:
+        with suppress(BackendError):  # it may still be at work, so only its gate's deadline ends the wait
+            if ended := await hooks.poll(key):
+                error = ended.error and "the hook failed; see its own log, because it is no longer in the policy"
+                return Outcome(key, ended.started_at, ended.finished_at, error=error, retry=False)
+        await asyncio.sleep(POLL_S)
 
 
 def _storable(reading: Reading | NoData) -> tuple[JSON, JSON]:

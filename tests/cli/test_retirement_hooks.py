@@ -117,7 +117,7 @@ def test_commands_that_wait_only_for_an_abort_hook_say_so(released, runner: Runn
             abort = await machine("abort", "--timeout", "10")
             assert (abort.code, "could not complete: the rollback is complete" in abort.text) == (Exit.DEGRADED, True)
             await machine("set", "image", "shop:v3", "--timeout", "5")
-            queued = await machine("abort")
+            queued = await machine("retry")
             assert (queued.code, "bluegreen undo shop" in queued.text) == (Exit.BAD_INPUT, True)
             undo = await machine("undo", "--timeout", "5")
             assert (undo.code, "--gate onAbort/contract" in undo.text.splitlines()[0]) == (Exit.TIMED_OUT, True)

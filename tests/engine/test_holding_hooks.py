@@ -8,6 +8,7 @@ from attrs import evolve
 from bluegreen import release
 from bluegreen.core import commands
 from bluegreen.core.hook_runs import holding_hooks
+from bluegreen.core.record import EntryKind
 from bluegreen.core.spec import HookPoint
 from bluegreen.testing import virtual_time
 from tests.reports.releases import MIGRATE
@@ -30,27 +31,46 @@ def test_the_next_attempt_is_held_for_as_long_as_an_abort_hook_runs() -> None:
 
 
 class SlowHooks(Verdicts):
-    """Hooks that take 100 seconds."""
+    """Hooks that take 10 seconds."""
 
     async def poll(self, key):
-        is_over = asyncio.get_running_loop().time() >= self.started[key][0] + 100
+        is_over = asyncio.get_running_loop().time() >= self.started[key][0] + 10
         return await super().poll(key) if is_over else None
 
 
-@pytest.mark.parametrize("pause_s", [0, 1000], ids=["at once", "later"])
+@pytest.mark.parametrize("pause_s", [0, 60], ids=["at once", "later"])
 def test_a_stopped_job_aborts_its_waiting_revision_and_the_next_job_releases_it(pause_s: int) -> None:
     async def scenario() -> None:
         drill = Drill(rollout(), verdicts=SlowHooks())
         await drill.start()
         await asyncio.sleep(60)
         await drill.apply("v2", hooks=(MIGRATE,))
-        await asyncio.sleep(5)
+        await asyncio.sleep(2)
         third = rollout("v3", hooks=(MIGRATE,))
-        assert not (await release(drill.person, third, timeout_s=10, abort_on_stop=True, rollback_timeout_s=5)).ok
+        assert not (await release(drill.person, third, timeout_s=2, abort_on_stop=True, rollback_timeout_s=1)).ok
         await asyncio.sleep(pause_s)
         assert ([key.revision for key in drill.verdicts.started], drill.world.live()) == ([V2], {"edge": V1})
         assert (await release(drill.person, third, timeout_s=600)).ok
         assert ([key.revision for key in drill.verdicts.started], drill.world.live()) == ([V2, V3], {"edge": V3})
         await drill.run_without_faults(1)
+
+    virtual_time.run(scenario())
+
+
+def test_a_new_engine_reads_the_result_of_a_removed_hook_but_not_its_output() -> None:
+    async def scenario() -> None:
+        drill = Drill(rollout(), verdicts=SlowHooks({"v2": "wrong password hunter2"}))
+        await drill.start()
+        await asyncio.sleep(60)
+        await drill.apply("v2", hooks=(MIGRATE,))
+        await asyncio.sleep(2)
+        await drill.apply("v3", hooks=())
+        await drill.start()
+        await asyncio.sleep(6)
+        assert drill.world.live() == {"edge": V1}
+        await drill.run_without_faults(30)
+        record = drill.world.stored.record
+        failures = [entry.gate for entry in record.history if entry.kind is EntryKind.GATE_FAILED]
+        assert (failures, record.stable, "hunter2" in repr(record)) == (["beforePreview/migrate"], V3, False)
 
     virtual_time.run(scenario())

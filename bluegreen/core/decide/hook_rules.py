@@ -62,7 +62,8 @@ def _may_finish(plan: Plan, name: str, point: HookPoint) -> bool:
         return True
     if has_ended(record) or (isinstance(record.phase, Promoting) and point is not HookPoint.AFTER_PROMOTION):
         return False
-    return not (record.is_return and record.waived()) or (record.move is not None and name in record.move.due)
+    is_always = record.move is not None and name in record.move.due
+    return is_always or not (record.is_return and record.waived())
 
 
 def _started_gate(plan: Plan, memory: GateMemory, point: HookPoint) -> Gate:

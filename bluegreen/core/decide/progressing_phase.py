@@ -105,7 +105,8 @@ def _may_start(plan: Plan, current: RevisionId, stable: RevisionId | None, force
         _wait_for_stable(plan, current, routers)
         return False
     pending_hook = run_always_hooks(plan, stable) if stable else ""
-    if pending_hook and not (forced or plan.record.is_return) and set(plan.record.may_show) == {stable}:
+    is_urgent = forced or plan.record.is_return
+    if pending_hook and not is_urgent and set(plan.record.may_show) == {stable}:
         _keep_progressing(plan, pending_hook, working=False)
         return False
     if not _gates_passed(plan, Stage.PRE_PREVIEW):

@@ -145,7 +145,8 @@ def _complete_waived(plan: Plan) -> bool:
     The next attempt would otherwise send traffic back to the revision that an undo or promote-full has just left.
     """
     record = plan.record
-    if not (isinstance(record.phase, Promoting) and record.waived() and (record.move or record.queued)):
+    has_hooks = record.move or record.queued
+    if not (isinstance(record.phase, Promoting) and record.waived() and has_hooks):
         return False
     has_failure = not record.is_return and any(memory.answer == "no" for memory in record.gates)
     is_serving = plan.available(record.current) and all_followed(plan, record.phase.revision)

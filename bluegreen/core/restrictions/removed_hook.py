@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import math
 from datetime import datetime, timedelta
 
 from attrs import frozen
 
+from bluegreen.core.actions import AwaitHook
 from bluegreen.core.gates import HOOK_SUCCEEDED, Answer, CannotSay, No, OnDeadline, Release, Stage, Yes
 
 
@@ -13,7 +15,7 @@ from bluegreen.core.gates import HOOK_SUCCEEDED, Answer, CannotSay, No, OnDeadli
 class RemovedHookGate:
     """A gate that waits for the hook's result until the hook's deadline, so that the hook is not interrupted.
 
-    Without the hook's definition, an engine cannot retry it, or find it again after a restart. If it is
+    Without the hook's definition, an engine cannot retry it, or resume a webhook after a restart. If it is
     `harmless`, the gate passes even if the hook fails.
     """
 
@@ -30,12 +32,14 @@ class RemovedHookGate:
     def answer(self, release: Release, now: datetime) -> Answer:
         """Pass or fail as the hook did, or keep waiting."""
         outcomes = [outcome for outcome in release.outcomes if outcome.key.run == self.name]
-        if not outcomes or any(key.run == self.name for key in release.asked):
+        keys = [key for key in release.asked if (key.run, key.attempt) == (self.name, release.attempt)]
+        if keys or not outcomes:
             deadline = release.asked_at + timedelta(seconds=self.deadline_seconds)
             return CannotSay(
                 f"the hook was removed from the policy while it was running; waiting until {deadline:%H:%M:%S} UTC for "
-                f"its result. If it has finished, declare it again or use approve --gate {self.name}"
+                f"its result. If it has finished, declare it again or use approve --gate {self.name}",
+                tuple(AwaitHook(key, {}, math.inf) for key in keys),
             )
         if not (error := outcomes[-1].error):
             return HOOK_SUCCEEDED
-        return Yes(f"hook failed, but it is no longer in the policy: {error}") if self.harmless else No(error)
+        return Yes(f"hook failed, but the release continues: {error}") if self.harmless else No(error)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from bluegreen.core.actions import Cancel
+from bluegreen.core.commands import fast_track_reason
 from bluegreen.core.gates import HookGate
 from bluegreen.core.hook_runs import point_of
 from bluegreen.core.record import Healthy, Promoting, Record, elapsed, has_failed
@@ -70,7 +71,7 @@ def check_no_work_is_skipped(facts: Facts) -> Iterator[Broken]:
 
 def _is_required(gate: HookGate, record: Record) -> bool:
     if gate.hook.point is HookPoint.BEFORE_PREVIEW:
-        return isinstance(record.phase, Promoting) and not record.is_return
+        return isinstance(record.phase, Promoting) and not (record.is_return or fast_track_reason(record))
     has_run = record.move is not None and record.move.revision == record.current and gate.name not in record.move.due
     return gate.hook.always and isinstance(record.phase, Healthy) and not (has_run or record.queued)
 

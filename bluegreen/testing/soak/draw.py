@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from copy import copy
 from random import Random
 from typing import Any, Final
 
@@ -103,9 +104,15 @@ def _rollout(rng: Random) -> Rollout:
 
 def _policy(rng: Random) -> RolloutPolicy:
     points = rng.sample(list(HookPoint), rng.choice((0, 0, 0, 1, 2)))
-    run = {"argv": ["migrate"]}
-    hooks = tuple(Hook("migrate", point, "command", run, **_fields(rng, space.hook(point))) for point in points)
+    hooks = tuple(_hook(rng, point) for point in points)
     return RolloutPolicy(LAYERS[: rng.choice((1, 2, 2, 3))], hooks=hooks, **_fields(rng, space.POLICY))
+
+
+def _hook(rng: Random, point: HookPoint) -> Hook:
+    choices = dict(space.hook(point))
+    # A separate generator keeps the rest of each seed's scenario, on which the seeded searches depend.
+    always = Random(copy(rng).random()).choice(choices.pop("always"))
+    return Hook("migrate", point, "command", {"argv": ["migrate"]}, always=always, **_fields(rng, choices))
 
 
 def _gates(rng: Random) -> tuple[Gate, ...]:

@@ -146,6 +146,15 @@ def test_it_runs_once_for_a_frozen_revision() -> None:
     assert (play.drain(), play.phase(Healthy).revision) == (["smoke v2", "purge v2"], V2)
 
 
+def test_its_run_for_a_frozen_revision_continues_while_a_router_cannot_be_read() -> None:
+    play = Logged(hook(AFTER, "smoke"), on_failure=OnFailure.FREEZE)
+    play.push("v2")
+    play.fail()
+    play.world.blind("layer mesh")
+    play.go(20)
+    assert play.running == {play.tasks[-1].key}
+
+
 def test_a_rollback_that_misses_the_router_deadline_no_longer_holds_the_abort_hooks() -> None:
     play = Logged(hook(ON_ABORT, "revert"), layer_deadline_seconds=60)
     play.push("v2")

@@ -229,3 +229,12 @@ def test_an_unreadable_policy_holds_promote_full_only_for_a_hook_that_has_not_ru
     assert (play.running, play.live()) == ({key(BEFORE_PREVIEW)}, {"edge": V1})
     finish(play)
     assert play.live() == {"edge": live}
+
+
+def test_an_abort_hook_that_never_starts_fails_at_its_deadline() -> None:
+    play = releasing(hook(ON_ABORT, deadline_seconds=1))
+    play.command(commands.abort)
+    play.go()
+    fail_at(play, key(ON_ABORT), "connection refused", retry=True)
+    play.go(10)
+    assert ([gate for gate, _ in entries(play, EntryKind.GATE_FAILED)], play.running) == (["onAbort/step"], set())
