@@ -13,6 +13,7 @@ from bluegreen.core.decide.hook_rules import (
     are_hooks_unknown,
     hook_gates,
     hook_in_the_way,
+    preview_hooks,
     started_hooks,
     unwaived_hooks,
 )
@@ -377,7 +378,7 @@ def _ensure_memory(plan: Plan, gate: Gate) -> GateMemory:
 
 def _store_memory(plan: Plan, memory: GateMemory) -> None:
     others = tuple(other for other in plan.record.gates if other.gate != memory.gate and _is_current(plan, other))
-    plan.remember(gates=(*others, memory))
+    plan.remember(gates=(*others, memory), preview_hooks=preview_hooks(plan))
     if memory.answer and (move := plan.record.move):
         due = tuple(name for name in move.due if memory.gate not in (name, f"{name}.{move.number}"))
         plan.remember(move=evolve(move, due=due))

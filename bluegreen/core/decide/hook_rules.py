@@ -88,7 +88,7 @@ def unwaived_hooks(plan: Plan, stage: Stage) -> list[str]:
     assert waiver is not None  # any other attempt runs all hooks
     names = [memory.gate for memory in record.gates if memory.answer == "no"]
     if stage is Stage.PRE_PREVIEW and waiver.kind is WaiverKind.PROMOTE_FULL and not record.is_return:
-        names += [name for name in record.preview_hooks if name not in (*waiver.passed_hooks, *waiver.failed_hooks)]
+        names += [name for name in preview_hooks(plan) if name not in (*waiver.passed_hooks, *waiver.failed_hooks)]
     if waiver_kind(record) is WaiverKind.FIRST_DEPLOYMENT:  # its retry moves no traffic, but must repeat a failed hook
         names += [name for name, gate in hook_gates(plan).items() if gate.hook.always]
     elif record.move and not (record.is_return and are_hooks_unknown(plan)):
@@ -97,11 +97,11 @@ def unwaived_hooks(plan: Plan, stage: Stage) -> list[str]:
     return [name for name in unpassed if (point := point_of(name)) and HOOK_STAGES[point] is stage]
 
 
-def remember_preview_hooks(plan: Plan) -> None:
-    """Store the names of the `beforePreview` hooks, which promote-full needs if the policy becomes unreadable."""
-    names = tuple(name for name, gate in hook_gates(plan).items() if gate.stage is Stage.PRE_PREVIEW)
-    if names != plan.record.preview_hooks and not are_hooks_unknown(plan):
-        plan.remember(preview_hooks=names)
+def preview_hooks(plan: Plan) -> tuple[str, ...]:
+    """Return the names of the `beforePreview` hooks. While the policy cannot be read, those in the record count."""
+    if are_hooks_unknown(plan):
+        return plan.record.preview_hooks
+    return tuple(name for name, gate in hook_gates(plan).items() if gate.stage is Stage.PRE_PREVIEW)
 
 
 def hook_in_the_way(plan: Plan, name: str) -> str:

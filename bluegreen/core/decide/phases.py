@@ -276,9 +276,10 @@ def degraded(plan: Plan) -> None:
     pending_hook = ""
     if stable is not None:
         track(plan, stable)
-        bring_back(plan, stable)
         pending_hook = run_always_hooks(plan, stable)
     pending_gates = ask_after_abort(plan, may_start_hooks=not pending_hook)
+    if stable is not None:
+        bring_back(plan, stable)
     report_rollback(plan, phase)
     plan.add_message(pending_hook)
     plan.add_message(pending_gates)

@@ -11,7 +11,6 @@ from bluegreen.core.decide.always_hooks import run_always_hooks
 from bluegreen.core.decide.awaited_policy import holds_current_attempt
 from bluegreen.core.decide.decision import Plan
 from bluegreen.core.decide.gates import ask, checks_due, failure_message, gates_asked, reason_of
-from bluegreen.core.decide.hook_rules import remember_preview_hooks
 from bluegreen.core.decide.preview_route import preview_behind
 from bluegreen.core.decide.refusals import refused_backend, unusable_routers
 from bluegreen.core.decide.release_lifecycle import fail
@@ -79,7 +78,6 @@ def _advance(plan: Plan) -> None:
         _return_to_stable(plan, current)
         return
     note_decisions(plan)
-    remember_preview_hooks(plan)
     if _gates_passed(plan, Stage.PRE_PROMOTION, rejected_gates(plan)) and _may_start(plan, current, stable, forced):
         _start(plan, current, stable, forced)
     if forced and stable is not None and not (plan.given_up or isinstance(plan.record.phase, Promoting)):

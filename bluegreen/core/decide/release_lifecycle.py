@@ -13,7 +13,7 @@ from bluegreen.core.decide.awaited_policy import must_wait_for_policy
 from bluegreen.core.decide.connection_draining import is_unserved, mark_unserved
 from bluegreen.core.decide.decision import Plan
 from bluegreen.core.decide.gates import follow_started_hooks
-from bluegreen.core.decide.hook_rules import started_hooks
+from bluegreen.core.decide.hook_rules import preview_hooks, started_hooks
 from bluegreen.core.decide.lost_record import find_stable, has_rival, is_first_deployment, may_be_restored
 from bluegreen.core.decide.queued_release import must_wait_for_hooks, note_queued, returns
 from bluegreen.core.decide.restrictions import may_be_another_template
@@ -204,6 +204,7 @@ def begin(plan: Plan, revision: RevisionId, waiver: Waiver | None = None) -> Non
         request=None,
         queued=None,
         called_off=None,
+        preview_hooks=preview_hooks(plan),
         gates=(),
         approvals=(),
         outcomes=(),

@@ -166,6 +166,7 @@ def _findings(record: Record) -> Findings:
         window_opens=isinstance(phase, Paused) and "; the window opens " in status,
         backend_retries="retrying the update of pod labels and annotations" in status,
         unmet_needs=tuple(unmet_needs),
+        hooks_due=any(memory.gate.startswith("onAbort/") and not memory.answer for memory in record.gates),
     )
 
 

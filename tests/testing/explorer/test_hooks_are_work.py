@@ -14,7 +14,7 @@ pytestmark = pytest.mark.search
 
 
 @pytest.mark.timeout(240)
-@pytest.mark.sampled("a push and an abort", "an always hook and an undo")
+@pytest.mark.sampled("promote --full", "a retry", "an always hook and an undo")
 @pytest.mark.parametrize("name", hooks_at_work())
 def test_the_rules_for_hooks_hold(name: str) -> None:
     result = Search(hooks_at_work()[name]).run()
