@@ -180,17 +180,17 @@ async def test_an_older_role_gets_warnings_and_the_printed_one_can_compare(idle,
     assert "ClusterAnalysisTemplate" in await idle.refusal()
 
 
-async def test_a_workload_must_be_applied_and_readable(job, cluster, monkeypatch):
+async def test_a_workload_must_be_applied(job, cluster, monkeypatch):
     workload = with_workload(job)
     await job.apply()
     await job.releases("v1")
     assert await compared(job) == ""
-    await job.kubectl("set", "env", "deployment/shop", "A=1")
+    await job.kubectl("set", "image", "deployment/shop", "*=shop:v3")
     assert (await compared(job)).startswith("warning: Deployment shop")
     workload["template"] = pods("v2")
     assert "kubectl apply" in await job.refusal()
     await as_older_account(job, cluster, monkeypatch)
-    assert "cannot be read" in await job.refusal()
+    assert (await compared(job)).startswith("warning: cannot read Deployment shop")
 
 
 async def test_a_removed_field_is_not_released(job):

@@ -13,7 +13,6 @@ from bluegreen.backends.kubernetes.client.kinds import Object, annotations_of
 from bluegreen.backends.kubernetes.rollout_client import template_digest
 from bluegreen.backends.kubernetes.workloads.pod_template import without_added_metadata
 from bluegreen.backends.kubernetes.workloads.workload_ref import KINDS
-from bluegreen.core.release_variables import container_images
 from bluegreen.core.spec import Rollout
 from bluegreen.errors import CommandError
 from bluegreen.lint import Surroundings
@@ -22,9 +21,9 @@ from bluegreen.lint import Surroundings
 async def released_template(
     api: Api, rollout: Rollout, objects: Sequence[Object], warn: Callable[[str], None]
 ) -> Object | None:
-    """Return the pod template that would be released, or None if its workload is missing, which the release reports.
+    """Return the pod template that would be released, or None if its workload is missing or may not be read.
 
-    Raises `CommandError` if that is unknown, or is not the manifest's. A return is no exception, because the job would
+    Raises `CommandError` if the manifest's template was not applied. A return is no exception, because the job would
     report a rollback that has not happened.
     """
     ref = rollout.workload_ref
@@ -36,7 +35,8 @@ async def released_template(
     except NotFound:
         return None
     except Forbidden as error:
-        raise CommandError(f"{refusal} cannot be read, so the revision to wait for is unknown: {error}") from error
+        warn(f"cannot read {ref.kind} {ref.name}, so the result may be that of its previous pod template: {error}")
+        return None
     live = _template_of(workload)
     declared = Surroundings(rollout, objects).pod.value
     if declared and template_digest(without_added_metadata(declared)) != template_digest(live):
@@ -48,12 +48,12 @@ async def released_template(
 
 
 def _was_applied(declared: Object, workload: Object) -> bool:
-    """Return True if the differences come from another tool, such as a webhook or `kubectl rollout restart`."""
+    """Return True if the differences come from another tool, such as a webhook or `kubectl set image`."""
     live = _template_of(workload)
     with suppress(KeyError, ValueError):
         applied = _template_of(json.loads(annotations_of(workload)[LAST_APPLIED]))
         if template_digest(applied) == template_digest(declared):
-            return container_images(declared).items() <= container_images(live).items()
+            return True
     added = {key: value for key, value in annotations_of(live).items() if key not in annotations_of(declared)}
     return template_digest(without_added_metadata(live, {"annotations": added})) == template_digest(declared)
 
