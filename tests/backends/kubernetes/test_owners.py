@@ -95,10 +95,11 @@ async def test_a_recreated_owner_uses_nothing_that_its_predecessor_left(
         assert (await backend.workloads.observe(rollout)).revisions == ()
     for name in await names_of(api, REPLICA_SET, namespace):  # as the garbage collector would
         await api.delete(REPLICA_SET, namespace, name)
+    (old_job,) = await names_of(api, JOB, namespace)  # it is left to the garbage collector
     await released(rollout, opened, new)
     assert times_run(tmp_path / "runs") == 2
     for kind in KINDS:
-        for name in set(await names_of(api, kind, namespace)) - {"app"}:
+        for name in set(await names_of(api, kind, namespace)) - {"app", old_job}:
             references = (await api.get(kind, namespace, name))["metadata"]["ownerReferences"]
             assert [reference["uid"] for reference in references] == [new["metadata"]["uid"]], name
     with pytest.raises(PermanentBackendError, match="belongs to a newer ConfigMap app"):
