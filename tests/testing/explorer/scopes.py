@@ -131,6 +131,7 @@ def hooks_at_work() -> dict[str, Scope]:
     revert = hook(HookPoint.ON_ABORT)
     purge = hook(HookPoint.AFTER_PROMOTION, always=True)
     return {
+        "a push": scope((migrate,), "apply"),
         "a push and an abort": scope((migrate, revert), "apply", "abort"),
         "a push, a crash and a deadline": scope(
             (migrate, hook(HookPoint.BEFORE_PROMOTION)), "apply", crashes=1, ticks=1

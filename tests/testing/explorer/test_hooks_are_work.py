@@ -14,7 +14,7 @@ pytestmark = pytest.mark.search
 
 
 @pytest.mark.timeout(240)
-@pytest.mark.sampled("promote --full", "a retry", "an always hook and an undo")
+@pytest.mark.sampled("a push", "promote --full", "an always hook and an undo")
 @pytest.mark.parametrize("name", hooks_at_work())
 def test_the_rules_for_hooks_hold(name: str) -> None:
     result = Search(hooks_at_work()[name]).run()
@@ -24,7 +24,7 @@ def test_the_rules_for_hooks_hold(name: str) -> None:
 HOOK_BUGS = [
     (17, "hook_rules.hook_in_the_way", "", "a retry"),
     (17, "hook_rules.hook_in_the_way", "", "a push and an abort"),
-    (18, "queued_release.must_wait_for_hooks", False, "a push and an abort"),
+    (18, "queued_release.must_wait_for_hooks", False, "a push"),
     (18, "queued_release.must_wait_for_hooks", False, "promote --full"),
     (19, "hook_rules.unwaived_hooks", [], "promote --full"),
     (19, "always_hooks.run_always_hooks", "", "an always hook and an undo"),
