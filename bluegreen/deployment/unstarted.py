@@ -39,7 +39,8 @@ async def current_revision(handle: RolloutHandle, engine: Engine, flags: str, *,
         record = stored.record
         if record is not None and record.current == template:
             return template
-        if aborts and record is not None and record.queued == template and may_abort_both(record):
+        is_queued = record is not None and record.queued == template and may_abort_both(record)
+        if record and aborts and is_queued:
             return record.current
         if await handle.driver() is not None and not begin.is_over:
             return None

@@ -9,7 +9,6 @@ from typing import Final
 from attrs import evolve
 
 from bluegreen.core.actions import Measure, Task
-from bluegreen.core.analysis.measurement import join_outcomes, judge
 from bluegreen.core.runs import AnalysisPhase
 from bluegreen.core.snapshot import Observed, Outcome, Snapshot
 from bluegreen.core.spec import Metric, Rollout, SecretKeyRef
@@ -97,4 +96,6 @@ class KnownSecrets:
 
 
 def _verdict(metric: Metric, outcome: Outcome) -> AnalysisPhase:
+    from bluegreen.core.analysis.measurement import join_outcomes, judge  # slow to import
+
     return judge(metric, join_outcomes(outcome, outcome) if metric.both else outcome).phase

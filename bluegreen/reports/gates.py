@@ -146,7 +146,8 @@ def _is_waived(record: Record | None, gate: Gate | None, *, is_restriction: bool
         return False
     if isinstance(gate, HookGate) and gate.hook.always:
         return False
-    if isinstance(gate, HookGate) and gate.stage is Stage.PRE_PREVIEW and record and not record.is_return:
+    is_preview_hook = isinstance(gate, HookGate) and gate.stage is Stage.PRE_PREVIEW
+    if is_preview_hook and record and not record.is_return:
         return gate.name in (*waiver.passed_hooks, *waiver.failed_hooks)
     return not is_restriction or waiver.kind is WaiverKind.FAST_TRACK
 

@@ -13,7 +13,8 @@ def must_wait_for_policy(plan: Plan, template: RevisionId | None) -> bool:
     record = plan.record
     is_adoption = record.current is None and template == record.stable
     is_aborted = record.called_off and record.called_off.revision == template != record.current and not record.request
-    return bool(policy_mismatch(plan.rollout)) and not (returns(plan) or is_adoption or is_aborted)
+    is_exempt = returns(plan) or is_adoption or is_aborted
+    return bool(policy_mismatch(plan.rollout)) and not is_exempt
 
 
 def holds_current_attempt(plan: Plan) -> bool:

@@ -100,7 +100,8 @@ def follow_template(plan: Plan) -> bool:
     """
     follow_started_hooks(plan)
     record = plan.record
-    if plan.workloads is None and record.queued and not (has_ended(record) or started_hooks(plan)):
+    must_give_way = record.queued and not (has_ended(record) or started_hooks(plan))
+    if must_give_way and plan.workloads is None:
         plan.set_message(f"cannot observe the workloads, so revision {record.queued} cannot start yet")
         return False
     template = plan.workloads.template if plan.workloads else record.current
@@ -150,7 +151,8 @@ def _complete_waived(plan: Plan) -> bool:
         return False
     has_failure = not record.is_return and any(memory.answer == "no" for memory in record.gates)
     is_serving = plan.available(record.current) and all_followed(plan, record.phase.revision)
-    if has_failure or returns(plan) or plan.pending_layers() or not is_serving:
+    is_settled = is_serving and not plan.pending_layers()
+    if has_failure or returns(plan) or not is_settled:
         return False
     complete(plan)
     plan.remember(due_hooks=None)  # the declared `afterRetirement` hooks belong to the next release

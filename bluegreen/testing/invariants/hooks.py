@@ -33,14 +33,17 @@ def check_hooks_finish(facts: Facts) -> Iterator[Broken]:
     """Check invariant 18 for each cancellation of a hook, up to the decision that starts the next attempt."""
     for turn in facts.turns:
         before = turn.look.record
+        if before is None:
+            continue
         for key in (action.key for action in turn.decision.actions if isinstance(action, Cancel)):
-            if before and key.attempt == before.attempt and point_of(key.run) and not _may_cancel(turn, before, key):
+            if key.attempt == before.attempt and point_of(key.run) and not _may_cancel(turn, before, key):
                 yield Broken(turn.number, f"{turn.who} cut {_named(key)} short")
 
 
 def _may_cancel(turn: Turn, before: Record, key: Key) -> bool:
     after = turn.decision.record
-    if before.approved(key.run) or (after.is_return and (after.attempt != key.attempt or after.waived())):
+    is_cut_by_return = after.is_return and (after.attempt != key.attempt or after.waived())
+    if before.approved(key.run) or is_cut_by_return:
         return True
     if point_of(key.run) is not HookPoint.ON_ABORT and (has_failed(before) or has_failed(after)):
         return True
