@@ -286,8 +286,13 @@ class Tasks:
         # An image is data: a placeholder in it must not put a secret into a command's arguments.
         hook = {name: value if name == "release" else filled(value, secrets) for name, value in task.hook.items()}
         await hooks.start(task.key, hook)
-        while (ended := await hooks.poll(task.key)) is None:  # noqa: ASYNC110 (polls another process)
-            await asyncio.sleep(POLL_S)
+        try:
+            while (ended := await hooks.poll(task.key)) is None:  # noqa: ASYNC110 (polls another process)
+                await asyncio.sleep(POLL_S)
+        except Exception as error:
+            if is_permanent(error):  # the hook fails, and the next one must not run beside it
+                await self._stop_hook(task.key, secrets)
+            raise
         return evolve(ended, value=encoded(ended.value))
 
 

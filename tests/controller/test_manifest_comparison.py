@@ -1,6 +1,7 @@
 """What a job's manifest declares takes effect, or the release is refused before anything is applied."""
 
 import asyncio
+import json
 from contextlib import AsyncExitStack
 from copy import deepcopy
 
@@ -32,6 +33,7 @@ from tests.support.waiting import until
 pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(300)]
 
 ALIASES = [{"ip": "127.0.0.1", "hostnames": ["db"]}]
+PORT = {"containerPort": 8000, "protocol": "TCP"}
 URL = "http://127.0.0.1:1/"
 
 
@@ -262,3 +264,78 @@ async def test_a_new_image_warns_of_the_version_label_that_a_rollout_object_read
         words = ("set", "image", "shop", "shop:v2")
         output = await asyncio.to_thread(bluegreen, cluster.kubeconfig, job.world.namespace, *words)
     assert "app.kubernetes.io/version: 1.0" in output
+
+
+async def declared(job):
+    """Apply the Rollout as a release does, and return its spec in the cluster."""
+    client = RolloutClient(job.world.api, evolve(load_path(job.write()), namespace=job.world.namespace))
+    assert await client.exists()
+    await client.declare(job.objects[2])
+    return (await job.shop.get())["spec"]
+
+
+async def write_as(job, manager, spec):
+    patch = json.dumps({"spec": spec})
+    await job.kubectl("patch", "rollouts.argoproj.io/shop", "--type=merge", f"--field-manager={manager}", "-p", patch)
+
+
+async def test_what_argo_wrote_back_keeps_nothing_that_was_removed(idle):
+    expected = deepcopy(idle.spec) | {"template": pods("v2", PORT)}
+    with_analysis(idle)
+    containers = idle.spec["template"]["spec"]["containers"]
+    containers[0]["resources"] = {"limits": {"cpu": "0.5"}}
+    containers.append({"name": "proxy", "image": "proxy"})
+    await idle.apply()
+    injected = {"name": "agent", "image": "agent", "resources": {"limits": {"cpu": "0.5"}}}
+    containers.append(injected)
+    foreign = idle.strategy["postPromotionAnalysis"] = {"templates": [{"templateName": "a", "clusterScope": False}]}
+    await write_as(idle, "injector", idle.spec)
+    containers[0]["resources"] = injected["resources"] = {"limits": {"cpu": "500m"}}
+    containers[1]["resources"] = {}
+    del foreign["templates"][0]["clusterScope"]
+    idle.strategy["prePromotionAnalysis"]["analysisRunMetadata"] = {}
+    await write_as(idle, "rollouts-controller", idle.spec)
+    idle.spec |= deepcopy(expected)
+    expected["template"]["spec"]["containers"].append(injected)
+    expected["strategy"]["blueGreen"]["postPromotionAnalysis"] = foreign
+    assert await declared(idle) == expected
+
+
+@pytest.mark.parametrize("creator", ["kubectl", "bluegreen"])
+async def test_a_removed_list_item_goes_whole_unless_another_tool_declares_all_of_it(idle, creator):
+    pod = idle.spec["template"]["spec"]
+    pod |= {"initContainers": [{"name": "setup", "image": "setup"}], "hostAliases": ALIASES}
+    pod["containers"].append({"name": "proxy", "image": "proxy"})
+    await idle.apply("--server-side", f"--field-manager={creator}")
+    pod["initContainers"][0]["image"] = "setup:v2"
+    await write_as(idle, "kubectl-set", idle.spec)
+    part = {"containers": [{"name": "proxy", "args": ["-v"]}], "hostAliases": ALIASES}
+    other = json.dumps({**idle.objects[2], "spec": {"template": {"spec": part}}})
+    await idle.kubectl("apply", "--server-side", "--field-manager=other", "-f-", stdin=other)
+    idle.spec["template"] = pods("v2")
+    assert (await declared(idle))["template"] == pods("v2", PORT, hostAliases=ALIASES)
+
+
+@pytest.mark.parametrize("empty", [{}, {"nodeAffinity": {}}])
+async def test_a_manifest_that_empties_a_map_is_released_once(idle, empty):
+    rules = {"preferredDuringSchedulingIgnoredDuringExecution": [{"weight": 1, "preference": {}}]}
+    idle.spec["template"] = pods("v1", affinity={"nodeAffinity": rules})
+    await idle.apply()
+    await write_as(idle, "other", {"template": {"spec": {"hostname": "shop"}}})
+    idle.spec["template"] = pods("v2", affinity=empty)
+    first = await declared(idle)
+    assert not first["template"]["spec"].get("affinity")
+    assert await declared(idle) == first
+
+
+async def test_additions_to_a_workload_from_a_server_side_apply_only_warn(idle):
+    pod = with_workload(idle)["template"]["spec"]
+    main = pod["containers"][0]
+    main |= {"args": ["a", "b"], "resources": {"limits": {"cpu": "0.5"}}, "securityContext": {"runAsUser": 7}}
+    await idle.apply("--server-side")
+    added = {"containers": [{"name": "proxy", "image": "proxy"}], "hostAliases": ALIASES}
+    await idle.kubectl("patch", "deployment/shop", "-p", json.dumps({"spec": {"template": {"spec": added}}}))
+    assert (await compared(idle)).startswith("warning: Deployment shop")
+    for change in ({"image": "shop:v2"}, {"args": ["b", "a"]}, {"securityContext": {"runAsUser": 0}}):
+        pod["containers"] = [main | change]
+        assert (await compared(idle)).startswith("refused")

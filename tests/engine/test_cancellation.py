@@ -9,7 +9,7 @@ from bluegreen.backends.memory import World
 from bluegreen.core.actions import RunHook
 from bluegreen.core.gates import Stage
 from bluegreen.core.snapshot import Key
-from bluegreen.errors import BackendError
+from bluegreen.errors import BackendError, PermanentBackendError
 from tests.engine.test_engine_tasks import MIGRATE, Steps, engine_with
 from tests.support.engines import virtual
 from tests.support.worlds import V1, V2, Does, hooking, rollout
@@ -67,3 +67,19 @@ def test_a_hook_that_has_timed_out_has_no_result_until_it_has_stopped(error: Exc
             assert [outcome.retry for outcome in tasks.outcomes()] == [False]
 
     main()
+
+
+@virtual
+async def test_a_hook_that_cannot_be_polled_has_no_result_until_it_has_stopped() -> None:
+    class Unreadable(Stubborn):
+        async def poll(self, key: Key) -> None:
+            raise PermanentBackendError("may not get Jobs", remedy="allow it")
+
+    steps = Unreadable()
+    async with engine_with(World(DECLARED), DECLARED, steps=steps).tasks as tasks:
+        tasks.start(RunHook(MIGRATE, timeout_s=600))
+        await asyncio.sleep(20)
+        assert tasks.outcomes() == ()
+        steps.stopped.set()
+        await asyncio.sleep(20)
+        assert "may not get Jobs" in tasks.outcomes()[0].error

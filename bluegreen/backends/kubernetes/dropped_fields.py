@@ -11,8 +11,10 @@ from contextlib import suppress
 from typing import Any, Final, TypeAlias
 
 from bluegreen.backends.kubernetes.cache.entry import LAST_APPLIED
+from bluegreen.backends.kubernetes.cache.managed_fields import ARGO
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.kinds import MANAGER, Kind, Object
+from bluegreen.backends.kubernetes.workloads.empty_values import has_values
 from bluegreen.core.spec import JSON
 from bluegreen.errors import Conflict
 
@@ -21,19 +23,27 @@ Fields: TypeAlias = dict[str, Any]
 
 _KUBECTL: Final = (("kubectl-client-side-apply", "Update"), ("kubectl", "Apply"))
 _OWN: Final = (MANAGER, "Apply")
+_REWRITTEN: Final = {(MANAGER, "Update"): ("f:template",), (ARGO, "Update"): ("f:template", "f:strategy")}
+"""Parts of the spec in which a manager only repeats a manifest: in an `undo`, or when Argo writes the object back."""
 
 
 async def take_dropped_fields(api: Api, kind: Kind, manifest: Object) -> Object:
     """Become the manager of the fields that `manifest` has dropped, if there are any. Return the body to apply."""
     place = (kind, manifest["metadata"]["namespace"], manifest["metadata"]["name"])
     while True:
-        metadata = (await api.get(*place))["metadata"]
+        live = await api.get(*place)
+        metadata = live["metadata"]
         entries = metadata.get("managedFields") or []
         own = next((entry for entry in entries if _manager(entry) == _OWN), None)
         if own is None:
             own = {"manager": MANAGER, "operation": "Apply", "apiVersion": kind.version, "fieldsType": "FieldsV1"}
             entries.append(own)
         body: Object = json.loads(json.dumps(manifest))  # unlike `deepcopy`, this separates the uses of a YAML alias
+        if (template := body["spec"].get("template")) and (current := live["spec"].get("template")):
+            # An earlier apply may have left out an emptied map. Adding only that would start another release.
+            trimmed = _without_new_empty_maps(template, current)
+            if trimmed != template and has_values(current, trimmed):
+                body["spec"]["template"] = trimmed
         if not (dropped := _pop_dropped(entries, body)):
             return body
         merge_fields(own.setdefault("fieldsV1", {}), dropped)
@@ -57,26 +67,48 @@ def _pop_dropped(entries: list[Object], manifest: Object) -> Fields:
     """Take the fields to remove out of their entries, and return them."""
     # An autoscaler needs `replicas`, and the next client-side apply needs its annotation.
     kept: Fields = {"f:spec": {"f:replicas": {}}, "f:metadata": {"f:annotations": {f"f:{LAST_APPLIED}": {}}}}
+    applied: Fields = {}
+    for entry in entries:
+        if _manager(entry) in (*_KUBECTL, _OWN):
+            merge_fields(applied, entry.get("fieldsV1") or {})
     own: Fields = {}
+    dropped: Fields = {}
     sources = list[Fields]()
     for entry in entries:
         fields = entry.get("fieldsV1") or {}
         if _manager(entry) in _KUBECTL:
             sources.append(fields)
-        elif _manager(entry) == (MANAGER, "Update") and "f:template" in fields.get("f:spec", ()):
-            sources.append(fields)  # only for the pod template, in which an `undo` may have restored a field
-            rest = {key: below for key, below in fields["f:spec"].items() if key != "f:template"}
+        elif _manager(entry) == _OWN:
+            merge_fields(own, fields)
+        elif (parts := _REWRITTEN.get(_manager(entry))) and "f:spec" in fields:
+            sources.append(fields)
+            rest = {key: below for key, below in fields["f:spec"].items() if key not in parts}
             merge_fields(kept, {**fields, "f:spec": rest})
         else:
-            merge_fields(own if _manager(entry) == _OWN else kept, fields)
-    _pop_missing(own, manifest, kept)  # these fields need not move, but their removal can empty a map too
-    dropped: Fields = {}
+            merge_fields(dropped, _pop_partial_items(fields, manifest, applied))
+            merge_fields(kept, fields)
+    _pop_missing(own, manifest, kept, applied)  # these fields need not move, but their removal can empty a map too
     for fields in sources:
-        merge_fields(dropped, _pop_missing(fields, manifest, kept))
+        merge_fields(dropped, _pop_missing(fields, manifest, kept, applied))
     return dropped
 
 
-def _pop_missing(fields: Fields, declared: JSON, kept: Fields) -> Fields:
+def _pop_partial_items(fields: Fields, declared: JSON, applied: Fields) -> Fields:
+    """Take out another tool's parts of the `applied` list items that `declared` lacks. Alone, they would be invalid."""
+    parts: Fields = {}
+    for key in (fields.keys() & applied.keys()) - {"."}:
+        value = _child(declared, key)
+        if value is None and key.startswith("k:"):
+            if "." in applied[key] and applied[key].keys() - fields[key].keys():
+                parts[key] = fields.pop(key)
+        elif below := _pop_partial_items(fields[key], value, applied[key]):
+            parts[key] = below
+            if fields[key].keys() <= {"."}:
+                del fields[key]
+    return parts
+
+
+def _pop_missing(fields: Fields, declared: JSON, kept: Fields, applied: Fields) -> Fields:
     """Take out the fields that `declared` lacks. The parent of a `kept` field stays, or both would be removed.
 
     A map that loses its last field is deleted from `declared`. The API server would turn it into null, and reject that.
@@ -86,12 +118,26 @@ def _pop_missing(fields: Fields, declared: JSON, kept: Fields) -> Fields:
         value = _child(declared, key)
         if value is None and key not in kept:
             missing[key] = fields.pop(key)
-        elif below := _pop_missing(fields[key], value, kept.get(key, {})):
+        elif value is None and (key.startswith("k:") or key not in applied):
+            continue  # another tool's list item or map stays whole
+        elif below := _pop_missing(fields[key], value, kept.get(key, {}), applied.get(key, {})):
             missing[key] = below
             if value == {} and key not in kept:
                 del declared[key.removeprefix("f:")]
                 merge_fields(below, fields.pop(key))
     return missing
+
+
+def _without_new_empty_maps(declared: JSON, live: JSON) -> JSON:
+    """Return `declared` without the empty maps that `live` lacks. An empty selector stays: it selects everything."""
+    if isinstance(declared, list) and isinstance(live, list):
+        named = {_child(item, "f:name"): item for item in live}
+        return [_without_new_empty_maps(item, named.get(_child(item, "f:name") or "", item)) for item in declared]
+    if not isinstance(declared, dict):
+        return declared
+    present = live if isinstance(live, dict) else {}
+    fields = {key: _without_new_empty_maps(value, present.get(key)) for key, value in declared.items()}
+    return {key: value for key, value in fields.items() if value != {} or key in present or key.endswith("Selector")}
 
 
 def _child(declared: JSON, key: str) -> JSON:

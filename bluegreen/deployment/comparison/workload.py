@@ -11,6 +11,7 @@ from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import Forbidden, NotFound
 from bluegreen.backends.kubernetes.client.kinds import Object, annotations_of
 from bluegreen.backends.kubernetes.rollout_client import template_digest
+from bluegreen.backends.kubernetes.workloads.empty_values import has_values
 from bluegreen.backends.kubernetes.workloads.pod_template import without_added_metadata
 from bluegreen.backends.kubernetes.workloads.workload_ref import KINDS
 from bluegreen.core.spec import Rollout
@@ -50,6 +51,8 @@ async def released_template(
 def _was_applied(declared: Object, workload: Object) -> bool:
     """Return True if the differences come from another tool, such as a webhook or `kubectl set image`."""
     live = _template_of(workload)
+    if LAST_APPLIED not in annotations_of(workload):  # Helm, Flux and a server-side apply do not write it
+        return has_values(live, declared)
     with suppress(KeyError, ValueError):
         applied = _template_of(json.loads(annotations_of(workload)[LAST_APPLIED]))
         if template_digest(applied) == template_digest(declared):

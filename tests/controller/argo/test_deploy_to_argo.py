@@ -76,3 +76,17 @@ async def test_a_lost_port_is_refused_and_a_return_is_not(world, cluster, tmp_pa
     assert "kubectl apply" in await job.refusal()
     job.spec["template"] = pods("v1")
     await job.releases("v1")
+
+
+@pytest.mark.nightly
+async def test_a_sidecar_that_argo_wrote_back_can_be_removed(world, cluster, tmp_path):
+    job = Pipeline(world, cluster, tmp_path)
+    job.spec["template"]["spec"]["containers"].append({"name": "proxy", "image": "proxy"})
+    await job.apply()
+    await job.shop.becomes("Healthy")
+    assert "resources" in (await job.shop.get())["spec"]["template"]["spec"]["containers"][1]
+    job.spec["template"] = pods("v2")
+    await job.releases("v2")
+    assert len((await job.shop.pods("v2"))[0]["spec"]["containers"]) == 1
+    await job.releases("v2")
+    assert sorted((await job.shop.versions()).values()) == ["v1", "v2"]

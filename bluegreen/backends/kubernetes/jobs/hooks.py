@@ -13,7 +13,7 @@ from attrs import asdict
 from bluegreen.backends.kubernetes.cache.informer import Informers
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import AlreadyExists, Forbidden, NotFound, OverQuota
-from bluegreen.backends.kubernetes.client.kinds import CONFIG_MAP, JOB, ROLLOUT_LABEL, Object
+from bluegreen.backends.kubernetes.client.kinds import CONFIG_MAP, JOB, POD, ROLLOUT_LABEL, Object
 from bluegreen.backends.kubernetes.jobs.completion import JOB_NAME, JobWatcher, is_stuck, log_tail, may_create_pods
 from bluegreen.backends.kubernetes.jobs.manifest import check_job, job_object, name_part, with_images
 from bluegreen.backends.kubernetes.jobs.running_pods import running_pods
@@ -28,6 +28,8 @@ from bluegreen.ports.task_obstacles import report_obstacle
 
 RETRY_S: Final = 1.0
 """Seconds between retries while the API server is unreachable, and between checks of a Job that is stopping."""
+IN_FLIGHT_S: Final = 5.0
+"""Seconds for which an interrupted start still waits for the response to the Job's creation."""
 JOURNAL_LENGTH: Final = 200
 """How many of the most recently started Jobs the journal keeps."""
 
@@ -103,10 +105,10 @@ class Jobs:
             # Measurements and webhooks are cancelled here too, and a rollout without Jobs needs no access to them.
             if await running_pods(self._api, namespace, f"{JOB_NAME}={name}"):
                 raise
-        while await self._is_stopping(name):  # noqa: ASYNC110 (polls the API server)
+        while await self._is_stopping(name, stop_orphans=True):  # noqa: ASYNC110 (polls the API server)
             await asyncio.sleep(RETRY_S)
 
-    async def _is_stopping(self, name: str) -> bool:
+    async def _is_stopping(self, name: str, *, stop_orphans: bool = False) -> bool:
         """Return True if a pod of the Job may still run, and report that for the rollout's status."""
         try:
             pods = await running_pods(self._api, self._rollout.namespace, f"{JOB_NAME}={name}")
@@ -115,7 +117,12 @@ class Jobs:
                 raise
             report_obstacle(f"cannot list the pods of Job {name}: {error}")
             return True
-        report_obstacle(f"waiting for pod {pods[0]['metadata']['name']} to stop" if pods else "")
+        orphans = [pod["metadata"]["name"] for pod in pods if controller_of(pod) is None]
+        for orphan in orphans if stop_orphans else ():
+            with suppress(BackendError):  # the Roles may patch pods, but not delete them
+                await self._api.patch(POD, self._rollout.namespace, orphan, {"spec": {"activeDeadlineSeconds": 1}})
+        remedy = "; its Job is gone, so delete the pod to continue" if orphans else ""
+        report_obstacle(f"waiting for pod {pods[0]['metadata']['name']} to stop{remedy}" if pods else "")
         return bool(pods)
 
     async def _create(self, job: Object) -> bool:
@@ -149,12 +156,13 @@ class Jobs:
         rollout = job["metadata"]["labels"][ROLLOUT_LABEL]
         labels = f"{ROLLOUT_LABEL}={rollout},bluegreen.dev/hook,bluegreen.dev/incarnation!={incarnation}"
         for pod in await running_pods(self._api, self._rollout.namespace, labels):
-            if not is_stuck(pod):  # no engine is left to stop such a Job
-                earlier = pod["metadata"]["labels"].get(JOB_NAME)
-                report_obstacle(
-                    f"waiting for Job {earlier} of an earlier rollout with this name; delete it to continue"
-                )
-                return True
+            job_name = (controller_of(pod) or {}).get("name")
+            if job_name and is_stuck(pod):  # it could start later, and no engine is left to stop it
+                with suppress(NotFound):
+                    await self._watcher.stop(job_name, "its rollout was deleted")
+            earlier = f"Job {job_name}" if job_name else f"pod {pod['metadata']['name']}"
+            report_obstacle(f"waiting for {earlier} of an earlier rollout with this name; delete it to continue")
+            return True
         return False
 
     async def _create_once(self, job: Object) -> bool:
@@ -162,7 +170,13 @@ class Jobs:
         namespace = self._rollout.namespace
         metadata = {**job["metadata"], **owned_by(self._owner)}
         with suppress(AlreadyExists):
-            await self._api.create(JOB, namespace, {**job, "metadata": metadata})
+            request = asyncio.create_task(self._api.create(JOB, namespace, {**job, "metadata": metadata}))
+            try:
+                await asyncio.shield(request)
+            except asyncio.CancelledError:
+                with suppress(BackendError, TimeoutError):  # or the Job could appear after `cancel` has looked for it
+                    await asyncio.wait_for(request, IN_FLIGHT_S)
+                raise
             return True
         if self._owner is None:
             return True

@@ -10,7 +10,7 @@ import json
 from collections.abc import Mapping
 from typing import Final
 
-from bluegreen.backends.kubernetes.workloads.pod_template import template_hash, template_text
+from bluegreen.backends.kubernetes.workloads.pod_template import includes, template_hash, template_text
 from bluegreen.core.caches import memoized
 from bluegreen.core.spec import JSON
 from bluegreen.io.kubernetes_types import pod_types
@@ -31,6 +31,11 @@ _PULL_POLICIES: Final = {"Container": ("image", "imagePullPolicy"), "ImageVolume
 def stored_hash(text: str) -> str:
     """Return a hash that is equal for templates that the API server stores alike. `text` comes from `template_text`."""
     return template_hash(template_text(without_dropped_values(json.loads(text))))
+
+
+def has_values(live: JSON, declared: JSON) -> bool:
+    """Return True if the template `live` has every value of `declared` that the API server would store."""
+    return includes(without_dropped_values(live), without_dropped_values(declared))
 
 
 def without_dropped_values(value: JSON, kind: str = "PodTemplateSpec") -> JSON:

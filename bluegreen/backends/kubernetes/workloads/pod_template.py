@@ -90,6 +90,19 @@ def template_hash(text: str) -> str:
     return hashlib.sha256(template_text(_normalized("", json.loads(text))).encode()).hexdigest()
 
 
+def includes(live: JSON, declared: JSON) -> bool:
+    """Return True if the template `live` is equivalent to `declared`, apart from added fields and objects in lists."""
+    return _includes(_normalized("", live), _normalized("", declared))
+
+
+def _includes(live: JSON, declared: JSON) -> bool:
+    if isinstance(declared, dict) and isinstance(live, dict):
+        return all(_includes(live.get(key), value) for key, value in declared.items())
+    if isinstance(declared, list) and isinstance(live, list) and all(isinstance(item, dict) for item in declared):
+        return all(any(_includes(item, wanted) for item in live) for wanted in declared)
+    return bool(live == declared)
+
+
 def revision_name(digest: str, taken: Collection[str]) -> RevisionId:
     """Return the ID for a new revision: the first ten characters of `digest`, the hash of its pod template.
 

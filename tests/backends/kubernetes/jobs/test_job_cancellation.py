@@ -8,9 +8,12 @@ from typing import Any
 import pytest
 
 from bluegreen.backends.kubernetes.client.errors import Forbidden
-from bluegreen.backends.kubernetes.client.kinds import JOB
+from bluegreen.backends.kubernetes.client.kinds import JOB, POD
 from bluegreen.backends.kubernetes.jobs import Jobs
-from tests.backends.kubernetes.jobs.support import marking, rollout_in, times_run
+from bluegreen.backends.kubernetes.jobs.completion import is_stuck, may_create_pods
+from bluegreen.backends.kubernetes.jobs.running_pods import running_pods
+from bluegreen.ports.incarnation import INCARNATION
+from tests.backends.kubernetes.jobs.support import SLEEPS, marking, rollout_in, times_run
 from tests.backends.kubernetes.jobs.test_job_endings import RUNS, TIME, Cluster, ended, pod
 from tests.backends.kubernetes.jobs.test_jobs import KEY, hook
 from tests.cluster.process import mentioned
@@ -86,3 +89,64 @@ async def test_an_account_without_access_to_jobs_confirms_a_cancellation_unless_
     cluster.step = {}, [pod("Running", RUNS)]
     with pytest.raises(Forbidden):
         await cluster.jobs.cancel(KEY)
+
+
+@pytest.mark.real
+@pytest.mark.cluster
+async def test_an_orphaned_pod_gets_a_deadline(api, caches, namespace: str, tmp_path: Path) -> None:
+    jobs = Jobs(api, caches, rollout_in(namespace))
+    await jobs.start(KEY, hook(marking(tmp_path / "began", SLEEPS)))
+    await until((tmp_path / "began").exists)
+    (job,), _ = await api.list(JOB, namespace)
+    await api.delete(JOB, namespace, job["metadata"]["name"], propagation="Orphan")
+    await until(lambda: api.list(JOB, namespace), holds=lambda found: not found[0])
+    (orphan,), _ = await api.list(POD, namespace)
+    place = POD, namespace, orphan["metadata"]["name"]
+    async with asyncio.TaskGroup() as group:
+        group.create_task(jobs.cancel(KEY))
+        await until(lambda: api.get(*place), holds=lambda found: found["spec"].get("activeDeadlineSeconds") == 1)
+        await api.delete(*place)  # the test node does not enforce a pod's deadline
+
+
+@pytest.mark.real
+@pytest.mark.cluster
+async def test_a_predecessors_job_that_awaits_a_node_is_stopped_first(api, caches, namespace: str) -> None:
+    jobs = Jobs(api, caches, rollout_in(namespace))
+    waiting = hook("true", does={"test.bluegreen.dev/fate": "unschedulable"})
+
+    async def start(incarnation: str, declared: Any) -> None:
+        INCARNATION.set(incarnation)
+        await jobs.start(KEY, declared)
+
+    await asyncio.create_task(start("old", waiting))
+    await until(lambda: api.list(POD, namespace), holds=lambda found: any(map(is_stuck, found[0])))
+    await asyncio.create_task(start("new", hook("true")))
+    assert not await running_pods(api, namespace, "bluegreen.dev/incarnation=old")
+
+
+@pytest.mark.real
+@pytest.mark.cluster
+async def test_a_job_that_is_being_created_is_cancelled_too(api, caches, namespace: str, monkeypatch) -> None:
+    create, requests = api.create, []
+
+    async def arrive_late(*arguments: Any) -> Any:
+        starting.cancel()
+        await asyncio.wait([cancelling], timeout=1)
+        return await create(*arguments)
+
+    async def send(kind: Any, *arguments: Any) -> Any:
+        requests.append(asyncio.create_task((arrive_late if kind == JOB else create)(kind, *arguments)))
+        return await asyncio.shield(requests[-1])  # a request that was sent cannot be taken back
+
+    async def cancel() -> None:
+        await asyncio.wait([starting])
+        await jobs.cancel(KEY)
+
+    monkeypatch.setattr(api, "create", send)
+    jobs = Jobs(api, caches, rollout_in(namespace))
+    starting = asyncio.create_task(jobs.start(KEY, hook(SLEEPS)))
+    cancelling = asyncio.create_task(cancel())
+    await cancelling
+    await asyncio.gather(*requests)
+    (job,), _ = await api.list(JOB, namespace)
+    assert not may_create_pods(job)
