@@ -147,6 +147,14 @@ def terminate(record: Record, revision: RevisionId, by: str, now: datetime, *, g
     return with_entry(record, EntryKind.TERMINATED, now, by=by, why=f"the analysis run of {gate}")
 
 
+def abort_queued(record: Record, revision: RevisionId | None, by: str, *, interrupted: bool = False) -> Record:
+    """Return the record with `revision` aborted if it is waiting to start. The attempt that it waits for continues."""
+    is_aborted = record.called_off is not None and record.called_off.revision == revision
+    if revision is None or record.queued != revision or is_aborted:
+        return record
+    return evolve(record, called_off=CalledOff(revision, by, interrupted))
+
+
 def abort(record: Record, revision: RevisionId, by: str, now: datetime, *, why: str = "") -> Record:
     """Return the record with the release aborted, so that the engine rolls traffic back.
 
@@ -157,8 +165,7 @@ def abort(record: Record, revision: RevisionId, by: str, now: datetime, *, why: 
     A newer revision that waits for a hook is aborted too. Otherwise the abort would start its release.
     """
     _must_be_current(record, revision, "abort")
-    if record.queued and not record.called_off:
-        record = evolve(record, called_off=CalledOff(record.queued, by))
+    record = abort_queued(record, record.queued, by)
     if record.queued and isinstance(record.phase, Healthy) and record.findings.awaits_policy:
         return record  # the abort is for the waiting release, as it would be if that had started
     if is_given_up(record):

@@ -6,6 +6,7 @@ Only the object's status is read, so this works with Argo's controller too.
 from __future__ import annotations
 
 import asyncio
+import secrets
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from datetime import UTC, datetime
@@ -17,6 +18,7 @@ from attrs import evolve
 from bluegreen.backends.dependencies import POLL_S
 from bluegreen.backends.kubernetes.client.kinds import Object
 from bluegreen.backends.kubernetes.rollout_client import RolloutClient, RolloutStatus
+from bluegreen.controller.status.command_requests import ABORT_QUEUED, REQUEST_PREFIX, CommandRequest
 from bluegreen.core.gate_names import AFTER_GATE_PREFIX, WINDOW_GATE
 from bluegreen.core.record import Paused, PauseReason, Promoting
 from bluegreen.core.spec import RevisionId, Rollout
@@ -41,7 +43,7 @@ That covers a change of leader, and a slow write of the status.
 """
 OBSERVE_S: Final = 5.0
 """How long, in seconds, one call of `observe` may take."""
-_STILL_DECLARED: Final = "the job was stopped, but its release starts when the policy arrives, unless you withdraw it"
+_CALLED_OFF: Final = "the job was stopped, and its release was aborted before it started"
 _DELETED: Final = JobOutcome(ReleaseResult.REFUSED, "deleted", "the Rollout was deleted", Exit.DEGRADED)
 
 
@@ -188,8 +190,9 @@ class HandOver:
             result = ReleaseResult.REFUSED if status.active != self._evidence.revision else ReleaseResult.LATE
             return JobOutcome(result, SUPERSEDED, "another pod template was applied to the Rollout", Exit.DEGRADED)
         if not status.seen:
-            cannot_abort = status.awaits_policy and (not status.current or (status.aborted and not self._aborted_at))
-            return evolve(_continued(stopped), why=_STILL_DECLARED) if stopped and cannot_abort else None
+            if stopped and self._is_called_off(status):
+                return JobOutcome(ReleaseResult.REFUSED, stop_reason(stopped), _CALLED_OFF, stopped)
+            return None
         standing = status.standing
         # A stalled release is Degraded before the abort too, so its phase does not show that the controller has acted.
         is_unanswered = status.aborted and self._aborted_at is not None and status.is_stalled
@@ -225,15 +228,30 @@ class HandOver:
         return ROLLBACK_TIMEOUT_S if limit_s is None else limit_s
 
     def _must_abort(self, status: RolloutStatus, outcome: JobOutcome | None, stopped: Exit | None) -> bool:
+        if not status.seen:
+            is_waiting = outcome is None and bool(status.queued)
+            return stopped is not None and is_waiting and not _has_request(status)
         is_open = outcome is None or outcome.reason in (STALLED, "paused")
         wanted = stopped is not None or (self._options.abort_on_stop and status.is_stalled)
-        is_unfinished = status.stable != status.current if status.seen else bool(stopped and status.awaits_policy)
-        return wanted and is_open and is_unfinished and not status.aborted
+        is_unfinished = status.stable != status.current and not status.aborted
+        return wanted and is_open and is_unfinished
+
+    def _is_called_off(self, status: RolloutStatus) -> bool:
+        """Return True if this job's revision was aborted while it waited.
+
+        Until the controller has answered this job's request, `queued` may be the revision of an earlier job.
+        """
+        is_answered = self._aborted_at is not None and not _has_request(status)
+        return is_answered and bool(status.queued) and status.called_off == status.queued
 
     async def _abort(self, status: RolloutStatus) -> None:
         """Request an abort. After a conflict or a transient error, the next status shows whether to try again."""
         try:
-            await self._client.abort(status)
+            if status.seen:
+                await self._client.abort(status)
+            else:
+                request = CommandRequest(secrets.token_hex(4), ABORT_QUEUED, status.queued, by=self._options.by)
+                await self._client.add_condition(status, request.condition(datetime.now(UTC)))
         except Conflict:
             return
         except BackendError as error:
@@ -245,7 +263,7 @@ class HandOver:
         """If this job aborted the release, return the outcome with the reason for that."""
         if outcome.reason != "aborted" or self._aborted_at is None:
             return outcome
-        if self._aborted_at.is_stalled:
+        if self._aborted_at.seen and self._aborted_at.is_stalled:
             return evolve(outcome, reason=STALLED, why=self._aborted_at.message)
         return evolve(outcome, reason=stop_reason(stopped), code=stopped) if stopped else outcome
 
@@ -268,6 +286,10 @@ def paused_line(name: str, phase: Paused | Promoting) -> str:
     """Describe what a release waits for. The message in the status of a paused Rollout does not say."""
     hint = f"\n{WINDOW_HINT}" if phase.gate == WINDOW_GATE and phase.until else ""
     return f"{name}: {type(phase).__name__} ({phase.reason}): {phase.message}{hint}"
+
+
+def _has_request(status: RolloutStatus) -> bool:
+    return any(condition["type"].startswith(REQUEST_PREFIX) for condition in status.conditions)
 
 
 def _continued(code: Exit) -> JobOutcome:

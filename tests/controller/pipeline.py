@@ -55,8 +55,8 @@ class Pipeline:
         await self.kubectl("apply", "--validate=false", "-f", self.write(), *options)
 
     async def deploy(self, **options):
-        namespace = self.world.namespace
-        return await deploy_async(self.write(), backend="kubernetes", namespace=namespace, timeout_s=120, **options)
+        options = {"namespace": self.world.namespace, "timeout_s": 120, **options}
+        return await deploy_async(self.write(), backend="kubernetes", **options)
 
     async def releases(self, version, **options):
         assert ((await self.deploy(**options)).ok, await self.shop.live()) == (True, version)

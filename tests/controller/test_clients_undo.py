@@ -33,6 +33,7 @@ from bluegreen.dashboard.cluster import _of_rollout_object
 from bluegreen.deployment.stores.cluster import ClusterRolloutStore
 from bluegreen.deployment.undo import plan_undo, send_undo
 from bluegreen.errors import StaleCommand
+from tests.controller.pipeline import Pipeline
 from tests.controller.shop import ACTIVE, PREVIEW, template
 from tests.controller.world import RBAC
 
@@ -397,6 +398,25 @@ async def test_an_abort_rolls_back_while_a_push_waits_for_a_hook_and_stops_that_
     purges = [job["spec"]["template"]["spec"] for job in jobs if "purge" in job["metadata"]["name"]]
     assert sorted(pod["containers"][0]["image"] for pod in purges) == ["shop:v1", "shop:v2"]
     assert await shop.traffic() == ["v1", "v2", "v1"]
+
+
+async def test_a_stopped_job_aborts_its_waiting_revision_but_not_the_hook(world, cli, cluster, tmp_path, monkeypatch):
+    monkeypatch.setenv("KUBECONFIG", str(cluster.kubeconfig))
+    job = Pipeline(world, cluster, tmp_path)
+    pod = {"restartPolicy": "Never", "containers": [{"name": "migrate"}]}
+    pods = {"metadata": {"annotations": {"test.bluegreen.dev/after": "600s"}}, "spec": pod}
+    job.policy["hooks"] = {"beforePromotion": [{"name": "migrate", "job": {"spec": {"template": pods}}}]}
+    await job.apply()
+    await job.shop.becomes("Healthy")
+    await job.shop.release("v2")
+    await job.shop.until(JOB, bool, "the hook runs")
+    job.spec["template"]["spec"]["containers"][0]["image"] = "shop:v3"
+    report = await job.deploy(timeout_s=1)
+    assert (report.result, report.reason) == ("refused", "timed_out")
+    assert not has_ended(record_in(await job.shop.get()))
+    await cli("approve", "shop", "--gate", "beforePromotion/migrate", code=3)
+    await job.shop.becomes("Degraded", "RolloutAborted")
+    assert (await job.shop.live(), len(await job.shop.versions())) == ("v1", 2)
 
 
 @pytest.mark.parametrize("kind", [OWN_ROLLOUT, KINDS["Deployment"]], ids=["own", "Deployment"])

@@ -59,7 +59,11 @@ class RolloutStatus:
     """Which hook or policy a new pod template has to wait for, as a sentence. It is empty if there is none."""
     reason: str = ""
     """Why the rollout is in its phase, such as `InvalidSpec` or `ProgressDeadlineExceeded`."""
-    awaits_policy: bool = False
+    queued: str = ""
+    """The declared revision, while it waits for a hook or for its policy."""
+    called_off: str = ""
+    """The revision that was aborted while it waited."""
+    conditions: tuple[Object, ...] = field(default=(), repr=False)
 
     @property
     def is_stalled(self) -> bool:
@@ -108,7 +112,9 @@ class RolloutStatus:
             hook_wait=_hook_wait(record),
             has_old_replicas=status.get("replicas", 0) > status.get("updatedReplicas", 0),
             reason=reason_in(obj),
-            awaits_policy=record is not None and record.findings.awaits_policy,
+            queued=record.queued or "" if record else "",
+            called_off=record.called_off.revision if record and record.called_off else "",
+            conditions=tuple(conditions_in(obj)),
         )
 
 
@@ -264,5 +270,12 @@ class RolloutClient:
 
     async def abort(self, seen: RolloutStatus) -> None:
         """Request an abort, as `kubectl argo rollouts abort` does. Raises `Conflict` if the object changed since."""
-        body = {"metadata": {"resourceVersion": seen.version}, "status": {"abort": True}}
+        await self._patch_status(seen, {"abort": True})
+
+    async def add_condition(self, seen: RolloutStatus, condition: Object) -> None:
+        """Add a condition to the status. Raises `Conflict` if the object changed since."""
+        await self._patch_status(seen, {"conditions": [*seen.conditions, condition]})
+
+    async def _patch_status(self, seen: RolloutStatus, fields: Object) -> None:
+        body = {"metadata": {"resourceVersion": seen.version}, "status": fields}
         await self._api.patch(self._kind, self._rollout.namespace, self._rollout.name, body, part="status")

@@ -30,6 +30,8 @@ from bluegreen.errors import IllegalCommand
 
 REQUEST_PREFIX: Final = "bluegreen.dev/Request-"
 """The start of the type of a request's condition. The rest is the request's ID."""
+ABORT_QUEUED: Final = "abort-queued"
+"""The command of a stopped job whose revision waits to start. `abort` would also stop the release that it waits for."""
 _NAME_MAX: Final = 100
 
 
@@ -66,6 +68,8 @@ class CommandRequest:
         Without `rollout`, the name of an ordinary gate is not checked.
         """
         revision = RevisionId(self.revision)
+        if self.command == ABORT_QUEUED:
+            return commands.abort_queued(record, revision, self.author)
         must_be_in_attempt(record, revision, self.attempt)
         match self.command:
             case "promote":

@@ -15,7 +15,7 @@ from bluegreen.codec import dump_rollout
 from bluegreen.core import commands
 from bluegreen.core.check_gate import CheckGate, without_hold
 from bluegreen.core.gates import PROMOTION
-from bluegreen.core.record import CalledOff, Degraded, Healthy, Paused, Promoting, Record
+from bluegreen.core.record import Degraded, Healthy, Paused, Promoting, Record
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.engine.clock import Clock
 from bluegreen.engine.declaration import revision_to_apply, run_command, update_stored
@@ -324,7 +324,7 @@ class ReleaseJob:
             nonlocal started
             started = record.attempt >= self._attempt
             if record.queued == revision and not record.called_off:  # the hook that it waits for may outlast this job
-                return evolve(record, called_off=CalledOff(revision, self._by, interrupted))
+                return commands.abort_queued(record, revision, self._by, interrupted=interrupted)
             if not self._may_abort(record, revision):
                 return record
             aborted = commands.abort(record, revision, self._by, now, why=why)

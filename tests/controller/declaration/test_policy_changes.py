@@ -101,6 +101,9 @@ async def test_releases_wait_for_their_policy_and_do_not_look_finished(world, cl
     shop = Shop(world.api, world.namespace, active["metadata"]["resourceVersion"], OWN_ROLLOUT)
     await waits(shop)
     assert (await deploy("v1", timeout_s=1)).reason == "timed_out"
+    await shop.becomes("Degraded", "RolloutAborted")
+    await shop.retry()
+    await waits(shop)
     assert not (await world.api.list(REPLICA_SET, world.namespace))[0]
     policy = {**versioned("shop", "v1"), "spec": {"rolloutRef": {"name": "shop"}, **AT_ONCE}}
     await world.api.create(ROLLOUT_POLICY, world.namespace, policy)
