@@ -12,6 +12,7 @@ from attrs import evolve
 from bluegreen.backends.kubernetes.client.kinds import (
     ANALYSIS_TEMPLATE,
     CLUSTER_ANALYSIS_TEMPLATE,
+    CONFIG_MAP,
     DEPLOYMENT,
     OWN_ROLLOUT,
     ROLLOUT,
@@ -193,6 +194,19 @@ async def test_a_workload_must_be_applied(job, cluster, monkeypatch):
     assert "kubectl apply" in await job.refusal()
     await as_older_account(job, cluster, monkeypatch)
     assert (await compared(job)).startswith("warning: cannot read Deployment shop")
+
+
+async def test_a_record_that_has_missed_a_release_is_refused(job):
+    record = (CONFIG_MAP, job.world.namespace, "bluegreen-shop")
+    await job.releases("v1")
+    old = await job.world.api.get(*record)
+    job.spec["template"] = pods("v2")
+    await job.releases("v2")
+    await job.world.api.patch(*record, {"data": old["data"]})
+    job.spec["template"] = pods("v3")
+    assert ("bluegreen-shop" in await job.refusal(), await job.shop.live()) == (True, "v2")
+    await job.world.api.delete(*record)
+    await job.releases("v3")
 
 
 async def test_a_removed_field_is_not_released(job):

@@ -198,12 +198,14 @@ class ServiceCleanup(CleanupReconciler):
         rollouts = declared.rollouts
         owners = [rollout for rollout in rollouts if rollout["metadata"]["name"] == owner]
         self._live = _live_revisions(*owners) or self._live
-        if not pinned or not selector or (self._live and pinned not in self._live):
+        managed = [rollout for rollout in owners if "deletionTimestamp" not in rollout["metadata"]]
+        if not pinned or not selector:
             return None
+        if self._live and pinned not in self._live:
+            return SOON_S if await self._follow_stable(service, managed) else None
         live = {pinned, *self._live, *_live_revisions(*rollouts)}
         if not await self._is_kept(pinned, owner, rollouts):
             return None
-        managed = [rollout for rollout in owners if "deletionTimestamp" not in rollout["metadata"]]
         for rollout in managed:
             if not is_canary(rollout) and not await self._has_moved_on(rollout, declared.policies):
                 return AGAIN_S
@@ -215,6 +217,17 @@ class ServiceCleanup(CleanupReconciler):
         if self._live and not managed and await self._scale_down(owner, unreleased, others):
             return SOON_S
         return AGAIN_S
+
+    async def _follow_stable(self, service: Object, owners: Collection[Object]) -> bool:
+        """Move the Service to its Rollout's stable revision, because an aborted one may still have pods.
+
+        Return False if there is no such revision.
+        """
+        for stable in filter(None, (status_in(rollout).get("stableRS") for rollout in owners)):
+            change = {**mark_patch(service, {}), "spec": {"selector": {HASH_LABEL: stable}}}
+            await self._api.patch(SERVICE, self._key.namespace, self._key.name, change)
+            return True
+        return False
 
     async def _has_moved_on(self, rollout: Object, policies: Collection[Object]) -> bool:
         """Return True if the Rollout is Healthy with its latest spec, and its live Services exist and are switched.

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 
 from bluegreen.backends.kubernetes.client.api import Api
+from bluegreen.backends.kubernetes.client.errors import Forbidden
 from bluegreen.backends.kubernetes.client.kinds import Object
 from bluegreen.core.spec import Rollout
 from bluegreen.deployment.comparison.revisions import Revisions
@@ -35,6 +37,9 @@ async def compare(
         from bluegreen.deployment.comparison.spec import compare_spec  # slow to import
 
         effective, problems = await compare_spec(api, rollout, objects, warn)
+    else:
+        with suppress(Forbidden):  # the release reports that
+            problems = await revisions.record_problems()
     if template:
         problems += await lost_ports(api, effective, template, revisions, warn)
     if problems and not (template and await revisions.is_return(template)):

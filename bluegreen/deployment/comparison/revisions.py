@@ -8,7 +8,8 @@ from attrs import frozen
 
 from bluegreen.backends.kubernetes import ConfigMapRecords, Connection
 from bluegreen.backends.kubernetes.client.errors import Forbidden
-from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, REPLICA_SET, Object
+from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, REPLICA_SET, ROLLOUT_LABEL, Object
+from bluegreen.backends.kubernetes.configmap_records import record_name
 from bluegreen.backends.kubernetes.owners import controller_of
 from bluegreen.backends.kubernetes.rollout_client import RolloutStatus, is_written_by_argo, record_in, template_digest
 from bluegreen.backends.kubernetes.routers.service_selector import selector_of
@@ -41,6 +42,21 @@ class Revisions:
         if labels and not bodies:  # a first release that fails has no stable revision, and must be correctable
             bodies = [body for body in await self._replica_sets(f"{labels},!{HASH_LABEL}") if body["spec"]["replicas"]]
         return [body["spec"]["template"] for body in bodies]
+
+    async def record_problems(self) -> list[str]:
+        """Describe a record that has missed a release, as under a controller. It would send traffic back."""
+        name = self.rollout.name
+        revisions = read_revisions(await self._replica_sets(f"{ROLLOUT_LABEL}={name}"))
+        record = await self._record()  # read last, so that a release in between is in it
+        if record is None or record.stable is None:
+            return []
+        known = (record.stable, record.current, record.previous, *record.stable_order)
+        return [
+            f"revision {revision.id} is stable, but the record in ConfigMap {record_name(name)} is older, and would "
+            f"send traffic to revision {record.stable}. Delete that ConfigMap to continue from the live revision"
+            for revision in revisions
+            if revision.marked_stable and revision.replicas and revision.id not in known
+        ]
 
     async def is_return(self, template: Object) -> bool:
         """Return True if declaring this pod template is known to be a return."""

@@ -34,8 +34,8 @@ async def lost_ports(
             continue
         problems += [
             f"Service {name} targets port {port}, which the stable pod template declares and the new one does not. "
-            "Use a named port: release a name for the old port, make it the targetPort with kubectl apply, and keep "
-            "that name when the number changes"
+            "Keep it declared, or move it with a named port: release a name for the old port, make it the targetPort "
+            "with kubectl apply, and keep that name when the number changes"
             for port, _ in sorted(undeclared & {port for old in stable for port in _ports(old)})
         ]
     return problems

@@ -59,6 +59,22 @@ def test_the_old_service_keeps_the_stable_revision_until_the_promotion(controlle
     play(scene)
 
 
+def test_the_old_service_never_reaches_an_aborted_revision_that_still_runs():
+    async def scene(cluster):
+        await commit(cluster, "running", abortScaleDownDelaySeconds=600)
+        cluster.team.change(NAME, {"status": {"abort": True}}, "status")
+        await asyncio.sleep(10)
+        add_service(cluster, TYPO)
+        await commit(cluster, "running", activeService=TYPO)
+        cluster.team.promote(NAME)
+        await asyncio.sleep(60)
+        assert (cluster.replicas()["shop:v1"], set(cluster.reached(NAME))) == (2, {"shop:v2"})
+        await asyncio.sleep(700)
+        assert (cluster.customers, cluster.is_released()) == ({"shop:v0", "shop:v2"}, True)
+
+    play(scene)
+
+
 def test_the_service_of_a_misspelled_router_keeps_its_revision():
     async def scene(cluster):
         def misspell():
