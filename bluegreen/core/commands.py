@@ -39,6 +39,7 @@ from bluegreen.core.record import (
     is_frozen,
     is_given_up,
     requests_full_promotion,
+    waits_aborted,
 )
 from bluegreen.core.retirement import failed_hook, scheduled
 from bluegreen.core.snapshot import WorkloadsState
@@ -147,12 +148,14 @@ def terminate(record: Record, revision: RevisionId, by: str, now: datetime, *, g
     return with_entry(record, EntryKind.TERMINATED, now, by=by, why=f"the analysis run of {gate}")
 
 
-def abort_queued(record: Record, revision: RevisionId | None, by: str, *, interrupted: bool = False) -> Record:
-    """Return the record with `revision` aborted if it is waiting to start. The attempt that it waits for continues."""
-    is_aborted = record.called_off is not None and record.called_off.revision == revision
-    if revision is None or record.queued != revision or is_aborted:
+def abort_queued(
+    record: Record, revision: RevisionId | None, by: str, *, interrupted: bool = False, why: str = ""
+) -> Record:
+    """Return the record with `revision` aborted if it is waiting to start. The hook that it waits for continues."""
+    if revision is None or record.queued != revision or waits_aborted(record, revision):
         return record
-    return evolve(record, called_off=CalledOff(revision, by, interrupted))
+    # An earlier request for a retry would withdraw this abort.
+    return evolve(record, called_off=CalledOff(revision, by, interrupted, why), request=None)
 
 
 def abort(record: Record, revision: RevisionId, by: str, now: datetime, *, why: str = "") -> Record:
@@ -162,10 +165,13 @@ def abort(record: Record, revision: RevisionId, by: str, now: datetime, *, why: 
     to the revision that was stable before. Raises `IllegalCommand` if that revision is no longer running, or if the
     completed release was itself a rollback.
 
-    A newer revision that waits for a hook is aborted too. Otherwise the abort would start its release.
+    A newer revision that waits for a hook is aborted too. Otherwise the abort would start its release. If
+    `revision` is that waiting revision, nothing else is aborted.
     """
+    if revision == record.queued:
+        return abort_queued(record, revision, by, why=why)
     _must_be_current(record, revision, "abort")
-    record = abort_queued(record, record.queued, by)
+    record = abort_queued(record, record.queued, by, why=why)
     if record.queued and isinstance(record.phase, Healthy) and record.findings.awaits_policy:
         return record  # the abort is for the waiting release, as it would be if that had started
     if is_given_up(record):

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from attrs import evolve, frozen
 
-from bluegreen.core.record import EntryKind, Healthy, Record, has_failed
+from bluegreen.core.record import EntryKind, Healthy, Record, has_ended, has_failed
 from bluegreen.core.record.stable_order import is_earlier, stable_before
 from bluegreen.core.release_variables import container_images
 from bluegreen.core.retirement import unfit_reason
@@ -51,7 +51,7 @@ def choose_undo(record: Record, workloads: WorkloadsState, to_revision: int | Re
     Without `to_revision`, the first case that applies decides:
 
     1. A rollback is declared and has not completed: choose its revision again. If it has failed, refuse.
-    2. The declared revision is not the stable one: choose the stable one.
+    2. The declared revision is not the stable one: choose the stable one, or that of a rollback still in progress.
     3. The latest attempt was a rollback: refuse.
     4. Choose the revision that was stable before.
 
@@ -91,6 +91,8 @@ def _continued(record: Record, workloads: WorkloadsState) -> UndoChoice:
 
 
 def _target(record: Record, workloads: WorkloadsState) -> tuple[RevisionId | None, str]:
+    if record.is_return and not has_ended(record):  # the stable revision is still the one that was undone
+        return record.current, f"the rollback to it continues, and revision {workloads.template} is withdrawn"
     if workloads.template == record.stable:
         return stable_before(record.stable_order), "it was stable before the current revision"
     traffic = "no traffic moves" if set(record.may_show) == {record.stable} else "live traffic returns to it"

@@ -128,7 +128,7 @@ async def must_not_be_returning(handle: RolloutHandle, flags: str) -> None:
     record = await record_of(handle)
     if record is None or record.current is None:
         return
-    workloads = WorkloadsState(record.current)
+    workloads = WorkloadsState(record.queued or record.current)
     if handle.is_controlled:  # elsewhere, an abort waits until the declared revision is the current one
         with suppress(BluegreenError, TimeoutError):  # an abort must work with the smallest role, and an invalid spec
             async with asyncio.timeout(READ_S):

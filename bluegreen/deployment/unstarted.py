@@ -11,7 +11,7 @@ import shlex
 from contextlib import suppress
 
 from bluegreen.core.hook_runs import holding_hooks
-from bluegreen.core.record import Record
+from bluegreen.core.record import Record, has_failed
 from bluegreen.core.retirement import unfinished_hooks
 from bluegreen.core.spec import RevisionId
 from bluegreen.deployment.operator_command import OperatorCommand
@@ -26,11 +26,14 @@ BEGIN_S = 3.0
 """How long, in seconds, a command waits for the supervisor to start releasing a newly declared revision."""
 
 
-async def current_revision(handle: RolloutHandle, engine: Engine, flags: str, *, aborts: bool = False) -> RevisionId:
+async def current_revision(
+    handle: RolloutHandle, engine: Engine, flags: str, *, aborts: bool = False, named: RevisionId | None = None
+) -> RevisionId:
     """Return the ID of the revision that is being released, which is the revision of the current pod template.
 
     If the template has just changed and a supervisor is running, wait briefly for it to start the release. Raises
-    `IllegalCommand` if the release has not started, unless the command `aborts` the release that it waits for.
+    `IllegalCommand` if the release has not started, unless it is queued and the command `aborts`. `named` is as in
+    `abort_target`.
     """
     begin = Countdown(BEGIN_S)
 
@@ -39,9 +42,9 @@ async def current_revision(handle: RolloutHandle, engine: Engine, flags: str, *,
         record = stored.record
         if record is not None and record.current == template:
             return template
-        is_queued = record is not None and record.queued == template and may_abort_both(record)
-        if record and aborts and is_queued:
-            return record.current
+        aborted = abort_target(record, named) if record and record.queued == template else None
+        if aborts and aborted:
+            return aborted
         if await handle.driver() is not None and not begin.is_over:
             return None
         if record is not None:
@@ -61,12 +64,19 @@ async def must_have_started(handle: RolloutHandle, engine: Engine, order: Operat
     """Raise `IllegalCommand` if the declared release has not started, unless `order` may end its wait for a hook."""
     if not is_holding_hook(order.gate):
         with suppress(BackendError):  # an abort must not depend on reading the workloads
-            await current_revision(handle, engine, flags, aborts=order.name == "abort")
+            await current_revision(handle, engine, flags, aborts=order.name == "abort", named=order.revision)
 
 
-def may_abort_both(record: Record) -> bool:
-    """Return True if a revision waits for a hook of a release that can be aborted. The abort then stops both."""
-    return record.queued is not None and record.current is not None and not unfinished_hooks(record)
+def abort_target(record: Record, named: RevisionId | None = None) -> RevisionId | None:
+    """Return the revision that an abort applies to while one is queued, or None. `named` is the user's choice.
+
+    The abort of the current revision stops both. That of a return would put the undone revision live again.
+    """
+    if record.queued is None:
+        return None
+    if named == record.queued or (record.is_return and not has_failed(record)):
+        return record.queued
+    return None if unfinished_hooks(record) else record.current
 
 
 def must_not_be_queued(handle: RolloutHandle, record: Record, flags: str) -> None:

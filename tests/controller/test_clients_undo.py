@@ -400,7 +400,8 @@ async def test_an_abort_rolls_back_while_a_push_waits_for_a_hook_and_stops_that_
     assert await shop.traffic() == ["v1", "v2", "v1"]
 
 
-async def test_a_stopped_job_aborts_its_waiting_revision_but_not_the_hook(world, cli, cluster, tmp_path, monkeypatch):
+@pytest.mark.parametrize("by", ["stopped job", "operator"])
+async def test_the_abort_of_a_waiting_revision_spares_the_hook(world, cli, cluster, tmp_path, monkeypatch, by):
     monkeypatch.setenv("KUBECONFIG", str(cluster.kubeconfig))
     job = Pipeline(world, cluster, tmp_path)
     pod = {"restartPolicy": "Never", "containers": [{"name": "migrate"}]}
@@ -411,8 +412,14 @@ async def test_a_stopped_job_aborts_its_waiting_revision_but_not_the_hook(world,
     await job.shop.release("v2")
     await job.shop.until(JOB, bool, "the hook runs")
     job.spec["template"]["spec"]["containers"][0]["image"] = "shop:v3"
-    report = await job.deploy(timeout_s=1)
-    assert (report.result, report.reason) == ("refused", "timed_out")
+    if by == "operator":
+        await job.shop.release("v3")
+        while not (queued := record_in(await job.shop.get()).queued):
+            await asyncio.sleep(0.05)
+        await cli("abort", "shop", "--revision", queued)
+    else:
+        report = await job.deploy(timeout_s=1)
+        assert (report.result, report.reason) == ("refused", "timed_out")
     assert not has_ended(record_in(await job.shop.get()))
     await cli("approve", "shop", "--gate", "beforePromotion/migrate", code=3)
     await job.shop.becomes("Degraded", "RolloutAborted")

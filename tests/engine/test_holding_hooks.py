@@ -1,6 +1,7 @@
 """A new template that waits for a hook does not count as unanswered, and its job keeps waiting."""
 
 import asyncio
+import os
 
 import pytest
 from attrs import evolve
@@ -10,6 +11,9 @@ from bluegreen.core import commands
 from bluegreen.core.hook_runs import holding_hooks
 from bluegreen.core.record import EntryKind
 from bluegreen.core.spec import HookPoint
+from bluegreen.engine.job.end_condition import Goal
+from bluegreen.engine.job.exit_code import Exit
+from bluegreen.engine.job.state import RolloutState
 from bluegreen.testing import virtual_time
 from tests.reports.releases import MIGRATE
 from tests.support.drill import Drill, Verdicts
@@ -28,6 +32,18 @@ def test_the_next_attempt_is_held_for_as_long_as_an_abort_hook_runs() -> None:
     play.finish(next(iter(play.running)), {"exitCode": 0})
     play.go(10)
     assert (play.memory.current, holding_hooks(play.memory)) == (V3, [])
+
+
+@pytest.mark.parametrize(("is_supervisor", "code"), [(True, None), (False, Exit.OK)])
+def test_only_the_supervisor_stays_for_the_hook_after_aborting_a_waiting_revision(is_supervisor, code) -> None:
+    play = healthy()
+    for image in ("v2", "v3"):
+        play.apply(image, hooks=(MIGRATE,))
+        play.go(10)
+    play.record = commands.abort(play.memory, V3, "ann", play.now)
+    driver = os.getpid() if is_supervisor else os.getppid()
+    state = RolloutState.after_step(play.rollout, play.look(), play.step(), play.now, driver)
+    assert Goal(revision=V3, rollback=True).ending(state).code is code
 
 
 class SlowHooks(Verdicts):

@@ -29,7 +29,7 @@ from bluegreen.deployment.controlled.rollout_object import NotManaged, RolloutOb
 from bluegreen.deployment.operator_command import OperatorCommand
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.deployment.stores.observe import read_state
-from bluegreen.deployment.unstarted import BEGIN_S, may_abort_both, must_not_be_queued
+from bluegreen.deployment.unstarted import BEGIN_S, abort_target, must_not_be_queued
 from bluegreen.engine.follow import Countdown, PolledSource, follow
 from bluegreen.engine.job.end_condition import Ending, Goal, Until, is_holding_hook
 from bluegreen.engine.job.signals import StopSignal
@@ -45,8 +45,8 @@ async def released_revision(handle: RolloutHandle, goal: Goal, flags: str) -> Re
 
     async def judge(current: RolloutObject) -> RevisionId | None:
         revision = current.record.current
-        if goal.rollback and may_abort_both(current.record):
-            return revision
+        if goal.rollback and (target := abort_target(current.record)):
+            return target
         is_late = begin.is_over
         if is_late and not current.is_template_recorded:
             must_not_be_queued(handle, current.record, flags)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from bluegreen.core.decide.decision import Plan
 from bluegreen.core.decide.queued_release import returns
+from bluegreen.core.record import waits_aborted
 from bluegreen.core.spec import RevisionId
 from bluegreen.core.spec.policy_version import policy_mismatch
 
@@ -12,7 +13,7 @@ def must_wait_for_policy(plan: Plan, template: RevisionId | None) -> bool:
     """Return True if the attempt for `template` cannot start yet. An attempt that releases nothing does not wait."""
     record = plan.record
     is_adoption = record.current is None and template == record.stable
-    is_aborted = record.called_off and record.called_off.revision == template != record.current and not record.request
+    is_aborted = waits_aborted(record, template) and not record.request
     is_exempt = returns(plan) or is_adoption or is_aborted
     return bool(policy_mismatch(plan.rollout)) and not is_exempt
 

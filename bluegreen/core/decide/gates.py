@@ -45,7 +45,6 @@ from bluegreen.core.record import (
     Reason,
     WaiverKind,
     has_failed,
-    is_called_off,
     is_frozen,
     waiver_kind,
 )
@@ -280,7 +279,7 @@ def after_abort_pending(plan: Plan, *, only_hooks: bool) -> bool:
 
 
 def _pending_abort_gates(plan: Plan) -> list[Gate]:
-    gates = () if is_called_off(plan.record) else gates_of(plan.rollout, Stage.ON_ABORT)
+    gates = () if plan.record.skips_on_abort else gates_of(plan.rollout, Stage.ON_ABORT)
     return [gate for gate in gates if _is_undecided(plan, gate)]
 
 

@@ -6,7 +6,7 @@ from bluegreen.core.decide.always_hooks import are_always_hooks_due
 from bluegreen.core.decide.decision import Plan
 from bluegreen.core.decide.gates import after_abort_pending
 from bluegreen.core.decide.hook_rules import started_hooks
-from bluegreen.core.record import WaiverKind, has_ended, is_called_off, requests_full_promotion
+from bluegreen.core.record import Promoting, WaiverKind, has_ended, requests_full_promotion, waits_aborted
 from bluegreen.core.retirement import unfinished_hooks
 from bluegreen.core.spec import RevisionId
 from bluegreen.core.undo import is_return
@@ -36,10 +36,8 @@ def note_queued(plan: Plan, template: RevisionId | None, *, waits: bool) -> None
     """Store which revision `waits`, so that an abort can call it off. A return is never called off."""
     record = plan.record
     queued = template if waits and template != record.current and not returns(plan) else None
-    called_off = record.called_off
-    is_withdrawn = called_off and (called_off.revision != template or record.request)  # by a declaration or a retry
-    if is_withdrawn and not is_called_off(record):
-        called_off = None
+    is_aborted = waits_aborted(record, template) and not record.request  # a declaration or a retry withdraws the abort
+    called_off = record.called_off if is_aborted else None
     if plan.workloads is not None and (queued, called_off) != (record.queued, record.called_off):
         plan.remember(queued=queued, called_off=called_off)
 
@@ -49,8 +47,11 @@ def report_hooks(plan: Plan) -> None:
     record = plan.record
     waiver = None if has_ended(record) else record.waived()
     is_full = waiver is not None and waiver.kind is WaiverKind.PROMOTE_FULL
-    if record.called_off and record.called_off.revision == record.queued:
+    if waits_aborted(record, record.queued):
         plan.add_message(f"the release of revision {record.queued}, which was waiting, is aborted")
+        will_complete = record.current == record.stable or (waiver and isinstance(record.phase, Promoting))
+        if not (will_complete or has_ended(record)):
+            plan.add_message(f"revision {record.current} stays superseded unless it is declared again")
     elif record.queued or record.request or is_full:
         waiter = f"revision {record.queued}" if record.queued else "the release"
         for gate in started_hooks(plan):

@@ -133,10 +133,10 @@ def follow_template(plan: Plan) -> bool:
     called_off = plan.record.called_off
     close_hooks(plan, is_retry=template == record.current and failed_hook(record) is not None)
     begin(plan, template, waiver)
-    if called_off and called_off.revision == template != record.current:
-        why = "the release was waiting to start"
+    if called_off and called_off.revision == template:
+        why = called_off.why or "the release was waiting to start"
         plan.record = abort(plan.record, template, called_off.by, plan.now, why=why)
-        plan.remember(called_off=called_off, interrupted=called_off.interrupted)
+        plan.remember(skips_on_abort=True, interrupted=called_off.interrupted)
     return True
 
 
@@ -206,6 +206,7 @@ def begin(plan: Plan, revision: RevisionId, waiver: Waiver | None = None) -> Non
         request=None,
         queued=None,
         called_off=None,
+        skips_on_abort=False,
         preview_hooks=preview_hooks(plan),
         gates=(),
         approvals=(),

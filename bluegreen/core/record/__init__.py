@@ -98,7 +98,8 @@ class Record:
     - `hold`, `freed`, `deadline_time`, `timer_starts`, `images`, `due_hooks`, `unfit`, `needs`: notes that parts of the
       state machine keep for later decisions. Their classes describe them.
     - `queued`: the declared revision, while its attempt waits for a hook or for its policy.
-    - `called_off`: the abort of a revision that was queued. Its attempt fails at once, without `onAbort` hooks.
+    - `called_off`: the abort of the queued revision. Its attempt will fail at once.
+    - `skips_on_abort`: the attempt runs no `onAbort` hooks, because it was called off, or failed when superseded.
     - `preview_hooks`: the `beforePreview` hooks that the policy had when a release last read it.
     - `move`: where live traffic last settled, for `always` hooks.
     - `incarnation`: tells this record's hook runs from those of a deleted rollout with the same name.
@@ -144,6 +145,7 @@ class Record:
     hold: Hold | None = field(default=None, metadata=SINCE_SCHEMA_2)
     queued: RevisionId | None = field(default=None, metadata=SINCE_SCHEMA_2)
     called_off: CalledOff | None = field(default=None, metadata=SINCE_SCHEMA_2)
+    skips_on_abort: bool = field(default=False, metadata=SINCE_SCHEMA_2)
     preview_hooks: tuple[str, ...] = field(default=(), metadata=SINCE_SCHEMA_2)
     move: TrafficMove | None = field(default=None, metadata=SINCE_SCHEMA_2)
     incarnation: str = field(default="", metadata=SINCE_SCHEMA_2)
@@ -222,7 +224,12 @@ def has_ended(record: Record) -> bool:
 
 def is_called_off(record: Record) -> bool:
     """Return True if the current attempt was aborted before it could start."""
-    return record.called_off is not None and record.called_off.revision == record.current
+    return record.skips_on_abort and isinstance(record.phase, Degraded) and record.phase.reason is Reason.ABORTED
+
+
+def waits_aborted(record: Record, revision: RevisionId | None) -> bool:
+    """Return True if `revision` has been aborted, and is still queued behind the current attempt."""
+    return record.called_off is not None and record.called_off.revision == revision
 
 
 def is_switching(record: Record) -> bool:

@@ -130,6 +130,7 @@ class CalledOff:
     revision: RevisionId
     by: str
     interrupted: bool = False
+    why: str = ""
 
 
 @frozen

@@ -18,6 +18,7 @@ from bluegreen.core.record import (
     Rollback,
     WaiverKind,
     is_called_off,
+    waits_aborted,
     waiver_kind,
 )
 from bluegreen.core.retirement import has_pending_hooks, is_hook_running, scheduled
@@ -197,6 +198,8 @@ def _serving(current: RolloutObject) -> Serving:
 
 def _rollback_ending(goal: Goal, current: RolloutObject) -> Ending:
     record = current.record
+    if waits_aborted(record, goal.revision):
+        return Ending(Exit.OK, called_off_notice(record))
     is_live = current.status.active == goal.revision
     if record.current != goal.revision and not is_called_off(record):
         return NOT_DONE if is_live else _superseded_abort_ending(current)

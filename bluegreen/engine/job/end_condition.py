@@ -37,8 +37,10 @@ from bluegreen.core.record import (
     Promoting,
     Record,
     Retained,
+    is_called_off,
     is_given_up,
     is_switching,
+    waits_aborted,
 )
 from bluegreen.core.retirement import declared_hooks, scheduled, unfinished_hooks
 from bluegreen.core.snapshot import NOTHING, Observed, Slot, Snapshot
@@ -83,6 +85,8 @@ class Goal:
         if state.decision is None or (state.driver is not None and not state.is_saved):
             return NOT_DONE
         decision = state.decision
+        if self.rollback and waits_aborted(decision.record, self.revision):
+            return queued_abort_ending(state, Exit.OK)
         if self.until is not Until.RETIRED and state.driver != os.getpid():
             decision = _without_retirement_hooks(decision)
         return ending_of(self, state.observation.rollout, decision, state.observation.snapshot, state.at)
@@ -295,11 +299,19 @@ def _rollback_ending(goal: Goal, decision: Decision, snapshot: Snapshot) -> Endi
     return NOT_DONE
 
 
+def queued_abort_ending(state: RolloutState, code: Exit) -> Ending:
+    """Decide whether a command that has aborted a waiting revision can exit. The earlier hook needs a supervisor."""
+    if state.driver in (None, os.getpid()):
+        return Ending(None, "no other supervisor is running, so this process stays until the earlier hook has ended")
+    return Ending(code)
+
+
 def called_off_notice(record: Record) -> str:
-    """Return the notice that an abort has also stopped a revision that was waiting to start, or ""."""
-    if record.called_off is None:
+    """Return the notice that an abort has stopped a revision that was waiting to start, or ""."""
+    if record.called_off is None and not is_called_off(record):
         return ""
-    return f"Revision {record.called_off.revision} was waiting to start, and is aborted too. Use retry to release it."
+    revision = record.called_off.revision if record.called_off else record.current
+    return f"Revision {revision} was waiting to start, and is aborted. Use retry to release it."
 
 
 def is_holding_hook(gate: str) -> bool:

@@ -15,14 +15,14 @@ from bluegreen.codec import dump_rollout
 from bluegreen.core import commands
 from bluegreen.core.check_gate import CheckGate, without_hold
 from bluegreen.core.gates import PROMOTION
-from bluegreen.core.record import Degraded, Healthy, Paused, Promoting, Record
+from bluegreen.core.record import Degraded, Healthy, Paused, Promoting, Record, waits_aborted
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.engine.clock import Clock
 from bluegreen.engine.declaration import revision_to_apply, run_command, update_stored
 from bluegreen.engine.engine import Engine, apply_with_hold, driver_of
 from bluegreen.engine.job import check as checks
 from bluegreen.engine.job.check import Check
-from bluegreen.engine.job.end_condition import NOT_DONE, Ending, Goal, Until, runs_abort_hooks
+from bluegreen.engine.job.end_condition import NOT_DONE, Ending, Goal, Until, queued_abort_ending, runs_abort_hooks
 from bluegreen.engine.job.evidence import STOP_TEXTS, JobEvidence
 from bluegreen.engine.job.exit_code import Exit
 from bluegreen.engine.job.order import PlaceInOrder
@@ -238,6 +238,8 @@ class ReleaseJob:
             return NOT_DONE
         if outcome is not None and outcome.reason == STALLED:
             self._abort_stalled(record, revision)
+        if evidence.stopped is not None and waits_aborted(record, revision):
+            return queued_abort_ending(state, evidence.stopped)
         is_unaborted = record.attempt < self._attempt or self._may_abort(record, revision)
         if self._abort is not None and is_unaborted:
             return Ending(Exit.BACKEND, evidence.last_error) if evidence.abort_failed else NOT_DONE
@@ -323,12 +325,13 @@ class ReleaseJob:
         def abort(record: Record, _rollout: Rollout, now: datetime) -> Record:
             nonlocal started
             started = record.attempt >= self._attempt
-            if record.queued == revision and not record.called_off:  # the hook that it waits for may outlast this job
+            if record.queued == revision:  # the hook that it waits for may outlast this job
                 return commands.abort_queued(record, revision, self._by, interrupted=interrupted)
             if not self._may_abort(record, revision):
                 return record
             aborted = commands.abort(record, revision, self._by, now, why=why)
-            return evolve(aborted, interrupted=interrupted, called_off=None)  # a queued revision is another job's
+            # A queued revision is another job's.
+            return evolve(aborted, interrupted=interrupted, called_off=record.called_off)
 
         while not started:
             try:

@@ -9,6 +9,7 @@ from bluegreen.core import commands
 from bluegreen.core.actions import Action, Point, RunHook
 from bluegreen.core.snapshot import Slot
 from bluegreen.core.spec import Hook, HookPoint, OnDeadline, OnFailure
+from bluegreen.deployment.unstarted import abort_target
 from bluegreen.errors import SpecError
 from bluegreen.hooks.webhook import idempotency_key
 from tests.core.decide.test_hooks import AFTER, BEFORE_PREVIEW, ON_ABORT, fail_at, hook
@@ -126,6 +127,21 @@ def test_a_push_during_its_run_does_not_reverse_an_undo() -> None:
     play.apply("v3", auto_promotion_enabled=False)
     assert play.drain() == ["purge v2", "purge v1"]
     assert (play.memory.current, set(play.live().values())) == (V3, {V1})
+
+
+@pytest.mark.parametrize("command", ["undo", "abort"])
+def test_a_second_undo_or_an_abort_stops_only_the_revision_that_waits_behind_an_undo(command: str) -> None:
+    play = Logged()
+    play.push("v2")
+    play.drain()
+    play.push("v1")
+    play.push("v3")
+    if command == "undo":
+        play.rollout = commands.undo(play.rollout, play.memory, play.look().workloads.value)
+    else:
+        play.record = commands.abort(play.memory, abort_target(play.memory), "ann", play.now)
+    assert play.drain() == ["purge v2", "purge v1"]
+    assert (play.memory.stable, set(play.live().values())) == (V1, {V1})
 
 
 def test_a_return_cancels_its_run_after_promote_full() -> None:

@@ -6,6 +6,7 @@ from attrs import evolve
 from bluegreen.core import commands
 from bluegreen.core.record import Degraded, Healthy, Paused
 from bluegreen.core.standing import Serving, Standing, standing_of
+from tests.core.decide.test_hooks import ON_ABORT, hook
 from tests.support.worlds import V1, V2, Play, healthy, released
 
 
@@ -88,3 +89,12 @@ def test_a_running_attempt_is_not_promoted_once_it_is_superseded_or_has_lost_its
     play.command(commands.promote_full)
     assert play.go(3600).record.may_show == (stable,)
     assert declare(play, "2", "2", "v2").stable == V2
+
+
+def test_no_abort_hook_runs_when_two_waiting_revisions_are_aborted_in_turn():
+    play = healthy()
+    for image in ("v2", "v3"):
+        waiting = declare(play, "2", "1", image, hooks=(hook(ON_ABORT),)).queued
+        play.command(commands.abort)
+        play.go(10)
+        assert (play.phase(Degraded).revision, play.running) == (waiting, set())

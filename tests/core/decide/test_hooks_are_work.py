@@ -10,7 +10,7 @@ from bluegreen.core import commands
 from bluegreen.core.actions import Cancel
 from bluegreen.core.gates import Stage
 from bluegreen.core.hook_runs import holding_hooks, waits_for_hooks
-from bluegreen.core.record import EntryKind, Reason
+from bluegreen.core.record import EntryKind, Reason, is_called_off
 from bluegreen.core.spec import HookPoint, OnDeadline
 from tests.core.decide.test_hooks import AFTER, BEFORE, BEFORE_PREVIEW, ON_ABORT, fail_at, hook, key, releasing
 from tests.support.worlds import V1, V2, V3, V4, Does, Play, healthy, hooking
@@ -117,6 +117,16 @@ def test_an_abort_also_stops_the_revision_that_waits_until_it_is_retried(point: 
     play.command(commands.retry)
     play.go(10)
     assert play.running == {key(point, attempt=4, revision=V3)}
+
+
+def test_an_abort_of_the_waiting_revision_lets_the_hook_finish() -> None:
+    play = pushed()
+    play.record = commands.abort(play.memory, V3, "ann", play.now, why="wrong tag")
+    play.go(10)
+    assert play.running == {key(BEFORE_PREVIEW)}
+    finish(play)
+    assert (play.phase(Degraded).revision, play.running, is_called_off(play.memory)) == (V3, set(), True)
+    assert entries(play, EntryKind.ABORTED) == [("", "wrong tag")]
 
 
 def test_a_push_after_that_abort_is_released() -> None:
