@@ -138,6 +138,15 @@ def test_a_push_after_that_abort_is_released() -> None:
     assert play.phase(Paused).revision == V4
 
 
+def test_an_abort_hook_that_is_approved_while_it_waits_never_starts() -> None:
+    play = releasing(hook(AFTER), hook(ON_ABORT))
+    play.command(commands.abort)
+    without_cancelling(play, 5)
+    play.command(commands.approve, gate="onAbort/step")
+    play.go(10)
+    assert (play.running, play.memory.findings.hooks_due) == (set(), False)
+
+
 def test_an_abort_hook_waits_for_the_cancellation_without_using_up_its_deadline_but_traffic_does_not_wait() -> None:
     play = releasing(hook(AFTER), hook(ON_ABORT, deadline_seconds=10))
     play.command(commands.abort)
