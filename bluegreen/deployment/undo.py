@@ -13,6 +13,7 @@ from attrs import evolve, field, frozen
 from bluegreen.core import commands
 from bluegreen.core.decide import Waits, predict_waits
 from bluegreen.core.gate_names import APPROVAL_GATE_PREFIX
+from bluegreen.core.hook_runs import running_hooks
 from bluegreen.core.record import Record, has_ended, has_failed, is_given_up
 from bluegreen.core.retirement import unfit_reason
 from bluegreen.core.snapshot import WorkloadsState
@@ -87,6 +88,9 @@ async def plan_undo(
         await handle.check_secrets(observation.rollout)
     if is_return(record, source.workloads) and not has_ended(record) and target != source.workloads.template:
         warnings.insert(0, f"this cancels the rollback to revision {source.workloads.template}")
+    for hook in running_hooks(record) if target != record.current else ():
+        if (hook, record.current) not in waits.unskipped:
+            warnings.append(f"this cancels hook {hook} of revision {record.current}, whose work may be half done")
     if was_undone(record, target):
         warnings.insert(0, f"a rollback from {described(choice.revision)} was requested before, so it may be faulty")
     if reason := unfit_reason(record, target):

@@ -85,7 +85,8 @@ def _print_skipped(screen: Screen, view: RolloutView) -> None:
     if view.waived not in ("", WaiverKind.FIRST_DEPLOYMENT) and screen.attempt not in (None, view.attempt):
         why = view.waived.partition("; ")[0]  # The rest repeats that the gates are skipped.
         exception = ", except the window," if view.gate == WINDOW_GATE else ""
-        screen.echo(f"Gates and hooks{exception} are skipped for {view.describe(view.current or '')}: {why}")
+        skipped = "Gates" if view.waived == WaiverKind.PROMOTE_FULL else "Gates and hooks"
+        screen.echo(f"{skipped}{exception} are skipped for {view.describe(view.current or '')}: {why}")
 
 
 def _print_stopped(screen: Screen, ending: Ending, advice: str) -> None:

@@ -125,6 +125,7 @@ from attrs import evolve
 
 from bluegreen.core.actions import Cancel, Ensure, Measure, RunHook
 from bluegreen.core.decide.advice import report_fast_track, report_mistakes, report_open_connections, report_outage
+from bluegreen.core.decide.always_hooks import report_always_hooks
 from bluegreen.core.decide.awaited_policy import report_policy
 from bluegreen.core.decide.capacity import retry_rejected
 from bluegreen.core.decide.decision import Decision, Plan
@@ -224,6 +225,7 @@ def _warn(plan: Plan) -> None:
     report_dependencies(plan)
     report_unfit(plan)
     report_hooks(plan)
+    report_always_hooks(plan)
     report_policy(plan)
 
 

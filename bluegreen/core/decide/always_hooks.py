@@ -10,6 +10,7 @@ from bluegreen.core.decide.gates import ask
 from bluegreen.core.decide.hook_rules import are_hooks_unknown, hook_gates, move_gates
 from bluegreen.core.decide.traffic import followed, settled
 from bluegreen.core.gates import Stage
+from bluegreen.core.hook_runs import final_outcome
 from bluegreen.core.record import TrafficMove
 from bluegreen.core.spec import RevisionId
 
@@ -53,3 +54,18 @@ def are_always_hooks_due(plan: Plan, live: RevisionId | None) -> bool:
     behind = (plan.record.layer(name) for name, state in plan.layers if not followed(plan, name, state, live))
     deadline_s = plan.rollout.policy.layer_deadline_seconds
     return not any(plan.passed(router.off_since or plan.now, deadline_s) for router in behind)
+
+
+def report_always_hooks(plan: Plan) -> None:
+    """Add to the message which `always` hooks have failed for the latest move, if that could not fail the attempt."""
+    record = plan.record
+    if (move := record.move) is None:
+        return
+    declared = [name for name, gate in hook_gates(plan).items() if gate.hook.always]
+    names = [f"{name}.{move.number}" for name in declared]
+    if record.is_return and move.revision == record.current:
+        names += declared
+    for memory in (memory for memory in record.gates if memory.gate in names):
+        outcome = final_outcome(record, memory.gate)
+        if memory.late or (outcome and outcome.error):
+            plan.add_message(f"hook {memory.gate} failed for the live revision {move.revision}: do its work by hand")

@@ -6,6 +6,7 @@ from bluegreen.core.decide.always_hooks import are_always_hooks_due
 from bluegreen.core.decide.decision import Plan
 from bluegreen.core.decide.gates import after_abort_pending
 from bluegreen.core.decide.hook_rules import started_hooks
+from bluegreen.core.hook_runs import point_of
 from bluegreen.core.record import Promoting, WaiverKind, has_ended, requests_full_promotion, waits_aborted
 from bluegreen.core.retirement import unfinished_hooks
 from bluegreen.core.spec import RevisionId
@@ -56,5 +57,8 @@ def report_hooks(plan: Plan) -> None:
         waiter = f"revision {record.queued}" if record.queued else "the release"
         for gate in started_hooks(plan):
             plan.add_message(f"{waiter} waits for hook {gate.name} (approve --gate {gate.name} cancels the hook)")
+    for key in record.asked if record.is_return else ():
+        if point_of(key.run) and key.attempt != record.attempt:
+            plan.add_message(f"cancelling hook {key.run} of revision {key.revision}")
     for name in waiver.failed_hooks if waiver else ():
         plan.add_message(f"hook {name} has failed for this revision, and promote --full does not repeat it")

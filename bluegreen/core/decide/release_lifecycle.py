@@ -20,7 +20,7 @@ from bluegreen.core.decide.restrictions import may_be_another_template
 from bluegreen.core.decide.retirement_hooks import NEXT_RELEASE_S, close_hooks
 from bluegreen.core.decide.rollback_window import is_held
 from bluegreen.core.decide.traffic import all_followed, bring_back, end_all_pending
-from bluegreen.core.hook_runs import preview_results
+from bluegreen.core.hook_runs import point_of, preview_results
 from bluegreen.core.record import (
     HISTORY_LIMIT,
     Degraded,
@@ -40,7 +40,7 @@ from bluegreen.core.record import (
     waiver_kind,
 )
 from bluegreen.core.retirement import failed_hook, unfit_reason
-from bluegreen.core.spec import OnFailure, RevisionId
+from bluegreen.core.spec import HookPoint, OnFailure, RevisionId
 from bluegreen.core.undo import is_return
 
 _SKIPPED = "gates and hooks are skipped"
@@ -113,7 +113,7 @@ def follow_template(plan: Plan) -> bool:
     if template is None or (template == record.current and request is None):
         note_queued(plan, template, waits=False)
         return True
-    waits = must_wait_for_hooks(plan, template) or _complete_waived(plan) or must_wait_for_policy(plan, template)
+    waits = must_wait_for_hooks(plan, template) or _end_superseded(plan) or must_wait_for_policy(plan, template)
     note_queued(plan, template, waits=waits)
     if waits and record.current is None:
         plan.set_message("")
@@ -131,6 +131,8 @@ def follow_template(plan: Plan) -> bool:
         passed_hooks, failed_hooks = preview_results(record)
         waiver = evolve(waiver, passed_hooks=passed_hooks, failed_hooks=failed_hooks)
     called_off = plan.record.called_off
+    for gate in started_hooks(plan):  # only a return does not wait for them
+        plan.note(EntryKind.GATE_FAILED, gate=gate.name, why=f"cancelled by the rollback to revision {template}")
     close_hooks(plan, is_retry=template == record.current and failed_hook(record) is not None)
     begin(plan, template, waiver)
     if called_off and called_off.revision == template:
@@ -140,23 +142,44 @@ def follow_template(plan: Plan) -> bool:
     return True
 
 
-def _complete_waived(plan: Plan) -> bool:
+def _end_superseded(plan: Plan) -> bool:
+    """Fail or complete a superseded promotion whose hook has ended. Return True if so: that needs its own save."""
+    if not isinstance(plan.record.phase, Promoting) or returns(plan):
+        return False
+    is_ended = _fail_for_hook(plan) or _complete_waived(plan, plan.record.phase.revision)
+    if is_ended:
+        plan.wake(plan.now + timedelta(seconds=NEXT_RELEASE_S))
+    return is_ended
+
+
+def _fail_for_hook(plan: Plan) -> bool:
+    """Fail a superseded attempt whose `afterPromotion` hook has failed, but start no hook for it. Return True if so."""
+    record = plan.record
+    for memory in () if record.is_return and record.waived() else record.gates:
+        if memory.answer == "no" and point_of(memory.gate) is HookPoint.AFTER_PROMOTION:
+            reason = Reason.GATE_DEADLINE if memory.late else Reason.GATE_FAILED
+            fail(plan, reason, f"gate {memory.gate} failed: {memory.why}", may_freeze=True)
+            plan.remember(skips_on_abort=plan.given_up)
+            return True
+    return False
+
+
+def _complete_waived(plan: Plan, current: RevisionId) -> bool:
     """Complete a superseded attempt that has all traffic, and that only hooks have kept open. Return True if so.
 
     The next attempt would otherwise send traffic back to the revision that an undo or promote-full has just left.
     """
     record = plan.record
     has_hooks = record.move or record.queued
-    if not (isinstance(record.phase, Promoting) and record.waived() and has_hooks):
+    if not (record.waived() and has_hooks):
         return False
     has_failure = not record.is_return and any(memory.answer == "no" for memory in record.gates)
-    is_serving = plan.available(record.current) and all_followed(plan, record.phase.revision)
+    is_serving = plan.available(current) and all_followed(plan, current)
     is_settled = is_serving and not plan.pending_layers()
-    if has_failure or returns(plan) or not is_settled:
+    if has_failure or not is_settled:
         return False
     complete(plan)
     plan.remember(due_hooks=None)  # the declared `afterRetirement` hooks belong to the next release
-    plan.wake(plan.now + timedelta(seconds=NEXT_RELEASE_S))
     return True
 
 

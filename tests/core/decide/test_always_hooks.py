@@ -63,7 +63,7 @@ def test_it_runs_after_promote_full_and_a_fast_track_but_other_hooks_do_not() ->
     assert play.drain() == ["purge v2"]
     play.push("v1")
     assert play.drain() == ["purge v2", "purge v1"]
-    assert play.phase(Healthy).revision == V1
+    assert (play.phase(Healthy).revision, play.memory.phase.message) == (V1, "")
 
 
 def test_after_an_abort_it_runs_for_the_stable_image_before_the_abort_hooks_and_the_next_release() -> None:
@@ -108,6 +108,7 @@ def test_neither_its_failure_nor_its_deadline_fails_a_return(has_completed: bool
         play.fail()
     play.go(600)
     assert (play.phase(Healthy).revision, play.drain()) == (V1, ["purge v2", "purge v1"])
+    assert "afterPromotion/purge" in play.memory.phase.message
 
 
 def test_its_failure_fails_a_promotion_and_its_run_after_the_rollback_can_be_approved() -> None:

@@ -8,6 +8,7 @@ from bluegreen import Degraded, Healthy, Paused
 from bluegreen.controller.declaration.fallback_rollout import ClosedGate
 from bluegreen.core import commands
 from bluegreen.core.actions import Cancel
+from bluegreen.core.events import FailureHandled, events
 from bluegreen.core.gates import Stage
 from bluegreen.core.hook_runs import holding_hooks, waits_for_hooks
 from bluegreen.core.record import EntryKind, Reason, is_called_off
@@ -81,8 +82,21 @@ def test_approving_the_hook_ends_the_wait() -> None:
 def test_a_return_cancels_the_hook(point: HookPoint) -> None:
     play = pushed(point)
     play.apply("v1")
+    without_cancelling(play, 3)
+    assert f"{point}/step" in play.memory.phase.message
     play.go()
     assert (play.running, play.live(), play.phase(Healthy).revision) == (set(), {"edge": V1}, V1)
+    assert [gate for gate, _ in entries(play, EntryKind.GATE_FAILED)] == [f"{point}/step"]
+
+
+def test_a_live_revision_that_fails_its_hook_while_a_push_waits_is_reported_as_rolled_back() -> None:
+    play = pushed(AFTER)
+    before = play.memory
+    fail_at(play, key(AFTER), "exit code 1")
+    (failure,) = (event for event in events(before, play.step().record) if isinstance(event, FailureHandled))
+    assert (failure.phase.revision, failure.had_live_traffic) == (V2, True)
+    play.go(10)
+    assert (play.memory.failed, play.running) == ((V2,), {key(AFTER, attempt=3, revision=V3)})
 
 
 @pytest.mark.parametrize("point", POINTS)
