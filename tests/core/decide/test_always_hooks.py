@@ -154,6 +154,17 @@ def test_a_return_cancels_its_run_after_promote_full() -> None:
     assert (play.memory.stable, play.drain()) == (V1, ["purge v2", "purge v1"])
 
 
+def test_a_superseded_promote_full_does_not_complete_while_a_router_cannot_be_read() -> None:
+    play = Logged(auto_promotion_enabled=False)
+    play.push("v2")
+    play.command(commands.promote_full)
+    play.go(20)
+    play.push("v3")
+    play.world.blind("layer mesh")
+    finish(play)
+    assert (play.memory.stable, play.memory.current) == (V1, V3)
+
+
 def test_it_runs_once_for_a_frozen_revision() -> None:
     play = Logged(hook(AFTER, "smoke"), on_failure=OnFailure.FREEZE)
     play.push("v2")
