@@ -94,7 +94,7 @@ class HandOver:
         except asyncio.CancelledError as cancelled:
             cancelled.add_note((await self._stopped(progress, stop, Exit.INTERRUPTED)).why)
             raise
-        if outcome is _DELETED:
+        if outcome is _DELETED or (self._status and self._is_called_off(self._status)):
             progress.echo(f"{name}: {outcome.why}")
         elif self._observe is not None:
             with suppress(BluegreenError, TimeoutError):

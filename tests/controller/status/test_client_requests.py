@@ -219,4 +219,4 @@ def _remembered(record: Record) -> Any:
         phase = evolve(phase, why="aborted", message="")
     parts = {"waiver": nobody(record.waiver), "request": nobody(record.request), "history": ()}
     gates = tuple(evolve(one, run=None) for one in record.gates)
-    return evolve(record, phase=phase, approvals=approvals, gates=gates, **parts)
+    return evolve(record, phase=phase, approvals=approvals, gates=gates, called_off=nobody(record.called_off), **parts)

@@ -87,6 +87,7 @@ def test_every_field_that_decides_is_other_than_its_default_in_some_run() -> Non
     policies = _differing(plain.policy, [one.policy for one in rollouts])
     undrawn = {"local", "declared_gates", "sources", "notify"}
     undrawn |= {"approvals", "windows"}  # the model checker searches these, with the command `freeze`
+    undrawn |= {"version"}  # it decides nothing unless the rollout names one, which test_awaited_policy.py covers
     undrawn |= {"after"}  # the model checker searches two rollouts together
     assert policies == {one.name for one in fields(RolloutPolicy)} - undrawn
     assert {len(one.policy.routers) for one in rollouts} == {1, 2, 3}
