@@ -179,7 +179,7 @@ PATCHES: dict[str, Callable[[dict[str, Any]], dict[str, Any]]] = {
     "promote --full": lambda status: (
         {"promoteFull": True} if status.get("currentPodHash") != status.get("stableRS") else {}
     ),
-    "abort": lambda _: {"abort": True},
+    "abort": lambda status: {} if status.get("abort") else {"abort": True},  # the same value is no write
     "retry": lambda _: {"abort": False},
     "retry of Argo CD": lambda status: {"abort": None} if status.get("abort") else {},
 }
