@@ -90,7 +90,8 @@ class WebhookHooks:
 
         Raises `PermanentBackendError` for an invalid hook.
         """
-        if self._incarnations.get(key) != INCARNATION.get():
+        started_by = self._incarnations.get(key)
+        if started_by is None or INCARNATION.get(started_by) != started_by:
             call = _parse_call(hook)
             await self.cancel(key)  # a call of an earlier rollout with this name
             self._incarnations[key] = INCARNATION.get()
@@ -240,7 +241,7 @@ def idempotency_key(release: Mapping[str, Any]) -> str:
     move counts too, because an `always` hook can run twice for the stable revision in one attempt.
     """
     names = ("namespace", "rollout", "revision", "attempt", "hook", *(["move"] if "move" in release else ()))
-    return run_digest([release.get(name) for name in names])[:32]
+    return run_digest([release.get(name) for name in names], INCARNATION.get())[:32]
 
 
 def _parse_call(hook: Mapping[str, JSON]) -> _Call:

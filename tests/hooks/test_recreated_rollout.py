@@ -50,3 +50,15 @@ async def test_a_hook_that_an_earlier_version_has_started_runs_once(
 
 def test_a_record_without_an_incarnation_keeps_the_released_idempotency_keys() -> None:
     assert idempotency_key(RELEASE) == "d56a984753818c1c900419c5caccd3d7"
+
+
+async def test_a_program_can_poll_and_cancel_a_hook_that_its_engine_has_started(
+    steps: LocalHooks, tmp_path: Path
+) -> None:
+    declared = with_hooks(command(f"touch {tmp_path / 'ran'}; sleep 100", HookPoint.BEFORE_PREVIEW))
+    async with Engine(declared, memory.backend_for(memory.World(declared), hooks=steps)) as engine:
+        await until((tmp_path / "ran").exists)
+        (key,) = engine.tasks.running()
+    assert await steps.poll(key) is None
+    await steps.cancel(key)
+    assert (await until(lambda: steps.poll(key))).error == "cancelled"

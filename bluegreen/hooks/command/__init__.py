@@ -25,7 +25,7 @@ from bluegreen.hooks.command import runner
 from bluegreen.hooks.command.process import last_lines, spawn
 from bluegreen.io.processes import Process, UnixSession, alive, base_environment, exit_code, session_members
 from bluegreen.ports.hook_secrets import mask_secrets
-from bluegreen.ports.incarnation import run_digest
+from bluegreen.ports.incarnation import Incarnations, run_digest
 from bluegreen.ports.task_obstacles import report_obstacle
 
 RevisionEnvironment: TypeAlias = Callable[[RevisionId, bool], Awaitable[Mapping[str, str]]]
@@ -60,6 +60,7 @@ class CommandHooks:
         self._environment = environment
         self._unmaskable: set[Key] = set()
         self._children: dict[Key, Process] = {}
+        self._incarnations = Incarnations()
 
     async def start(self, key: Key, hook: Mapping[str, JSON]) -> None:
         """Start the hook's command (`argv`) as a detached process, for the hook run that `key` identifies.
@@ -67,6 +68,7 @@ class CommandHooks:
         The program's environment consists of the inherited variables, the hook's `env` and the BLUEGREEN_* variables.
         `argv` and `env` can refer to the BLUEGREEN_* variables as `$(NAME)`.
         """
+        self._incarnations.note_start(key)
         variables = hook_variables(hook.get("release") or {})
         argv = expand_variables(_argv(hook), variables)
         cwd = _cwd(hook)
@@ -170,7 +172,7 @@ class CommandHooks:
 
     def _run_folder(self, key: Key) -> Path:
         """Return the folder of one hook run. The name has a readable prefix, and a digest that makes it unique."""
-        digest = run_digest(asdict(key))[:20]
+        digest = run_digest(asdict(key), self._incarnations.of(key))[:20]
         run = re.sub(r"[^A-Za-z0-9]+", "-", key.run)[:60]
         return self._folder / f"{key.attempt}-{run}-{key.number}-{digest}"
 

@@ -23,15 +23,17 @@ from bluegreen.core.release_variables import hook_variables
 from bluegreen.core.snapshot import Key, Outcome
 from bluegreen.core.spec import JSON, Rollout
 from bluegreen.errors import BackendError, PermanentBackendError
-from bluegreen.ports.incarnation import INCARNATION, run_digest
+from bluegreen.ports.incarnation import INCARNATION, Incarnations, run_digest
 from bluegreen.ports.task_obstacles import report_obstacle
 
 RETRY_S: Final = 1.0
 """Seconds between retries while the API server is unreachable, and between checks of a Job that is stopping."""
-IN_FLIGHT_S: Final = 5.0
-"""Seconds for which an interrupted start still waits for the response to the Job's creation."""
+IN_FLIGHT_S: Final = 35.0
+"""Seconds for which a creation without a response may still succeed. The API server gives up after 34 s."""
 JOURNAL_LENGTH: Final = 200
 """How many of the most recently started Jobs the journal keeps."""
+_REJECTIONS: Final = (PermanentBackendError, NotFound, OverQuota)
+"""The errors which show that a request has created no Job."""
 
 
 class Jobs:
@@ -56,6 +58,9 @@ class Jobs:
         self._rollout = rollout
         self._watcher = JobWatcher(api, caches, rollout.namespace)
         self._journal = journal or JobJournal(api, rollout.namespace, rollout.name, owner)
+        self._incarnations = Incarnations()
+        self._unanswered: dict[str, float] = {}
+        """Until when each Job whose creation had no clear answer can still appear, on the event loop's clock."""
 
     async def start(self, key: Key, hook: Mapping[str, JSON]) -> None:
         """Create the Job for this hook run, unless one was already created for the idempotency key `key`.
@@ -63,6 +68,7 @@ class Jobs:
         If a request fails in a way that leaves it unknown whether the Job exists, this retries instead of raising. An
         error would make the engine retry the hook with a new key, which could start a second Job.
         """
+        self._incarnations.note_start(key)
         job = self._job(key, hook)
         while not await self._create(job):  # noqa: ASYNC110 (this polls the API server)
             await asyncio.sleep(RETRY_S)
@@ -94,7 +100,7 @@ class Jobs:
         name = self._name(key)
         namespace = self._rollout.namespace
         try:
-            if is_namesake(controller_of(await self._api.get(JOB, namespace, name)), self._owner):
+            if is_namesake(controller_of(await self._find(name)), self._owner):
                 return
             await self._watcher.stop(name, "cancelled")
             while may_create_pods(await self._api.get(JOB, namespace, name)):  # noqa: ASYNC110 (polls the API server)
@@ -107,6 +113,15 @@ class Jobs:
                 raise
         while await self._is_stopping(name, stop_orphans=True):  # noqa: ASYNC110 (polls the API server)
             await asyncio.sleep(RETRY_S)
+
+    async def _find(self, name: str) -> Object:
+        """Return the Job. Raises `NotFound` only when no request is left that could still create it."""
+        while asyncio.get_running_loop().time() < self._unanswered.get(name, 0):
+            with suppress(NotFound):
+                return await self._api.get(JOB, self._rollout.namespace, name)
+            report_obstacle(f"Job {name} may still be created, because its request had no answer")
+            await asyncio.sleep(RETRY_S)
+        return await self._api.get(JOB, self._rollout.namespace, name)
 
     async def _is_stopping(self, name: str, *, stop_orphans: bool = False) -> bool:
         """Return True if a pod of the Job may still run, and report that for the rollout's status."""
@@ -137,7 +152,7 @@ class Jobs:
                 return True
             if await self._predecessor_runs(job) or not await self._create_once(job):
                 return False
-        except (PermanentBackendError, NotFound, OverQuota):
+        except _REJECTIONS:
             raise
         except BackendError as error:
             report_obstacle(f"Job {name} cannot be created: {error}")
@@ -169,15 +184,15 @@ class Jobs:
         """Create the Job unless it exists. Return False while a Job of the owner's predecessor has its name."""
         namespace = self._rollout.namespace
         metadata = {**job["metadata"], **owned_by(self._owner)}
-        with suppress(AlreadyExists):
-            request = asyncio.create_task(self._api.create(JOB, namespace, {**job, "metadata": metadata}))
-            try:
-                await asyncio.shield(request)
-            except asyncio.CancelledError:
-                with suppress(BackendError, TimeoutError):  # or the Job could appear after `cancel` has looked for it
-                    await asyncio.wait_for(request, IN_FLIGHT_S)
-                raise
+        try:
+            await self._api.create(JOB, namespace, {**job, "metadata": metadata})
             return True
+        except AlreadyExists:
+            pass
+        except (BackendError, asyncio.CancelledError) as error:
+            if not isinstance(error, _REJECTIONS):
+                self._unanswered[metadata["name"]] = asyncio.get_running_loop().time() + IN_FLIGHT_S
+            raise
         if self._owner is None:
             return True
         with suppress(NotFound):
@@ -206,7 +221,7 @@ class Jobs:
 
     def _name(self, key: Key) -> str:
         """Return the Job's name: a readable prefix, and a digest that makes it unique to the key."""
-        digest = run_digest([self._rollout.name, asdict(key)])[:16]
+        digest = run_digest([self._rollout.name, asdict(key)], self._incarnations.of(key))[:16]
         parts = name_part(self._rollout.name, 20), name_part(key.run.rpartition("/")[2], 20), digest
         return "-".join(filter(None, parts))
 

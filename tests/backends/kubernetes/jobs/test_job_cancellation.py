@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from bluegreen.backends.kubernetes.client.errors import Forbidden
+from bluegreen.backends.kubernetes.client.errors import Forbidden, NotFound, ServerFailure
 from bluegreen.backends.kubernetes.client.kinds import JOB, POD
 from bluegreen.backends.kubernetes.jobs import Jobs
 from bluegreen.backends.kubernetes.jobs.completion import is_stuck, may_create_pods
@@ -122,6 +122,7 @@ async def test_a_predecessors_job_that_awaits_a_node_is_stopped_first(api, cache
     await until(lambda: api.list(POD, namespace), holds=lambda found: any(map(is_stuck, found[0])))
     await asyncio.create_task(start("new", hook("true")))
     assert not await running_pods(api, namespace, "bluegreen.dev/incarnation=old")
+    assert not (await until(lambda: jobs.poll(KEY))).error, "a caller outside the engine gets the latest run"
 
 
 @pytest.mark.real
@@ -150,3 +151,25 @@ async def test_a_job_that_is_being_created_is_cancelled_too(api, caches, namespa
     await asyncio.gather(*requests)
     (job,), _ = await api.list(JOB, namespace)
     assert not may_create_pods(job)
+
+
+@pytest.mark.parametrize(("error", "wait_s"), [(ServerFailure("timed out"), 35), (Forbidden("no", remedy="allow"), 0)])
+def test_a_job_that_may_have_been_requested_is_awaited_until_the_server_has_given_up(error, wait_s) -> None:
+    class Failing(Ticking):
+        async def get(self, *_: Any) -> Any:
+            raise NotFound("not found")
+
+        async def create(self, kind: Any, *_: Any) -> None:
+            if kind == JOB:
+                raise error
+
+    @virtual
+    async def scenario() -> None:
+        cluster = Failing()
+        with pytest.raises((TimeoutError, Forbidden)):
+            await asyncio.wait_for(cluster.jobs.start(KEY, hook("true")), 0.5)
+        began_s = cluster.server_time_s()
+        await cluster.jobs.cancel(KEY)
+        assert cluster.server_time_s() - began_s == pytest.approx(wait_s, abs=1)
+
+    scenario()
