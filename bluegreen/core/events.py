@@ -28,6 +28,7 @@ from attrs import evolve, frozen
 from bluegreen.core.attempts import Attempt, AttemptOutcome, attempts
 from bluegreen.core.check_gate import check_gate_named
 from bluegreen.core.gate_names import APPROVAL_GATE_PREFIX
+from bluegreen.core.hook_runs import running_hooks
 from bluegreen.core.outages import reports_outage
 from bluegreen.core.record import (
     RECOVERING,
@@ -58,7 +59,7 @@ class AnalysisChanged:
 
 @frozen
 class GateDecided:
-    """A gate of the current attempt has passed or failed."""
+    """A gate of the current attempt has passed or failed, or the hook that this attempt was waiting for."""
 
     gate: GateMemory
 
@@ -171,6 +172,7 @@ def events(before: Record | None, after: Record) -> list[RecordEvent]:
     """Return what happened between two records of a rollout. `before` is None if there was no record."""
     return [
         *_overtaken_abort(before, after),
+        *_superseded_hook_events(before, after),
         *_gate_events(before, after),
         *_history_events(before, after),
         *_operator_events(before, after),
@@ -221,6 +223,17 @@ def _history_events(before: Record | None, after: Record) -> Iterator[RecordEven
 
 
 # Gates.
+
+
+def _superseded_hook_events(before: Record | None, after: Record) -> Iterator[RecordEvent]:
+    """Yield the hooks that ended in the decision that began the next attempt. Only the history has their results."""
+    if before is None or before.attempt == after.attempt:
+        return
+    running = {memory.gate: memory for memory in before.gates if memory.gate in running_hooks(before)}
+    for entry in new_entries(before, after):
+        if entry.kind in (EntryKind.GATE_PASSED, EntryKind.GATE_FAILED) and (memory := running.pop(entry.gate, None)):
+            has_passed = entry.kind is EntryKind.GATE_PASSED
+            yield GateDecided(evolve(memory, answer="yes" if has_passed else "no", why=entry.why))
 
 
 def _gate_events(before: Record | None, after: Record) -> Iterator[RecordEvent]:

@@ -10,6 +10,8 @@ import logging
 from contextlib import suppress
 from typing import Final
 
+from attrs import evolve
+
 from bluegreen.core.actions import Action, Point, Prepare, Retire, reworded
 from bluegreen.core.events import GateDecided, PhaseChanged, events, reason_and_gate
 from bluegreen.core.gates import PROMOTION
@@ -47,6 +49,8 @@ class ReleaseLog:
         with suppress(Exception):  # a logging filter or record factory can raise, and must not stop a release
             for event in events(before, after):
                 match event:
+                    case GateDecided(gate) if before and gate.attempt != after.attempt:
+                        self._log_gate(evolve(before, gates=(gate,)), gate)
                     case GateDecided(gate):
                         self._log_gate(after, gate)
                     case PhaseChanged():
@@ -77,7 +81,8 @@ class ReleaseLog:
         if gate.gate == PROMOTION and has_passed and not record.approved(PROMOTION):
             return  # an automatic promotion shows in the next phase
         line = next(view.result_line() for view in gates_in(record) if view.name == gate.gate)
-        self._log("gate", line, gate=gate.gate, result="passed" if has_passed else "failed")
+        result = "passed" if has_passed else "failed"
+        self._log("gate", line, revision=gate.revision, attempt=gate.attempt, gate=gate.gate, result=result)
 
     def _log_action(self, action: Action) -> None:
         self._failing.discard(action_text(action))
@@ -113,7 +118,7 @@ class ReleaseLog:
         router = event.action.layer if isinstance(event.action, Point | Prepare) else ""
         self._log("failure", f"Could not {what}; retrying: {why}", router=router)
 
-    def _log(self, kind: str, text: str, **fields: str) -> None:
+    def _log(self, kind: str, text: str, **fields: str | int) -> None:
         record = self._record
         state = {"revision": record.phase.revision or "", "phase": type(record.phase).__name__} if record else {}
         extra = {**_BLANK_FIELDS, **self._names, **state, "attempt": record.attempt if record else 0, "kind": kind}

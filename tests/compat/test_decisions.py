@@ -11,7 +11,6 @@ from tests.compat.releases import RELEASED
 from tests.support.sentences import scrambled
 
 CORRECTED = {
-    ("09603f7", 154): ["Cancel", "Ensure"],  # a retry starts in the decision that ends the onAbort hook, not the next
     ("09603f7", 199): ["Cancel"],  # an onAbort hook no longer starts beside the hook that is being cancelled
 }
 """The actions of the decisions that differ on purpose."""

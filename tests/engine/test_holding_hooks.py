@@ -11,10 +11,11 @@ from bluegreen.core import commands
 from bluegreen.core.hook_runs import holding_hooks
 from bluegreen.core.record import EntryKind
 from bluegreen.core.spec import HookPoint
-from bluegreen.engine.job.end_condition import Goal
+from bluegreen.engine.job.end_condition import Goal, Until
 from bluegreen.engine.job.exit_code import Exit
 from bluegreen.engine.job.state import RolloutState
 from bluegreen.testing import virtual_time
+from tests.core.decide.test_always_hooks import Logged
 from tests.reports.releases import MIGRATE
 from tests.support.drill import Drill, Verdicts
 from tests.support.worlds import V1, V2, V3, healthy, rollout
@@ -47,11 +48,11 @@ def test_only_the_supervisor_stays_for_the_hook_after_aborting_a_waiting_revisio
 
 
 class SlowHooks(Verdicts):
-    """Hooks that take 10 seconds."""
+    """Hooks that take 10 seconds, and whose failures are final."""
 
     async def poll(self, key):
         is_over = asyncio.get_running_loop().time() >= self.started[key][0] + 10
-        return await super().poll(key) if is_over else None
+        return evolve(await super().poll(key), retry=False) if is_over else None
 
 
 @pytest.mark.parametrize("pause_s", [0, 60], ids=["at once", "later"])
@@ -90,3 +91,38 @@ def test_a_new_engine_reads_the_result_of_a_removed_hook_but_not_its_output() ->
         assert (failures, record.stable, "hunter2" in repr(record)) == (["beforePreview/migrate"], V3, False)
 
     virtual_time.run(scenario())
+
+
+@pytest.mark.parametrize(("errors", "result"), [({}, "passed"), ({"v2": "no such table"}, "failed")])
+def test_the_log_has_the_result_of_the_hook_that_a_push_has_waited_for(caplog, errors, result) -> None:
+    async def scenario() -> None:
+        drill = Drill(rollout(), verdicts=SlowHooks(errors))
+        await drill.start()
+        await asyncio.sleep(60)
+        for image in ("v2", "v3"):
+            await drill.apply(image, hooks=(MIGRATE,))
+            await asyncio.sleep(2)
+        await drill.run_without_faults(60)
+
+    with caplog.at_level("INFO", "bluegreen.release"):
+        virtual_time.run(scenario())
+    lines = [line for line in caplog.records if line.name == "bluegreen.release" and line.kind == "gate"]
+    assert [(line.revision, line.attempt, line.result) for line in lines] == [(V2, 2, result), (V3, 3, "passed")]
+
+
+@pytest.mark.parametrize(
+    ("is_aborted", "until", "code"),
+    [(True, Until.HEALTHY, Exit.OK), (True, Until.RETIRED, Exit.DEGRADED), (False, Until.HEALTHY, Exit.DEGRADED)],
+)
+def test_an_undo_has_succeeded_if_the_push_behind_it_is_aborted(is_aborted, until, code) -> None:
+    play = Logged()
+    play.push("v2")
+    play.drain()
+    play.push("v1")
+    play.push("v3")
+    if is_aborted:
+        play.record = commands.abort(play.memory, V3, "ann", play.now)
+    play.drain()
+    play.go(4000)
+    state = RolloutState.after_step(play.rollout, play.look(), play.step(), play.now, os.getpid())
+    assert Goal(until, V1).ending(state).code is code

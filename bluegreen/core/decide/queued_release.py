@@ -18,8 +18,11 @@ def returns(plan: Plan) -> bool:
     return is_return(plan.record, plan.workloads) if plan.workloads else plan.record.is_return
 
 
-def must_wait_for_hooks(plan: Plan, template: RevisionId) -> bool:
-    """Return True if the attempt for `template` cannot start yet. Traffic is rolled back meanwhile, if it has to be."""
+def must_wait_for_hooks(plan: Plan, template: RevisionId, *, had_hooks: bool) -> bool:
+    """Return True if the attempt for `template` cannot start yet. Traffic is rolled back meanwhile, if it has to be.
+
+    `had_hooks` says whether a hook was running when this decision began. A failed attempt is saved with its result.
+    """
     record = plan.record
     if unfinished_hooks(record) and plan.rollout.forced_revision != template:
         return True  # only a forced undo interrupts an afterRetirement hook; any other rollback would be held anyway
@@ -28,7 +31,7 @@ def must_wait_for_hooks(plan: Plan, template: RevisionId) -> bool:
     is_full = requests_full_promotion(record)
     if is_full and returns(plan):
         return False
-    if started_hooks(plan) or after_abort_pending(plan, only_hooks=is_full):
+    if had_hooks or after_abort_pending(plan, only_hooks=is_full):
         return True
     return not (is_full or returns(plan)) and are_always_hooks_due(plan, record.stable)
 

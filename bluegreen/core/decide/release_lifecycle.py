@@ -98,6 +98,7 @@ def follow_template(plan: Plan) -> bool:
     take effect. This function then adds actions to cancel that switch, and the caller must do nothing else in this
     decision. Also return False while the first attempt waits, because there is no phase to run. Otherwise return True.
     """
+    had_hooks = bool(started_hooks(plan))
     follow_started_hooks(plan)
     record = plan.record
     must_give_way = record.queued and not (has_ended(record) or started_hooks(plan))
@@ -113,7 +114,8 @@ def follow_template(plan: Plan) -> bool:
     if template is None or (template == record.current and request is None):
         note_queued(plan, template, waits=False)
         return True
-    waits = must_wait_for_hooks(plan, template) or _end_superseded(plan) or must_wait_for_policy(plan, template)
+    waits = must_wait_for_hooks(plan, template, had_hooks=had_hooks)
+    waits = waits or _end_superseded(plan) or must_wait_for_policy(plan, template)
     note_queued(plan, template, waits=waits)
     if waits and record.current is None:
         plan.set_message("")

@@ -50,6 +50,9 @@ def schedule_hooks(plan: Plan) -> None:
     is_rollback = record.is_return or newest is None or newest.id != record.current or was_unfit
     plan.remember(unfit=tuple(mark for mark in record.unfit if mark.revision != record.current))
     _store_due(plan, {} if is_rollback else hooks)
+    if record.due_hooks and (dropped := [hook.gate for hook in record.due_hooks.hooks if hook.gate not in hooks]):
+        why = f"it was removed from the policy before it had succeeded for revision {record.due_hooks.revision}"
+        plan.note(EntryKind.SKIPPED, what=f"{EntryKind.SKIPPED} {', '.join(dropped)}", why=why)
     if hooks and is_rollback:
         why = "afterRetirement hooks do not run for an earlier revision, because it may need what they remove"
         plan.note(EntryKind.SKIPPED, what=f"{EntryKind.SKIPPED} {', '.join(hooks)}", why=why)

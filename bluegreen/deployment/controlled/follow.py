@@ -37,6 +37,7 @@ from bluegreen.engine.job.end_condition import (
     called_off_notice,
     exit_code_of,
     runs_abort_hooks,
+    superseded_ending,
 )
 from bluegreen.engine.job.exit_code import Exit
 from bluegreen.engine.job.job import with_retries
@@ -175,7 +176,7 @@ def ending_of(goal: Goal, current: RolloutObject) -> Ending:
         return NOT_DONE
     code = exit_code_of(goal.until, record, _serving(current))
     if code is not None and goal.revision not in (None, record.current):
-        return Ending(Exit.DEGRADED, f"Revision {goal.revision} was superseded by revision {record.current}.")
+        return superseded_ending(goal, record, None if is_down else _serving(current).live)
     if code is Exit.OK and goal.until is Until.RETIRED and _is_retiring(current):
         return NOT_DONE
     return Ending(code)

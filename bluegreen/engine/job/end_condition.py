@@ -141,8 +141,18 @@ def ending_of(goal: Goal, rollout: Rollout, decision: Decision, snapshot: Snapsh
         return Ending(None, _awaited_hook(rollout, record))
     ending = _release_ending(goal.until, rollout, decision, snapshot, now)
     if ending.code is not None and goal.revision not in (None, template):
-        return Ending(Exit.DEGRADED, f"revision {goal.revision} was superseded by revision {template}")
+        return superseded_ending(goal, record, confirmed_live(snapshot))
     return _when_preview_is_closed(ending, rollout, record, snapshot)
+
+
+def superseded_ending(goal: Goal, record: Record, live: str | None) -> Ending:
+    """Return the ending of a command whose revision is no longer the declared one. `live` has the live traffic."""
+    has_succeeded = goal.revision == record.stable == live and is_given_up(record)
+    if has_succeeded and not goal.requires_hooks:  # its `afterRetirement` hooks wait until it is declared again
+        later = f"The later release of revision {record.current} has failed or was aborted."
+        return Ending(Exit.OK, f"Revision {goal.revision} has the live traffic. {later}")
+    failure = "has failed, and " if goal.revision in record.failed else ""
+    return Ending(Exit.DEGRADED, f"revision {goal.revision} {failure}was superseded by revision {record.current}")
 
 
 def _awaited_hook(rollout: Rollout, record: Record) -> str:

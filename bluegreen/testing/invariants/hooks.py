@@ -75,8 +75,10 @@ def check_no_work_is_skipped(facts: Facts) -> Iterator[Broken]:
 def _is_required(gate: HookGate, record: Record) -> bool:
     if gate.hook.point is HookPoint.BEFORE_PREVIEW:
         return isinstance(record.phase, Promoting) and not (record.is_return or fast_track_reason(record))
+    if not gate.hook.always or record.queued:  # a superseded attempt starts nothing more
+        return False
     has_run = record.move is not None and record.move.revision == record.current and gate.name not in record.move.due
-    return gate.hook.always and isinstance(record.phase, Healthy) and not (has_run or record.queued)
+    return isinstance(record.phase, Healthy) and not has_run
 
 
 def _named(key: Key) -> str:

@@ -7,7 +7,7 @@ from bluegreen import Degraded, Healthy, Paused
 from bluegreen.codec import dump_record, load_record
 from bluegreen.core import commands
 from bluegreen.core.gates import No, Stage, Yes
-from bluegreen.core.record import LayerMemory
+from bluegreen.core.record import EntryKind, LayerMemory
 from bluegreen.core.retirement import failed_hook, has_pending_hooks, unfit_reason
 from bluegreen.core.snapshot import Observed, Unobserved
 from bluegreen.core.spec import OnDeadline, OnHookFailure
@@ -396,3 +396,11 @@ def test_abort_does_not_recommend_an_undo_that_would_be_refused():
     play = contracted()
     with pytest.raises(IllegalCommand, match="release a fix"):
         commands.abort(play.memory, V2, "ann", play.now)
+
+
+@pytest.mark.parametrize(("state", "skipped"), [(completed, [f"Skipped {GATE}"]), (contracted, [])])
+def test_a_hook_that_the_next_release_removes_is_recorded_as_skipped_unless_it_has_succeeded(state, skipped):
+    play = state()
+    play.apply("v3", hooks=())
+    play.go(60)
+    assert [entry.what for entry in play.memory.history if entry.kind is EntryKind.SKIPPED] == skipped
