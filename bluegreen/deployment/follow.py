@@ -10,8 +10,9 @@ from typing import TypeAlias
 from attrs import define, evolve, field
 
 from bluegreen.core.python_gates import with_code_of
+from bluegreen.core.record import Rollback
 from bluegreen.core.spec import Rollout
-from bluegreen.deployment.program_routers import check_routers
+from bluegreen.deployment.program_routers import absent_routers, forget_routers, warn_of_removal
 from bluegreen.deployment.progress import ProgressOutput
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.deployment.stores.given import GivenBackendRollout
@@ -123,9 +124,11 @@ class CommandSession:
                 self.screen.echo(f"{self.handle.name} is no longer run by {previous}. This command takes over.")
                 self._watched = None
             engine = Engine(rollout, backend, observers=[steps])
-            # `serve` must keep restarting replicas, and a program that passes its own backend has chosen the routers.
-            may_drop = is_endless or isinstance(self.handle, GivenBackendRollout)
-            await check_routers(engine, self.screen, self._declared_routers, may_drop=may_drop)
+            may_drop = isinstance(self.handle, GivenBackendRollout)  # that program has chosen the routers
+            if absent := await absent_routers(engine, self.screen, self._declared_routers, may_drop=may_drop):
+                if not is_endless:  # `serve` must keep restarting replicas
+                    raise absent[0].error()
+                engine = Engine(rollout, evolve(backend, routers=(*backend.routers, *absent)), observers=[steps])
             self._declared_routers.update(router.name for router in backend.routers)
             # This process takes the measurements, so `apply` checks that it has the providers.
             async with engine.tasks:
@@ -138,6 +141,9 @@ class CommandSession:
                 await follow(steps, judge, self.stop)
             if self.ending.code is not None and steps.unread:  # a stopping engine finishes the step that it has begun
                 self._note(steps.unread, is_shown=True)
+            if steps.is_outdated:  # otherwise the next process would take a removed router for a program's
+                connected = {router.name for router in rollout.policy.routers}
+                await forget_routers(engine, connected - await _stored_routers(engine))
         return steps.rested
 
     async def watch(self, rollout: Rollout, driver: int | str | None) -> None:
@@ -168,12 +174,17 @@ class CommandSession:
 
     async def _save_once(self, engine: Engine) -> None:
         if self.save is not None:
+            routers = await _stored_routers(engine)
             self.goal = await self.save(engine)
             self.save = None
+            warn_of_removal(self.screen, routers - {router.name for router in engine.rollout.policy.routers})
 
     def _note(self, state: RolloutState, *, is_shown: bool) -> None:
         """Update `ending` and `failed` from an observation, and print what the command waits for."""
         ending = self.goal.ending(state) if self.goal is not None else NOT_DONE
+        record = state.observation.stored.record
+        if ending.code is Exit.OK and record and record.findings.rollback is Rollback.SWITCHING:
+            ending = NOT_DONE  # the supervisor may have a router that this command cannot see
         if ending.code is not None or not is_shown:
             self.screen.show(state.view(decided=ending.code is not None))
         if state.decision is None:
@@ -184,6 +195,11 @@ class CommandSession:
             self.screen.note(f"Waiting: {ending.reason}")
         self.ending = ending
         self.failed = release_failed(state.decision.record, state.observation.snapshot)
+
+
+async def _stored_routers(engine: Engine) -> set[str]:
+    rollout = (await engine.backend.records.load()).rollout or engine.rollout
+    return {router.name for router in rollout.policy.routers}
 
 
 class SupervisorSource:

@@ -5,35 +5,71 @@ The command would switch the other routers, report success, and scale down the r
 
 from __future__ import annotations
 
-from collections.abc import Set
+from collections.abc import Collection, Set
+from typing import Final, NoReturn
 
+from attrs import frozen
+
+from bluegreen.core.actions import router_names
 from bluegreen.deployment.progress import ProgressOutput
 from bluegreen.engine.declaration import update_stored, without_routers
 from bluegreen.engine.engine import Engine, driver_of
 from bluegreen.errors import PermanentBackendError
 
+_REMEDY: Final = (
+    "stop any bluegreen serve, and start the program that adds the router, which also carries out any saved command; "
+    "if the router has no traffic any more, pass a backend without it to deploy_async() once"
+)
 
-async def check_routers(engine: Engine, progress: ProgressOutput, declared: Set[str], *, may_drop: bool) -> None:
-    """Raise `PermanentBackendError` if the record has a router that neither the engine nor the stored policy has.
 
-    With `may_drop`, warn and remove the router from the record instead. The same applies to the routers that were
+@frozen
+class AbsentRouter:
+    """Stands in for a program's router. It cannot be observed, so an engine promotes and scales down nothing."""
+
+    name: str
+
+    def error(self) -> PermanentBackendError:
+        """Return the error that says why this process cannot switch all traffic."""
+        problem = f"the rollout last ran with router {self.name}, which is not in its policy"
+        return PermanentBackendError(f"{problem}, so bluegreen cannot switch all traffic", remedy=_REMEDY)
+
+    async def observe(self, *_arguments: object, **_options: object) -> NoReturn:
+        raise self.error()
+
+    prepare = point = observe
+
+
+async def absent_routers(
+    engine: Engine, progress: ProgressOutput, declared: Set[str], *, may_drop: bool
+) -> list[AbsentRouter]:
+    """Return a stand-in for each router in the record that neither the engine nor the stored policy has.
+
+    With `may_drop`, remove the router from the record instead. The same applies to the routers that were
     `declared` earlier in this command, because a supervisor that has not connected again yet still records them.
     """
     stored = await engine.backend.records.load()
     if stored.record is None or stored.rollout is None:
-        return
+        return []
     missing = {route.name.removesuffix("/preview") for route in stored.record.layers}
     missing -= {router.name for router in engine.backend.routers}
     missing -= {router.name for router in stored.rollout.policy.routers}
-    if not missing:
-        return
-    problem = f"{engine.rollout.name} last ran with router {', '.join(sorted(missing))}, which is not in its policy"
     # A record of schema 1 also kept the routers that were removed from the policy.
-    if missing - declared and not may_drop and stored.record.schema > 1:
-        raise PermanentBackendError(
-            f"{problem}, so this command cannot switch all traffic",
-            remedy="start the program that adds the router, which also carries out any saved command; "
-            "if the router has no traffic any more, start bluegreen serve",
+    dropped = missing if may_drop or stored.record.schema == 1 else missing & declared
+    warn_of_removal(progress, dropped - declared)
+    await forget_routers(engine, dropped)
+    return [AbsentRouter(name) for name in sorted(missing - dropped)]
+
+
+async def forget_routers(engine: Engine, names: Collection[str]) -> None:
+    """Remove these routers from the stored record."""
+    if names:
+        await update_stored(driver_of(engine), lambda latest: (without_routers(latest.record, names), latest.rollout))
+
+
+def warn_of_removal(progress: ProgressOutput, names: Collection[str]) -> None:
+    """Warn that the routes of these routers are left behind."""
+    if names:
+        progress.echo(
+            f"warning: bluegreen no longer switches {router_names(sorted(names))}; "
+            "move any remaining traffic away before the revision that serves it is scaled down"
         )
-    progress.echo(f"warning: {problem}; it is no longer switched")
-    await update_stored(driver_of(engine), lambda latest: (without_routers(latest.record, missing), latest.rollout))

@@ -1,6 +1,8 @@
 """Commands on a rollout that last ran with a router which they do not have."""
 
 import asyncio
+from contextlib import asynccontextmanager
+from unittest.mock import patch
 
 import pytest
 from attrs import evolve
@@ -8,7 +10,8 @@ from attrs import evolve
 from bluegreen import Engine, Healthy, deploy_async, load
 from bluegreen.backends import memory
 from bluegreen.core.spec import RouterSpec
-from tests.cli.in_memory import Machine, play
+from bluegreen.errors import BackendError
+from tests.cli.in_memory import Machine, MemoryRollout, play
 
 BOTH = (RouterSpec(), RouterSpec("webhook", "edge"))
 
@@ -41,7 +44,55 @@ def test_a_command_that_would_switch_only_some_routers_moves_no_traffic(command,
     play(scenario(), machine)
 
 
-@pytest.mark.parametrize("dropped_by", ["policy", "schema 1", "program", "serve"])
+@asynccontextmanager
+async def serving(machine):
+    supervisor = asyncio.create_task(machine("serve"))
+    await asyncio.sleep(60)
+    try:
+        yield
+    finally:
+        supervisor.cancel()
+        await asyncio.wait([supervisor])
+
+
+@pytest.mark.parametrize("command", ["set image shop shop:v3", "abort shop", "undo shop"])
+def test_serve_keeps_the_revision_of_a_router_that_it_does_not_have(command, tmp_path):
+    machine = Machine(tmp_path)
+
+    async def scenario():
+        world = await released_by_program(machine)
+        before = world.stored.record
+        machine.reboot()
+        async with serving(machine):
+            result = await machine(*command.split(), "--timeout", "5")
+            await asyncio.sleep(60)
+        assert result.code != 0
+        assert "router edge" in result.text
+        assert machine.live().id == (before.previous if command == "abort shop" else before.stable)
+        assert world.state(world.revisions[before.stable]).available == 1
+
+    play(scenario(), machine)
+
+
+def test_a_router_that_is_removed_under_serve_is_not_taken_for_a_programs(tmp_path):
+    machine = Machine(tmp_path)
+
+    async def scenario():
+        plain = load(machine.write())
+        routed = evolve(plain, policy=evolve(plain.policy, routers=BOTH))
+        world = machine.worlds["shop"] = memory.World(routed)
+        await deploy_async(routed, backend=memory.backend_for(world))
+        async with serving(machine):
+            del world.layers["edge"]
+            with patch.object(MemoryRollout, "connect_as_driver", side_effect=BackendError("unreachable")):
+                await Engine(plain, memory.backend_for(world)).apply(plain)
+                await asyncio.sleep(5)
+        assert (await machine("set", "image", "shop", "shop:v2")).code == 0
+
+    play(scenario(), machine)
+
+
+@pytest.mark.parametrize("dropped_by", ["policy", "schema 1", "program"])
 def test_a_router_that_was_dropped_holds_no_command(dropped_by, tmp_path):
     machine = Machine(tmp_path)
 
@@ -52,10 +103,8 @@ def test_a_router_that_was_dropped_holds_no_command(dropped_by, tmp_path):
             world.stored = evolve(world.stored, record=evolve(world.stored.record, schema=1))
         elif dropped_by == "program":
             assert (await deploy_async(world.stored.rollout, backend=memory.backend_for(world))).ok
-        elif dropped_by == "serve":
-            with pytest.raises(TimeoutError):
-                await asyncio.wait_for(machine("serve"), 5)
-        assert (await machine("run", "-f", machine.write(image="shop:v3", autoPromotionEnabled=False))).code == 4
+        result = await machine("run", "-f", machine.write(image="shop:v3", autoPromotionEnabled=False))
+        assert (result.code, "router edge" in result.text) == (4, dropped_by != "program")
         assert (await machine("promote", "shop")).code == 0
         assert world.live() != before
 
