@@ -34,10 +34,10 @@ class Process:
     task: asyncio.Task[None]
 
     @staticmethod
-    def start(server: Server) -> Process:
+    def start(server: Server, lease: str = "") -> Process:
         """A new one, which leads at once."""
         api = SimulatedApi(server)
-        return Process(api, asyncio.create_task(_control(api, server), name="a controller"))
+        return Process(api, asyncio.create_task(_control(api, server, lease), name="a controller"))
 
     async def kill(self) -> None:
         """As SIGKILL does it: nothing of what it still sends arrives."""
@@ -46,9 +46,10 @@ class Process:
         await asyncio.gather(self.task, return_exceptions=True)
 
 
-async def _control(api: SimulatedApi, server: Server) -> None:
+async def _control(api: SimulatedApi, server: Server, lease: str = "") -> None:
     async with Informers(api) as caches:
         controller = Controller(Connection(api, caches), clock=Clock(wall=server.now))
+        controller.lease = lease
         async with controller.watching():
             await controller.lead()
 
