@@ -9,6 +9,7 @@ from typing import Final
 
 from attrs import field, frozen
 
+from bluegreen.core.added_fields import opens_old_pickles
 from bluegreen.core.spec import JSON
 
 _Z: Final = 1.96
@@ -135,6 +136,7 @@ class MetricBacktest:
         }
 
 
+@opens_old_pickles
 @frozen
 class AnalysisBacktest:
     """The runs of one analysis.
@@ -165,6 +167,7 @@ class AnalysisBacktest:
     failed_periods: tuple[FailedPeriod, ...] = field(repr=False)
     injected: tuple[InjectionBacktest, ...]
     metrics: tuple[MetricBacktest, ...]
+    gap_runs: int = field(default=0, eq=False, repr=False)  # inconclusive runs that lacked data; only for the limits
 
     @property
     def false_rollback_rate(self) -> float:
@@ -203,6 +206,7 @@ class AnalysisBacktest:
         }
 
 
+@opens_old_pickles
 @frozen
 class LeftOutMetric:
     """A metric that was not replayed, because it has no history. `reason` says why, and what to do about it."""
@@ -210,6 +214,7 @@ class LeftOutMetric:
     analysis: str
     name: str
     reason: str
+    fails_limit: bool = field(default=False, eq=False, repr=False)  # its server should have had a history
 
     def to_json(self) -> dict[str, JSON]:
         """Return the entry as JSON data."""

@@ -36,6 +36,11 @@ def checks_of(
             checks.append(LimitCheck(False, "there is no false rollback rate, because only dry runs were replayed"))
         else:
             checks += (_check_rollbacks(analysis, max_false_rollbacks) for analysis in result.analyses)
+        checks += (
+            LimitCheck(False, f"{metric.analysis} has no reliable false rollback rate: {metric.name} has no history")
+            for metric in result.left_out
+            if metric.fails_limit
+        )
     if min_detection is not None:
         for entries in zip(*(analysis.injected for analysis in result.analyses), strict=True):
             pairs = zip(result.analyses, entries, strict=True)
@@ -48,9 +53,11 @@ def _check_rollbacks(analysis: AnalysisBacktest, limit: float) -> LimitCheck:
     if analysis.inconclusive > analysis.runs / 2:
         reason = f"{percent(analysis.inconclusive / analysis.runs)} of its runs were inconclusive"
         return LimitCheck(False, f"{analysis.name} has no reliable false rollback rate, because {reason}")
-    rate = analysis.false_rollback_rate
-    message = f"{analysis.name} rolls back {_beside(rate, limit)} of good builds; the maximum is {100 * limit:.10g}%"
-    return LimitCheck(rate <= limit, message)
+    rate = analysis.failed / (analysis.runs - analysis.gap_runs)
+    message = f"{analysis.name} rolls back {_beside(rate, limit)} of good builds"
+    if analysis.gap_runs:
+        message += f", not counting {plural(analysis.gap_runs, 'run', ',')} without data"
+    return LimitCheck(rate <= limit, f"{message}; the maximum is {100 * limit:.10g}%")
 
 
 def _check_detection(analysis: AnalysisBacktest, injected: InjectionBacktest, limit: float) -> LimitCheck:

@@ -164,6 +164,15 @@ class AnalysisReplay:
             failed_periods=tuple(self._failed_periods(runs, by_metric)),
             injected=tuple(injected),
             metrics=tuple(self._metric_result(name, runs, endings, progress) for name, endings in by_metric.items()),
+            gap_runs=self._gap_runs(runs),
+        )
+
+    def _gap_runs(self, runs: Endings) -> int:
+        """Count the runs that ended as inconclusive at a time for which a metric has no data."""
+        deciding = [entry for entry in self._recordings if not entry.metric.dry_run]
+        return sum(
+            phase is AnalysisPhase.INCONCLUSIVE and not all(entry.has_data(entry.row(time)) for entry in deciding)
+            for phase, time in zip(runs.phases, runs.times, strict=True)
         )
 
     def _injection_result(self, text: str, recorded: Endings, changed: Endings | None) -> InjectionBacktest:
