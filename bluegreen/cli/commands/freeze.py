@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import shlex
 from collections.abc import Sequence
 from contextlib import suppress
 from datetime import UTC, datetime, timedelta
@@ -57,7 +58,7 @@ async def freeze(
     Previews still start and are analyzed. Aborts, rollbacks, scaling and promotions that have begun are not held.
 
     Without --until or --for, the freeze lasts until `unfreeze`. A new freeze replaces an active one, unless it would
-    end earlier: to shorten a freeze, run `unfreeze` first. In a cluster, the freeze is for all namespaces, unless you
+    end earlier: the error then says how to shorten it. In a cluster, the freeze is for all namespaces, unless you
     pass --namespace.
 
     Example: bluegreen freeze --why "incident 4821" --for 2h
@@ -146,11 +147,17 @@ async def _refuse_old_supervisors(store: CalendarStore, namespace: str | None) -
 
 
 def _refuse_to_shorten(common: CommonOptions, new: Freeze, existing: Freeze) -> None:
-    if existing.outlasts(new):
+    if new.until is not None and existing.outlasts(new):
+        end = f'to: "{new.until.isoformat()}"'
+        remedy = f"install a calendar with the window {{kind: deny, {end}}} with bluegreen freeze -f FILE, and only "
+        remedy += f"then run: bluegreen unfreeze{common.flags}"
+        if common.backend == KUBERNETES:
+            context = f" --context {shlex.quote(common.context)}" if common.context else ""
+            remedy = f"set {end} in its window: kubectl edit releasecalendar {freeze_name(common.namespace)}{context}"
         raise CommandError(
             f"there is already a freeze of {_scope(common)}, {existing}\n"
             "The new freeze would end earlier, so nothing was changed. "
-            f"To shorten the freeze, first run: bluegreen unfreeze{common.flags}"
+            f"To shorten the freeze without letting waiting releases go live, {remedy}"
         )
 
 

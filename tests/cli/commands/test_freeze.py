@@ -91,9 +91,20 @@ def test_a_freeze_replaces_another_only_if_it_does_not_end_earlier(
     refused = run(tmp_path, "freeze", "--why", "lunch", "--for", "1m")
     assert refused.exit_code == Exit.BAD_INPUT
     assert f"{shown}: incident" in refused.stderr
-    assert f"first run: bluegreen unfreeze --state-dir {tmp_path}" in refused.stderr
+    assert f"then run: bluegreen unfreeze --state-dir {tmp_path}" in refused.stderr
     assert f"replaces the freeze {shown}: incident" in run(tmp_path, "freeze", "--why", "audit", *end).stdout
     assert f"{tmp_path}: audit" in run(tmp_path, "unfreeze").stdout
+
+
+def test_the_advice_for_shortening_a_freeze_keeps_promotions_held(tmp_path: Path) -> None:
+    run(tmp_path, "freeze", "--why", "incident")
+    advice = run(tmp_path, "freeze", "--why", "incident", "--until", "2090-01-01T12:00").stderr
+    window = advice[advice.index("{") : advice.index("}") + 1]
+    head = "apiVersion: bluegreen.dev/v1alpha1\nkind: ReleaseCalendar\nmetadata: {name: incident}"
+    (tmp_path / "shorter.yaml").write_text(f"{head}\nspec: {{windows: [{window}]}}")
+    run(tmp_path, "freeze", "-f", str(tmp_path / "shorter.yaml"))
+    (held,) = json.loads(run(tmp_path, "unfreeze", "-o", "json").stdout)["stillHeld"]
+    assert "2090-01-01 12:00" in held
 
 
 def test_an_expired_freeze_is_not_active_and_a_damaged_one_has_no_end(tmp_path: Path) -> None:
