@@ -45,7 +45,7 @@ _SENT: Final = {
 """The confirmation for each button, by name."""
 _HELD: Final = (
     "During a freeze or a closed window, the promotion stays saved. It goes live by itself when that ends, if a "
-    "supervisor or the controller is running."
+    "supervisor or the controller is running. An invalid or unreadable calendar holds it until that is corrected."
 )
 
 

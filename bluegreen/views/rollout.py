@@ -42,6 +42,7 @@ from bluegreen.core.units import plural
 from bluegreen.views.activity import activity_of
 from bluegreen.views.analysis import GateView, gates_in, json_value
 from bluegreen.views.text import (
+    midnight_warnings,
     one_line,
     with_indented_log,
     with_request,
@@ -231,7 +232,8 @@ def view_of(
     name, message = _observed_phase(rollout, record, snapshot)
     older = older_dependencies(rollout, record, snapshot) if record else {}
     unsaved = (warning for need, warning in older.items() if record and need not in record.findings.unmet_needs)
-    message = with_request("; ".join(filter(None, (message, *unsaved))), record)
+    warnings = (*unsaved, *midnight_warnings(rollout.policy.windows, now))
+    message = with_request("; ".join(filter(None, (message, *warnings))), record)
     if record and state and state.template not in (None, record.current):
         message = without_advice(message)
     layers = tuple(_layer(layer) for layer in snapshot.layers)

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
-from datetime import datetime
+from collections.abc import Iterable, Iterator, Mapping
+from datetime import UTC, datetime, time
 from itertools import dropwhile
+from zoneinfo import ZoneInfo
 
 from bluegreen.core.record import Record
+from bluegreen.core.spec.windows import Window
 from bluegreen.core.units import split_duration
 
 INDENT = "    "
@@ -17,7 +19,7 @@ WINDOW_HINT = "Waiting for the window to open. To promote earlier, use bluegreen
 PAUSED_NOTICE = "spec.paused is set: promotions are blocked until you resume the rollout"
 PENDING_PROMOTION = (
     "The promotion is pending: the release goes live by itself when the freeze or the closed window ends, "
-    "if a supervisor or the controller is running."
+    "if a supervisor or the controller is running. An invalid or unreadable calendar holds it until that is corrected."
 )
 # The lookbehind excludes `--revision ID` in a suggested command, because that option needs the ID.
 _REVISION = re.compile(r"(?<![\w-])([Rr]evision) (\w+)(?![\w-])")
@@ -100,3 +102,18 @@ def without_log(message: str) -> str:
     log = [line.strip() for line in rest if line.startswith(INDENT)]
     first = f"{first} {log[-1]}" if log and re.fullmatch(_HOOK_FAILED, first) else first.rstrip(":")
     return "\n".join([f"{first} (see above)", *advice])
+
+
+def midnight_warnings(windows: Iterable[Window], now: datetime) -> Iterator[str]:
+    """Yield a warning for each window whose end may be a date that a YAML tool has rewritten, until that day is over.
+
+    The spelling is not stored. So in a zone without an offset, such an end looks like any date, and gets no warning.
+    """
+    for window in windows:
+        if window.end is None:
+            continue
+        zone = ZoneInfo(window.time_zone)
+        end = window.end.astimezone(UTC)
+        if end.time() == time() and end.astimezone(zone).utcoffset() and now.astimezone(zone).date() <= end.date():
+            remedy = f'if it should include that day in {zone}, write to: "{end.date()}" in quotes'
+            yield f"warning: a window ends at midnight UTC on {end.date()}: {remedy}"
