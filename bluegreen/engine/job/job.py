@@ -178,12 +178,14 @@ class ReleaseJob:
             task.cancel()
         if self.options.abort_on_stop and self.evidence.revision is not None and self._abort is None:
             self._abort = asyncio.create_task(self._abort_attempt(STOP_TEXTS[stop.received], interrupted=True))
+            self._ended = False  # a job that has just ended at a pause now has a rollback to wait for
 
     async def _finish(self, wait: Wait, stop: StopSignal, grace_s: float) -> None:
         """If the job has not reached its end, wait for any rollback, and then observe once more for the report."""
+        if self.evidence.stopped is not None or not self._ended:
+            self._note_stop(stop)  # the revision may have been unknown at the stop
         if self._ended:
             return
-        self._note_stop(stop)
         if self._abort is not None:
             with StopSignal(self.options.rollback_timeout_s, stop.signals) as limit:
                 with suppress(TimeoutError):

@@ -1,6 +1,8 @@
 """What commands print and return while a window holds a release, and the guard on the attempt. In virtual time."""
 
-from datetime import timedelta
+import asyncio
+from contextlib import asynccontextmanager, nullcontext
+from datetime import datetime, timedelta
 from unittest.mock import AsyncMock, Mock
 
 import pytest
@@ -12,14 +14,14 @@ from bluegreen.dashboard.commands import press
 from bluegreen.deployment.commands import send_command
 from bluegreen.engine import Engine
 from bluegreen.errors import StaleCommand
-from tests.cli.in_memory import BEGAN, Machine, play
+from tests.cli.in_memory import BEGAN, Machine, MemoryRollout, play
 
 
-async def released_with_a_closed_window(machine, end):
+async def released_with_a_closed_window(machine, end, zone="UTC"):
     await machine("run", "-f", machine.write())
     (handle,) = await machine.all()
     rollout = await handle.declared()
-    policy = evolve(rollout.policy, windows=(Window(WindowKind.DENY, start=BEGAN, end=end),))
+    policy = evolve(rollout.policy, windows=(Window(WindowKind.DENY, end=end, time_zone=zone),))
     async with handle.connect(rollout) as backend:
         await Engine(rollout, backend).apply(evolve(rollout, policy=policy))
     return handle
@@ -77,5 +79,49 @@ def test_a_command_for_an_earlier_attempt_changes_nothing(tmp_path):
         assert (await handle.stored()).record == before
         await send_command(handle, "abort", before.current, attempt=before.attempt)
         assert (await handle.stored()).record.history[-1].what == "Aborted"
+
+    play(main(), machine)
+
+
+@pytest.mark.parametrize("is_served", [False, True], ids=["while disconnecting", "while connecting"])
+def test_a_job_that_times_out_at_either_end_aborts_its_waiting_release(tmp_path, monkeypatch, is_served):
+    machine = Machine(tmp_path)
+    connect = MemoryRollout.connect_as_driver
+
+    @asynccontextmanager
+    async def slowly(handle, rollout):
+        await asyncio.sleep(5 if is_served else 0)
+        async with connect(handle, rollout) as backend:
+            yield backend
+            await asyncio.sleep(5)
+
+    async def main():
+        for image in ("shop:v1", "shop:v2"):
+            await machine("run", "-f", path := machine.write(image=image, autoPromotionEnabled=False))
+        async with machine.served() if is_served else nullcontext():
+            monkeypatch.setattr(MemoryRollout, "connect_as_driver", slowly)
+            result = await machine("run", "-f", path, "--timeout", "4", "--abort-on-stop")
+        assert (result.code, machine.worlds["shop"].stored.record.interrupted) == (Exit.TIMED_OUT, True)
+        assert "Degraded" in result.text
+
+    play(main(), machine)
+
+
+@pytest.mark.parametrize(
+    ("end", "zone", "warns"),
+    [
+        ("2041-01-02T00:00Z", "Europe/Berlin", True),
+        ("2026-01-01T00:00Z", "Europe/Berlin", True),  # the day that the window has lost
+        ("2025-12-31T00:00Z", "Europe/Berlin", False),
+        ("2041-01-02T23:00Z", "Europe/Berlin", False),
+        ("2041-01-02T00:00Z", "Europe/London", False),
+    ],
+)
+def test_get_warns_of_a_window_that_ends_at_midnight_utc(tmp_path, end, zone, warns):
+    machine = Machine(tmp_path)
+
+    async def main():
+        await released_with_a_closed_window(machine, datetime.fromisoformat(end), zone)
+        assert ("midnight UTC" in (await machine("get")).text) == warns
 
     play(main(), machine)
