@@ -2,37 +2,69 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
+from datetime import UTC, datetime, timedelta
+from typing import Final
 
+from bluegreen.core.restrictions.windows import WindowGate, closure
 from bluegreen.core.spec import Rollout
+from bluegreen.core.spec.windows import Calendar
 from bluegreen.deployment.stores.base import ManifestObject, RolloutHandle, RolloutStore
 from bluegreen.deployment.stores.calendars import hold_line
 from bluegreen.engine.declaration import revision_to_apply
 from bluegreen.errors import CommandError, PermanentBackendError, SpecError
 from bluegreen.manifests.calendars import calendar_of
 
+_CHANGES_MAX: Final = 100
+"""The number of starts and ends of windows that the search for a closure follows."""
+
 
 async def check_calendars(
-    store: RolloutStore, handle: RolloutHandle, objects: Iterable[ManifestObject], rollout: Rollout
+    store: RolloutStore,
+    handle: RolloutHandle,
+    objects: Iterable[ManifestObject],
+    rollout: Rollout,
+    report: Callable[[str], None],
 ) -> None:
-    """Raise `CommandError` if a calendar among `objects` is closed now, and no installed one would hold the release."""
+    """Raise `CommandError` if a calendar among `objects` is not installed, and is closed when the release is due.
+
+    If it closes later, or an installed one holds the release, only `report` it.
+    """
     declared = [calendar_of(body) for body in objects if body.get("kind") == "ReleaseCalendar"]
-    by_name = [entry for entry in declared if not entry.needs_labels(rollout.namespace)]
-    closed = next((entry for entry in by_name if entry.selects(rollout.namespace, {}) and hold_line(entry)), None)
-    if closed is None or (calendars := await store.calendars()) is None:
+    if not declared or (calendars := await store.calendars()) is None:
         return
+    namespace = rollout.namespace
+    now = datetime.now(UTC)
+    due = now + timedelta(seconds=rollout.progress_deadline_seconds + rollout.strategy.auto_promotion_seconds)
+    remedy = f"install it with {'bluegreen freeze -f FILE' if store.backend == 'local' else 'kubectl apply'}"
     try:
-        installed, _ = await calendars.all(rollout.namespace)
-        handle = await store.controlled(f"{rollout.namespace}/{rollout.name}") or handle
-        if any(map(hold_line, installed)) or await _was_stable(handle, rollout):
-            return
-    except (PermanentBackendError, SpecError):  # the calendar may be installed, or the release may be a rollback
-        return
-    install = "bluegreen freeze -f FILE" if store.backend == "local" else "kubectl apply"
-    raise CommandError(
-        f"{hold_line(closed)}, but this version of ReleaseCalendar {closed.calendar.name} is not installed; "
-        f"nothing was applied: install it with {install}, or leave it out of the files"
-    )
+        if await _was_stable(await store.controlled(f"{namespace}/{rollout.name}") or handle, rollout):
+            return  # first, because a rollback must not depend on reading the calendars
+        installed, _ = await calendars.all(namespace)
+        for entry in declared:
+            labels = await calendars.labels(namespace) if entry.needs_labels(namespace) else {}
+            is_installed = any(other.calendar.windows == entry.calendar.windows for other in installed)
+            may_apply = labels is None or entry.selects(namespace, labels)
+            if is_installed or not may_apply or (closes := _first_closed(entry.calendar, now)) is None:
+                continue
+            problem = hold_line(entry) or f"promotion would be held from {closes:%Y-%m-%d %H:%M} UTC"
+            problem += f", but this version of ReleaseCalendar {entry.calendar.name} is not installed"
+            is_held = closure([other.calendar for other in installed], closes) is not None
+            if labels is not None and closes <= due and not is_held:
+                raise CommandError(f"{problem}; nothing was applied: {remedy}, or leave it out of the files")
+            report(f"warning: {problem}, so it holds nothing: {remedy}")
+    except (PermanentBackendError, SpecError) as error:  # they may be installed, or the release may be a rollback
+        report(f"warning: cannot check the ReleaseCalendars in the files, which apply only if installed: {error}")
+
+
+def _first_closed(calendar: Calendar, now: datetime) -> datetime | None:
+    """Return the first time from `now` at which the calendar allows no promotion, or None if none is found."""
+    moment: datetime | None = now
+    for _ in range(_CHANGES_MAX):
+        if moment is None or closure((calendar,), moment):
+            return moment
+        moment = min(WindowGate(calendar.windows).next_changes(moment), default=None)
+    return None
 
 
 async def _was_stable(handle: RolloutHandle, rollout: Rollout) -> bool:

@@ -102,7 +102,7 @@ async def _check(store: RolloutStore, planned: PlannedRelease) -> None:
     handle = store.handle_for(planned.rollout)
     await handle.use_manifest(planned.rollout, planned.objects)
     await handle.check_secrets(planned.rollout)
-    await check_calendars(store, handle, planned.objects, planned.rollout)
+    await check_calendars(store, handle, planned.objects, planned.rollout, lambda _: None)
     if await store.controller_for(planned.objects, planned.rollout, planned.options) is None:
         await store.with_replicas(planned.objects, planned.rollout)
     await store.compare(planned.objects, planned.rollout, lambda _: None)  # the release itself shows the warnings

@@ -57,7 +57,7 @@ async def release_manifest(
     await handle.finish_deletion()
     await handle.use_manifest(rollout, objects)
     await handle.check_secrets(rollout)
-    await check_calendars(store, handle, objects, rollout)
+    await check_calendars(store, handle, objects, rollout, progress.echo)
     controller = await store.controller_for(objects, rollout, options)
     if controller is None and (mismatch := policy_mismatch(rollout)):  # only a controller can get the policy later
         path = ("metadata", "annotations", POLICY_VERSION)

@@ -353,3 +353,26 @@ async def test_additions_to_a_workload_from_a_server_side_apply_only_warn(idle):
     for change in ({"image": "shop:v2"}, {"args": ["b", "a"]}, {"securityContext": {"runAsUser": 0}}):
         pod["containers"] = [main | change]
         assert (await compared(idle)).startswith("refused")
+
+
+async def test_without_the_controller_default_approvals_and_a_restart_are_refused(job, cluster, monkeypatch, caplog):
+    namespace = job.world.namespace
+    monkeypatch.setenv("KUBECONFIG", await allow(cluster, namespace, rules_of(RIGHTS[""], RIGHTS["alone"])))
+    job.add(ROLLOUT_POLICY, "defaults", defaultFor="namespace", onFailure="freeze")
+    await job.world.api.create(ROLLOUT_POLICY, namespace, job.objects.pop())
+    await job.releases("v1")
+    assert f"RolloutPolicy {namespace}/defaults" in caplog.text
+    job.spec["restartAt"] = "2020-01-01T00:00:00Z"
+    assert await compared(job) == ""
+    job.spec["restartAt"] = "2090-01-01T00:00:00Z"
+    assert "restartAt" in await job.refusal()
+    job.spec["template"] = pods("v2")
+    await job.releases("v2")
+
+    await job.world.api.patch(ROLLOUT_POLICY, namespace, "defaults", {"spec": {"approvals": [{"gate": "qa"}]}})
+    job.spec["replicas"] = 2
+    assert await compared(job) == ""
+    job.spec["template"] = pods("v3")
+    assert "approvals" in await job.refusal()
+    job.spec["template"] = pods("v1")
+    await job.releases("v1")

@@ -95,7 +95,7 @@ def check(rollout: Rollout) -> tuple[list[Problem], list[Problem]]:
             problems.append(Problem(("spec", "policy", "hooks", index), message, remedy))
     warnings = [finding.problem for finding in warnings_of(Surroundings(rollout))]
     if rollout.restart_at is not None:
-        message = "the CLI ignores this field: only the bluegreen controller can restart pods"
+        message = "a release without the controller ignores this field: only a controller can restart pods"
         warnings.append(Problem(("spec", "restartAt"), message, rule="ignored"))
     for index, router in enumerate(rollout.policy.routers):
         if router.kind not in LABEL_ROUTERS:

@@ -9,6 +9,7 @@ from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import Forbidden
 from bluegreen.backends.kubernetes.client.kinds import Object
 from bluegreen.core.spec import Rollout
+from bluegreen.deployment.comparison.defaults import bypassed_approvals
 from bluegreen.deployment.comparison.revisions import Revisions
 from bluegreen.deployment.comparison.services import lost_ports, warn_of_services
 from bluegreen.deployment.comparison.workload import released_template
@@ -40,6 +41,10 @@ async def compare(
     else:
         with suppress(Forbidden):  # the release reports that
             problems = await revisions.record_problems()
+            problems += await revisions.restart_problems(template) if template else []
+        bypassed = await bypassed_approvals(api, rollout, objects, report)
+        if bypassed and not (template and await revisions.stable_with(template)):  # scaling needs no approval
+            problems += bypassed
     if template:
         problems += await lost_ports(api, effective, template, revisions, warn)
     if problems and not (template and await revisions.is_return(template)):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from contextlib import suppress
+from datetime import datetime
 
 from attrs import frozen
 
@@ -58,6 +59,26 @@ class Revisions:
             if revision.marked_stable and revision.replicas and revision.id not in known
         ]
 
+    async def stable_with(self, template: Object) -> Object | None:
+        """Return the stable ReplicaSet of a rollout without the controller, if it has this pod template."""
+        record = await self._record()
+        for revision in read_revisions(await self._replica_sets(f"{ROLLOUT_LABEL}={self.rollout.name}")):
+            is_stable = revision.id == record.stable if record else revision.marked_stable
+            if is_stable and template_digest(revision.template) == template_digest(template):
+                return revision.body
+        return None
+
+    async def restart_problems(self, template: Object) -> list[str]:
+        """Describe a new `restartAt` for pods that this release would keep. Only a controller restarts them."""
+        due = self.rollout.restart_at
+        if due is None or (stable := await self.stable_with(template)) is None:
+            return []
+        stored = (await self._records().load()).rollout
+        created = datetime.fromisoformat(stable["metadata"]["creationTimestamp"])
+        if due <= created or (stored and stored.restart_at == due):
+            return []
+        return ["spec.restartAt needs the controller. Remove it, and change an annotation of the pod template instead"]
+
     async def is_return(self, template: Object) -> bool:
         """Return True if declaring this pod template is known to be a return."""
         record = await self._record()
@@ -84,9 +105,11 @@ class Revisions:
     async def _record(self) -> Record | None:
         if self.body is not None:
             return None if is_written_by_argo(self.body) else record_in(self.body)
+        return (await self._records().load()).record
+
+    def _records(self) -> ConfigMapRecords:
         opened = self.connection
-        records = ConfigMapRecords(opened.api, opened.caches, self.rollout.name, self.rollout.namespace)
-        return (await records.load()).record
+        return ConfigMapRecords(opened.api, opened.caches, self.rollout.name, self.rollout.namespace)
 
     async def _replica_sets(self, labels: str) -> list[Object]:
         return (await self.connection.api.list(REPLICA_SET, self.rollout.namespace, labels=labels))[0]

@@ -83,6 +83,10 @@ class CalendarStore(Protocol):
     async def all(self, namespace: str | None) -> tuple[list[DeclaredCalendar], list[str]]:
         """Return the calendars that may apply to a namespace, or to any, and the errors of those that are invalid."""
 
+    async def labels(self, namespace: str) -> Mapping[str, str] | None:
+        """Return the labels that calendars select a namespace by, or None if they cannot be read."""
+        return {}
+
     async def freeze(self, name: str) -> Freeze | None:
         """Return the freeze with this name, or None if there is none or it is over."""
 

@@ -43,11 +43,14 @@ class ClusterCalendarStore(CalendarStore):
         calendars = list(listed.calendars)
         if namespace:
             calendars = [entry for entry in calendars if entry.needs_labels(namespace) or entry.selects(namespace, {})]
-        if namespace and listed.needs_labels(namespace):
-            with suppress(Forbidden, NotFound):
-                labels = await namespace_labels(self._api, namespace)
-                calendars = [entry for entry in calendars if entry.selects(namespace, labels)]
+        if namespace and listed.needs_labels(namespace) and (labels := await self.labels(namespace)) is not None:
+            calendars = [entry for entry in calendars if entry.selects(namespace, labels)]
         return calendars, list(listed.invalid)
+
+    async def labels(self, namespace: str) -> Mapping[str, str] | None:
+        with suppress(Forbidden, NotFound):
+            return await namespace_labels(self._api, namespace)
+        return None
 
     async def require_namespace(self, namespace: str) -> bool:
         """Raise `CommandError` if the namespace is known not to exist. Return False if that cannot be checked."""

@@ -3,7 +3,7 @@
 import pytest
 
 from bluegreen import deploy_async
-from bluegreen.backends.kubernetes.client.kinds import SERVICE
+from bluegreen.backends.kubernetes.client.kinds import NAMESPACE, SERVICE
 from bluegreen.deployment.stores.calendars import freeze_object
 from bluegreen.errors import CommandError
 from tests.cli.support import Manifest
@@ -11,9 +11,13 @@ from tests.cli.support import Manifest
 pytestmark = [pytest.mark.real, pytest.mark.cluster]
 
 
-async def test_it_is_refused_before_the_first_write(cluster, api, namespace, tmp_path, monkeypatch):
+@pytest.mark.parametrize("labels", [{}, {"tier": "live"}])
+async def test_it_is_refused_before_the_first_write(cluster, api, namespace, tmp_path, monkeypatch, labels):
     monkeypatch.setenv("KUBECONFIG", str(cluster.kubeconfig))
-    path = Manifest(tmp_path / "shop.yaml", 80, 81).write(more=[freeze_object(namespace, "sale", None)])
+    await api.patch(NAMESPACE, "", namespace, {"metadata": {"labels": labels}})
+    calendar = freeze_object(namespace, "sale", None)
+    calendar["spec"]["namespaceSelector"]["matchLabels"] |= labels
+    path = Manifest(tmp_path / "shop.yaml", 80, 81).write(more=[calendar])
     with pytest.raises(CommandError, match=r"ReleaseCalendar .* is not installed"):
         await deploy_async(path, backend="kubernetes", namespace=namespace, timeout_s=60)
     assert not (await api.list(SERVICE, namespace))[0]

@@ -1,5 +1,7 @@
 """A release whose files have a ReleaseCalendar."""
 
+from datetime import UTC, datetime, timedelta
+
 import pytest
 import yaml
 
@@ -26,3 +28,12 @@ def test_a_closed_calendar_that_is_not_installed_refuses_only_new_revisions(cli:
     cli("freeze", "-f", str(calendar))
     run("shop:v3", 4)
     assert "shop:v1" in manifest.live()
+
+
+@pytest.mark.parametrize(("minutes", "code"), [(-5, 2), (9, 2), (600, 0)])
+def test_a_calendar_that_selects_by_label_is_refused_if_it_closes_in_time(cli, manifest, minutes, code) -> None:
+    calendar = freeze_object(None, "sale", None)
+    calendar["spec"]["windows"][0]["from"] = f"{datetime.now(UTC) + timedelta(minutes=minutes):%Y-%m-%dT%H:%M}"
+    calendar["spec"]["namespaceSelector"] = {"matchExpressions": [{"key": "tier", "operator": "DoesNotExist"}]}
+    result = cli("run", "-f", manifest.write(more=[calendar]), code=code)
+    assert "freeze -f" in result.stdout + result.stderr

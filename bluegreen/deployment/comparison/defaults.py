@@ -1,0 +1,45 @@
+"""Finds the cluster's default policies that a release without the controller would ignore."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+
+from bluegreen.backends.kubernetes.client.api import Api
+from bluegreen.backends.kubernetes.client.errors import Forbidden, NotFound
+from bluegreen.backends.kubernetes.client.kinds import ROLLOUT_POLICY, Object
+from bluegreen.core.spec import Rollout
+from bluegreen.manifests.kinds.policy import DefaultFor
+
+_CONTROLLER_NAMESPACE = "bluegreen"
+"""The default namespace of `bluegreen install`."""
+
+
+async def bypassed_approvals(
+    api: Api, rollout: Rollout, objects: Sequence[Object], report: Callable[[str], None]
+) -> list[str]:
+    """Describe the default policies that require approvals, and `report` the others that are not among `objects`."""
+    declared = [obj["spec"] for obj in objects if obj["kind"] == ROLLOUT_POLICY.name]
+    problems = list[str]()
+    for policy in await _readable_policies(api, rollout.namespace):
+        spec = policy.get("spec") or {}
+        home = policy["metadata"]["namespace"]
+        scopes = tuple(DefaultFor) if home == rollout.namespace else (DefaultFor.CLUSTER,)
+        if spec.get("defaultFor") not in scopes or spec in declared:
+            continue
+        name = f"the default RolloutPolicy {home}/{policy['metadata']['name']}"
+        # A controller ignores a cluster default outside its own namespace, so no tenant can block the others with one.
+        if spec.get("approvals") and home in (rollout.namespace, _CONTROLLER_NAMESPACE):
+            cause = f"{name} requires approvals, which only the controller can verify"
+            problems.append(f"{cause}. Create the Rollout object with kubectl apply, so that the controller runs it")
+        else:
+            report(f"note: {name} is not in the files, so it does not apply to a release without the controller")
+    return problems
+
+
+async def _readable_policies(api: Api, namespace: str) -> list[Object]:
+    """Return the policies of all namespaces, or else those of this one."""
+    for place in ("", namespace):
+        with suppress(Forbidden, NotFound):
+            return (await api.list(ROLLOUT_POLICY, place))[0]
+    return []
