@@ -182,10 +182,9 @@ class ReleaseJob:
 
     async def _finish(self, wait: Wait, stop: StopSignal, grace_s: float) -> None:
         """If the job has not reached its end, wait for any rollback, and then observe once more for the report."""
-        if self.evidence.stopped is not None or not self._ended:
-            self._note_stop(stop)  # the revision may have been unknown at the stop
         if self._ended:
             return
+        self._note_stop(stop)
         if self._abort is not None:
             with StopSignal(self.options.rollback_timeout_s, stop.signals) as limit:
                 with suppress(TimeoutError):

@@ -36,4 +36,4 @@ def test_a_calendar_that_selects_by_label_is_refused_if_it_closes_in_time(cli, m
     calendar["spec"]["windows"][0]["from"] = f"{datetime.now(UTC) + timedelta(minutes=minutes):%Y-%m-%dT%H:%M}"
     calendar["spec"]["namespaceSelector"] = {"matchExpressions": [{"key": "tier", "operator": "DoesNotExist"}]}
     result = cli("run", "-f", manifest.write(more=[calendar]), code=code)
-    assert "freeze -f" in result.stdout + result.stderr
+    assert "ReleaseCalendar bluegreen-freeze is not installed" in result.stdout + result.stderr
