@@ -24,7 +24,6 @@ from bluegreen.backends.kubernetes.client.kinds import (
     ROLLOUTS,
     Kind,
     Object,
-    labels_of,
 )
 from bluegreen.backends.kubernetes.configmap_records import record_name
 from bluegreen.backends.kubernetes.workloads.revisions import revision_of
@@ -169,12 +168,6 @@ class CleanupReconciler:
             if not isinstance(informer.refusal, NotInstalled) or any(informer.everywhere()):
                 raise BackendError(f"the API server does not serve {kind.plural}.{kind.group} yet") from None
             return None
-
-
-def belongs_to(pod: Object, rollout: str) -> bool:
-    """Return True if the pod belongs to a ReplicaSet of this Rollout, judging by the ReplicaSet's name."""
-    owners = pod["metadata"].get("ownerReferences") or ()
-    return any(owner["name"] == f"{rollout}-{labels_of(pod).get(HASH_LABEL)}" for owner in owners)
 
 
 def _reduced(body: Object) -> Object:

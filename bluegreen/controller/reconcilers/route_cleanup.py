@@ -24,7 +24,7 @@ from bluegreen.backends.kubernetes.client.kinds import (
 from bluegreen.backends.kubernetes.routers.istio import PointedRoutes
 from bluegreen.backends.kubernetes.routers.marks import marked_rollout
 from bluegreen.controller.declaration.spec_reader import rollout_name
-from bluegreen.controller.reconcilers.cleanup import AGAIN_S, SOON_S, CleanupReconciler, belongs_to
+from bluegreen.controller.reconcilers.cleanup import AGAIN_S, SOON_S, CleanupReconciler
 from bluegreen.controller.reconcilers.context import Dependencies, ObjectKey
 from bluegreen.errors import Conflict
 
@@ -118,7 +118,7 @@ class RouteCleanup(CleanupReconciler):
         if not any([await self._is_kept(revision, routes.owner, rollouts) for revision in routes.revisions]):
             return False
         listed, _ = await self._api.list(POD, self._key.namespace, labels=HASH_LABEL)
-        pods = [pod for pod in listed if belongs_to(pod, routes.owner) and "deletionTimestamp" not in pod["metadata"]]
+        pods = [pod for pod in listed if _belongs_to(pod, routes.owner) and "deletionTimestamp" not in pod["metadata"]]
         running = {labels_of(pod)[HASH_LABEL] for pod in pods} | await self._kept_revisions(routes.owner, rollouts)
         return not running.issubset(routes.revisions)
 
@@ -131,3 +131,9 @@ def uses_virtual_service(declared: Object, name: str, policies: Iterable[Object]
     routers = [router.get("istio") or {} for policy in specs if policy for router in policy.get("routers") or ()]
     names = ((router.get("virtualService") or {}).get("name") for router in routers)
     return "deletionTimestamp" not in metadata and name in names
+
+
+def _belongs_to(pod: Object, rollout: str) -> bool:
+    """Return True if the pod belongs to a ReplicaSet of this Rollout, judging by the ReplicaSet's name."""
+    owners = pod["metadata"].get("ownerReferences") or ()
+    return any(owner["name"] == f"{rollout}-{labels_of(pod)[HASH_LABEL]}" for owner in owners)

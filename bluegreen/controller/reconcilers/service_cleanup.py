@@ -1,6 +1,6 @@
 """Cleans up a Service that no Rollout uses: removes the selector's revision label and the managed-by annotation.
 
-This happens when the Service's Rollout was deleted, is being deleted or was renamed. See also invariant 6. If a
+This happens when the Service's Rollout was deleted, is being deleted, was renamed, or now names another Service. If a
 different Rollout names the Service, that Rollout takes the Service over instead. The selector then keeps the old
 revision until the new owner has a revision to switch to.
 
@@ -14,9 +14,8 @@ Invariants
        for `RESTORE_S` seconds in any case. The selector may be the only record of which revision was live.
     5. A Service stays as it is while its Rollout's status names it, unless another Rollout takes it over. The spec may
        have lost the name by mistake, and an abort still needs the Service.
-    6. A Service that its Rollout no longer names follows the live revision, because it may still have clients. It is
-       cleaned up only if other pods or a router need that, once the Services that replace it have been switched and the
-       Rollout is Healthy. The same edit may have started a release, which has no ReplicaSet yet.
+    6. A Service that its Rollout no longer names keeps the live revision until the Services that replace it have been
+       switched and the Rollout is Healthy. The same edit may have started a release, which has no ReplicaSet yet.
 
 Until then, this reconciler keeps the Service's mark in the annotation that is safe beside Argo's controller.
 """
@@ -41,7 +40,6 @@ from bluegreen.backends.kubernetes.client.kinds import (
     annotations_of,
     labels_of,
 )
-from bluegreen.backends.kubernetes.rollout_client import record_in
 from bluegreen.backends.kubernetes.routers.marks import ARGO_MARK, NO_MARK, OWN_MARK, mark_patch, marked_rollout
 from bluegreen.backends.kubernetes.routers.revision_labels import RevisionLabels
 from bluegreen.backends.kubernetes.routers.service_selector import released
@@ -49,15 +47,14 @@ from bluegreen.backends.kubernetes.workloads.restore_evidence import is_original
 from bluegreen.controller.argo.canary import is_canary
 from bluegreen.controller.declaration.object_names import stored_names
 from bluegreen.controller.declaration.spec_reader import rollout_name
-from bluegreen.controller.reconcilers.cleanup import AGAIN_S, SOON_S, CleanupReconciler, belongs_to
+from bluegreen.controller.reconcilers.cleanup import AGAIN_S, SOON_S, CleanupReconciler
 from bluegreen.controller.reconcilers.context import Dependencies, ObjectKey
 from bluegreen.controller.reconcilers.shared_listing import Declared
 from bluegreen.controller.status.parser import status_in
 from bluegreen.controller.status.phase import ArgoPhase
 from bluegreen.controller.status.record_condition import has_record
-from bluegreen.core.record import Promoting
 from bluegreen.core.snapshot import Slot
-from bluegreen.errors import Conflict, RecordError
+from bluegreen.errors import Conflict
 
 log = logging.getLogger("bluegreen")
 
@@ -68,14 +65,12 @@ class ServiceCleanup(CleanupReconciler):
     The controller runs this class like any other `Reconciler`.
     """
 
-    __slots__ = ("_live", "_promoting")
+    __slots__ = ("_live",)
 
     def __init__(self, key: ObjectKey, shared: Dependencies) -> None:
         super().__init__(key, shared)
         self._live: tuple[str, ...] = ()
         """The revisions that had live traffic when the Rollout was last seen. Empty if it was never seen."""
-        self._promoting = ""
-        """The revision that was being promoted when the Rollout was last seen without this Service."""
 
     async def reconcile(self) -> float | None:
         """Clean up the Service if no Rollout uses it.
@@ -102,7 +97,6 @@ class ServiceCleanup(CleanupReconciler):
         if await self._is_used_by_owner(owner, lambda rollout, policies: uses_service(rollout, service, policies)):
             return None
         if former_user:
-            self._promoting = _promoting_revision(former_user[1])
             await self._replace_mark(service, *former_user)
         try:
             return await self._clean_up(is_needed=is_needed)
@@ -207,13 +201,8 @@ class ServiceCleanup(CleanupReconciler):
         managed = [rollout for rollout in owners if "deletionTimestamp" not in rollout["metadata"]]
         if not pinned or not selector:
             return None
-        for rollout in managed:
-            if await self._follow_live(service, rollout):
-                return SOON_S
-            if await self._keeps_following(rollout, declared.policies, selector, pinned):
-                return AGAIN_S
         if self._live and pinned not in self._live:
-            return None
+            return SOON_S if await self._follow_stable(service, managed) else None
         live = {pinned, *self._live, *_live_revisions(*rollouts)}
         if not await self._is_kept(pinned, owner, rollouts):
             return None
@@ -221,7 +210,7 @@ class ServiceCleanup(CleanupReconciler):
             if not is_canary(rollout) and not await self._has_moved_on(rollout, declared.policies):
                 return AGAIN_S
         # A ReplicaSet counts before it has pods, and pods count after their ReplicaSet was scaled down.
-        others = [pod for pod in await self._pods(selector, HASH_LABEL) if labels_of(pod)[HASH_LABEL] not in live]
+        others = [pod for pod in await self._pods(selector) if labels_of(pod)[HASH_LABEL] not in live]
         unreleased = await self._kept_revisions(owner, rollouts) - live
         if not others and not unreleased:
             return None
@@ -229,30 +218,16 @@ class ServiceCleanup(CleanupReconciler):
             return SOON_S
         return AGAIN_S
 
-    async def _follow_live(self, service: Object, rollout: Object) -> bool:
-        """Move the Service to the revision that its Rollout has promoted or rolled back to. Return True if it moved."""
-        status = status_in(rollout)
-        active = (status.get("blueGreen") or {}).get("activeSelector")
-        # The active Service can also select a preview, after an outside edit or if it was the preview Service.
-        live = active if active and active in (self._promoting, _revision(service)) else status.get("stableRS")
-        if not live or live == _revision(service):
-            return False
-        change = {**mark_patch(service, {}), "spec": {"selector": {HASH_LABEL: live}}}
-        await self._api.patch(SERVICE, self._key.namespace, self._key.name, change)
-        return True
+    async def _follow_stable(self, service: Object, owners: Collection[Object]) -> bool:
+        """Move the Service to its Rollout's stable revision, because an aborted one may still have pods.
 
-    async def _keeps_following(
-        self, rollout: Object, policies: Collection[Object], selector: Mapping[str, str], pinned: str
-    ) -> bool:
-        """Return False if the Service may be a router's root Service, or if only other workloads can answer it."""
-        routers = _routers(rollout, policies)
-        istio = [dict(_string_fields(router["istio"])) for router in routers if "istio" in router]
-        has_subsets = any("rootService" not in options for options in istio)  # the policy does not name their host
-        if is_canary(rollout) or has_subsets or ("rootService", self._key.name) in _string_fields(routers):
-            return False
-        pods = await self._pods(selector)
-        is_served = any(labels_of(pod).get(HASH_LABEL) == pinned for pod in pods)
-        return is_served or all(belongs_to(pod, rollout["metadata"]["name"]) for pod in pods)
+        Return False if there is no such revision.
+        """
+        for stable in filter(None, (status_in(rollout).get("stableRS") for rollout in owners)):
+            change = {**mark_patch(service, {}), "spec": {"selector": {HASH_LABEL: stable}}}
+            await self._api.patch(SERVICE, self._key.namespace, self._key.name, change)
+            return True
+        return False
 
     async def _has_moved_on(self, rollout: Object, policies: Collection[Object]) -> bool:
         """Return True if the Rollout is Healthy with its latest spec, and its live Services exist and are switched.
@@ -274,9 +249,9 @@ class ServiceCleanup(CleanupReconciler):
                 return False
         return True
 
-    async def _pods(self, selector: Mapping[str, str], *keys: str) -> list[Object]:
-        """List the pods that match the selector and have the labels `keys`, except terminating pods."""
-        labels = ",".join([*(f"{key}={value}" for key, value in selector.items()), *keys])
+    async def _pods(self, selector: Mapping[str, str]) -> list[Object]:
+        """List the pods of all revisions that match the selector, except terminating pods."""
+        labels = ",".join([*(f"{key}={value}" for key, value in selector.items()), HASH_LABEL])
         pods, _ = await self._api.list(POD, self._key.namespace, labels=labels)
         return [pod for pod in pods if "deletionTimestamp" not in pod["metadata"]]
 
@@ -341,14 +316,6 @@ def _string_fields(block: Any, key: str = "") -> Iterator[tuple[str, str]]:
 def _revision(service: Object) -> str:
     """Return the revision in a Service's selector, or an empty string if there is none."""
     return str((service["spec"].get("selector") or {}).get(HASH_LABEL, ""))
-
-
-def _promoting_revision(declared: Object) -> str:
-    """Return the revision that the Rollout is promoting, or an empty string."""
-    with suppress(RecordError):
-        if (record := record_in(declared)) and isinstance(record.phase, Promoting):
-            return record.phase.revision
-    return ""
 
 
 def _live_revisions(*declared: Object) -> tuple[str, ...]:

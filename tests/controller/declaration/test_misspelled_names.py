@@ -115,7 +115,7 @@ def test_a_renamed_service_takes_over_once_it_exists(is_cached, monkeypatch):
         assert (play.status("phase"), selected(play, NAME)) == ("Degraded", live)
         add_service(play, "renamed")
         await asyncio.sleep(20)
-        assert (play.status("phase"), selected(play, "renamed"), selected(play, NAME)) == ("Healthy", live, live)
+        assert (play.status("phase"), selected(play, "renamed"), selected(play, NAME)) == ("Healthy", live, None)
         play.team.change(NAME, {"spec": {"progressDeadlineSeconds": 777}})
         await asyncio.sleep(3)
         assert play.status("observedGeneration") == str(play.team.rollout(NAME)["metadata"]["generation"])

@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from bluegreen.backends.kubernetes.client.kinds import REPLICA_SET, ROLLOUT_POLICY, SERVICE
+from bluegreen.backends.kubernetes.client.kinds import ROLLOUT_POLICY, SERVICE
 from bluegreen.controller.declaration.object_names import NAMES
 from tests.controller.reconcilers.test_service_cleanup import NAME, PREVIEW, play
 
@@ -54,7 +54,7 @@ def test_the_old_service_keeps_the_stable_revision_until_the_promotion(controlle
         assert cluster.customers == set(cluster.reached(TYPO)) == {"shop:v0"}
         cluster.team.promote(NAME)
         await asyncio.sleep(60)
-        assert set(cluster.reached(TYPO)) == set(cluster.reached(NAME)) == {"shop:v1"}
+        assert (set(cluster.reached(TYPO)), cluster.is_released()) == ({"shop:v1"}, True)
 
     play(scene)
 
@@ -70,86 +70,7 @@ def test_the_old_service_never_reaches_an_aborted_revision_that_still_runs():
         await asyncio.sleep(60)
         assert (cluster.replicas()["shop:v1"], set(cluster.reached(NAME))) == (2, {"shop:v2"})
         await asyncio.sleep(700)
-        assert cluster.customers == {"shop:v0", "shop:v2"}
-
-    play(scene)
-
-
-async def rename(cluster, **strategy):
-    add_service(cluster, TYPO)
-    cluster.strategy(activeService=TYPO, **strategy)
-    await asyncio.sleep(60)
-
-
-@pytest.mark.parametrize("controller", ["running", "restarted"])
-@pytest.mark.parametrize("delay_s", [0, 600])
-def test_the_old_service_follows_later_promotions_and_rollbacks(controller, delay_s):
-    async def scene(cluster):
-        await rename(cluster, scaleDownDelaySeconds=delay_s)
-        await commit(cluster, controller)
-        assert (cluster.replicas()["shop:v1"], cluster.customers) == (2, {"shop:v0"})
-        cluster.team.promote(NAME)
-        await asyncio.sleep(60)
-        assert set(cluster.reached(NAME)) == {"shop:v1"}
-        if delay_s:
-            cluster.team.abort(NAME)
-            await asyncio.sleep(5)
-            assert set(cluster.reached(NAME)) == {"shop:v0"}
-
-    play(scene)
-
-
-def test_the_old_service_follows_a_promotion_that_is_aborted_before_it_is_complete():
-    async def scene(cluster):
-        add_service(cluster, "inner")  # it is switched only after the first router has settled
-        routers = [{"service": {}}, {"name": "inner", "service": {"active": "inner"}}]
-        spec = {"rolloutRef": {"name": NAME}, "settleSeconds": 30, "routers": routers}
-        cluster.server.create(ROLLOUT_POLICY, NAME, {"metadata": {"name": NAME}, "spec": spec})
-        await rename(cluster)
-        await commit(cluster, "running")
-        for command, image in ((cluster.team.promote, "shop:v1"), (cluster.team.abort, "shop:v0")):
-            command(NAME)
-            await asyncio.sleep(5)
-            assert (set(cluster.reached(NAME)), set(cluster.reached("inner"))) == ({image}, {"shop:v0"})
-
-    play(scene)
-
-
-def test_the_old_service_does_not_follow_a_preview_service_that_becomes_the_active_one():
-    async def scene(cluster):
-        await commit(cluster, "running")
-        cluster.strategy(activeService=PREVIEW, previewService=None)
-        await asyncio.sleep(60)
-        assert cluster.customers == {"shop:v0"}
-
-    play(scene)
-
-
-def test_the_old_service_of_a_rollout_without_replicas_is_released_only_to_other_pods():
-    async def scene(cluster):
-        await rename(cluster)
-        cluster.team.change(NAME, {"spec": {"replicas": 0}})
-        await asyncio.sleep(60)
-        assert not cluster.is_released()
-        cluster.deploy()
-        await asyncio.sleep(20)
-        assert set(cluster.reached(NAME)) == {"plain"}
-        cluster.team.dark.clear()
-
-    play(scene)
-
-
-def test_the_old_service_is_released_when_it_selects_another_application():
-    async def scene(cluster):
-        await rename(cluster)
-        template = {"metadata": {"labels": {"app": "cart"}}, "spec": {"containers": [{"name": "app", "image": "cart"}]}}
-        body = {"metadata": {"name": "cart"}, "spec": {"replicas": 1, "template": template}}
-        cluster.server.create(REPLICA_SET, NAME, body)
-        await asyncio.sleep(20)
-        cluster.server.patch(SERVICE, NAME, NAME, {"spec": {"selector": {"app": "cart"}}})
-        await asyncio.sleep(1)
-        assert set(cluster.reached(NAME)) == {"cart"}
-        cluster.team.dark.clear()
+        assert (cluster.customers, cluster.is_released()) == ({"shop:v0", "shop:v2"}, True)
 
     play(scene)
 

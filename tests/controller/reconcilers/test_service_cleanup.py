@@ -228,7 +228,7 @@ def test_reading_the_record_of_a_rollout_that_is_being_deleted_fails() -> None:
     play(scene)
 
 
-def test_a_service_that_its_rollout_names_no_more_is_released_when_that_is_deleted() -> None:
+def test_a_service_that_its_rollout_names_no_more_is_released_once_no_preview_runs() -> None:
     async def scene(cluster: Cluster) -> None:
         cluster.server.create(SERVICE, NAME, {"metadata": {"name": "other"}, "spec": {"selector": {"app": NAME}}})
         cluster.team.release(NAME)
@@ -239,10 +239,8 @@ def test_a_service_that_its_rollout_names_no_more_is_released_when_that_is_delet
         cluster.team.promote(NAME)
         await asyncio.sleep(60)
         assert cluster.replicas() == {"shop:v0": 0, "shop:v1": 2}
-        assert cluster.service()["spec"]["selector"] == cluster.service("other")["spec"]["selector"]
-        cluster.delete("orphan")
-        await asyncio.sleep(2)
         assert cluster.is_released()
+        assert HASH_LABEL in cluster.service("other")["spec"]["selector"]
 
     play(scene)
 

@@ -106,7 +106,7 @@ async def test_who_still_uses_the_service_that_a_rollout_had_is_answered_after_t
     async with load(url, per_s=50) as traffic:
         change: dict[str, Any] = {"spec": {"strategy": {"blueGreen": {"activeService": "other"}}}}
         await world.api.patch(ROLLOUT, world.namespace, "shop", change)
-        await world.until(SERVICE, lambda found: HASH_LABEL in found["other"]["spec"]["selector"], "it is switched")
+        await released(world.api, world.namespace)
         change = {"spec": {"template": {"metadata": {"annotations": {"release": "2"}}}}}
         await world.api.patch(ROLLOUT, world.namespace, "shop", change)
         revision = await healthy(world, "shop", before)
