@@ -206,7 +206,6 @@ class AnalysisBacktest:
         }
 
 
-@opens_old_pickles
 @frozen
 class LeftOutMetric:
     """A metric that was not replayed, because it has no history. `reason` says why, and what to do about it."""
@@ -214,7 +213,6 @@ class LeftOutMetric:
     analysis: str
     name: str
     reason: str
-    fails_limit: bool = field(default=False, eq=False, repr=False)  # its server should have had a history
 
     def to_json(self) -> dict[str, JSON]:
         """Return the entry as JSON data."""

@@ -36,11 +36,6 @@ def checks_of(
             checks.append(LimitCheck(False, "there is no false rollback rate, because only dry runs were replayed"))
         else:
             checks += (_check_rollbacks(analysis, max_false_rollbacks) for analysis in result.analyses)
-        checks += (
-            LimitCheck(False, f"{metric.analysis} has no reliable false rollback rate: {metric.name} has no history")
-            for metric in result.left_out
-            if metric.fails_limit
-        )
     if min_detection is not None:
         for entries in zip(*(analysis.injected for analysis in result.analyses), strict=True):
             pairs = zip(result.analyses, entries, strict=True)

@@ -11,7 +11,6 @@ from typing import TypeAlias
 from attrs import evolve, frozen
 
 from bluegreen.core.spec import Analysis, Rollout
-from bluegreen.core.spec.check import PRE_ANALYSIS
 from bluegreen.core.units import duration_text
 from bluegreen.errors import Problem, SpecError, did_you_mean
 from bluegreen.manifests import Loaded
@@ -31,7 +30,7 @@ from bluegreen.testing.backtest.progress import ProgressReporter
 from bluegreen.testing.backtest.recording import SECOND, Recording, microseconds
 from bluegreen.testing.backtest.replay import AnalysisReplay
 from bluegreen.testing.backtest.results import AnalysisBacktest, Backtest, LeftOutMetric
-from bluegreen.testing.backtest.sources import EmptyHistory, HistoryReader, NoHistory
+from bluegreen.testing.backtest.sources import HistoryReader, NoHistory
 
 _Place: TypeAlias = tuple[str, str]
 """The names of an analysis and of one of its metrics."""
@@ -196,8 +195,7 @@ def _read(
         try:
             recordings[place] = reader.from_server(place[0], analyses[place[0]], metrics[place])
         except NoHistory as error:
-            is_optional = place[0] == PRE_ANALYSIS or metrics[place].dry_run  # a preview has no history
-            left_out.append(LeftOutMetric(*place, str(error), isinstance(error, EmptyHistory) and not is_optional))
+            left_out.append(LeftOutMetric(*place, str(error)))
     if not recordings:
         reasons = [Problem((f"{entry.analysis}, metric {entry.name}",), entry.reason) for entry in left_out]
         raise SpecError([Problem(("backtest",), "no metric has history"), *reasons])

@@ -38,10 +38,6 @@ class NoHistory(Exception):
     """A metric cannot be replayed. The message says why, and what to do."""
 
 
-class EmptyHistory(NoHistory):
-    """A metric's query was sent, and returned no number."""
-
-
 @frozen
 class HistoryReader:
     """Reads the histories of one backtest. Without a `period`, no server is contacted.
@@ -100,7 +96,7 @@ class HistoryReader:
             remedy = f"check the query and its arguments (--arg), or pass {use_file}"
             if name == PRE_ANALYSIS:
                 remedy = "a preview has no history, so --arg NAME=VALUE must point the query at the live service"
-            raise EmptyHistory(f"the query returned {returned} from {time_text(start)} to {time_text(end)}; {remedy}")
+            raise NoHistory(f"the query returned {returned} from {time_text(start)} to {time_text(end)}; {remedy}")
         return self._recording(metric, history if history.is_list or history.queries else _trimmed(history))
 
     def _recording(self, metric: Metric, history: MetricHistory) -> Recording:

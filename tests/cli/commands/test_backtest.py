@@ -189,18 +189,6 @@ def test_a_limit_does_not_count_the_runs_in_a_shorter_gap(limit: str, code: Exit
     assert backtest(*DATA, "--max-false-rollbacks", limit).exit_code == code
 
 
-@pytest.mark.real
-@pytest.mark.servers
-async def test_a_limit_is_missed_if_a_query_for_the_live_service_returns_nothing(tmp_path: Path) -> None:
-    async with backfilled_prometheus(tmp_path, {"errors": [(START, 0)]}) as url:
-        provider = f'{{prometheus: {{address: "{url}", query: misspelled}}}}'
-        text = f"{TEMPLATE}  - {{name: errors, successCondition: 'result[0] < 1', provider: {provider}}}{ROLLOUT}"
-        for stage, code in (("postPromotion", Exit.DEGRADED), ("prePromotion", Exit.OK)):
-            Path("shop.yaml").write_text(text.replace("postPromotion", stage))
-            result = await asyncio.to_thread(backtest, *DATA, "--last", "101m", "--max-false-rollbacks", "5%")
-            assert result.exit_code == code
-
-
 def test_a_limit_is_missed_if_only_dry_runs_were_replayed() -> None:
     Path("shop.yaml").write_text(TEMPLATE + "  dryRun: [{metricName: latency}]")
     result = backtest(*DATA, "--max-false-rollbacks", "100%")
