@@ -24,6 +24,8 @@ from bluegreen.manifests.syntax.masking import masked_line, masked_message
         "    db.login = hunter2",
         "command: [env, DSN=hunter2, ./migrate]",
         "STRIPE_KEY: hunter2",
+        "env: {DSN: hunter2}",
+        "  - login=hunter2",
     ],
 )
 def test_a_secret_is_masked_and_the_columns_stay(line):
@@ -39,6 +41,8 @@ def test_a_secret_is_masked_and_the_columns_stay(line):
         "url: http://prometheus:9090/api/v1",
         "valueFrom: {secretKeyRef: {name: db, key: url}}",
         "topologyKey: zone",
+        "args: [--port, 8080, --no-auth, --verbose]",
+        "previewService: shop-preview",
         "    result == 1",
         'query: up{job="shop"}',
     ],
@@ -60,6 +64,9 @@ def test_a_line_without_a_secret_is_unchanged(line):
         "db:5432:shop:shop:hunter2\n",
         '{"auths": {"auth": "hunter2"}}',
         "DSN: hunter2\n",
+        "login: hunter2\ncontroller:\n  kind: Deployment\n",
+        "login: hunter2\nkind: postgres\n",
+        "apiVersion: v1\nkind: Config\nusers:\n- user:\n    client-key-data: hunter2: a\n",
         "DSN=hunter2\n---\napiVersion: v1\nkind: ConfigMap\n",
     ],
 )
@@ -69,12 +76,39 @@ def test_a_file_that_is_no_manifest_is_quoted_without_its_values(text):
     assert "hunter2" not in f"{raised.value} {raised.value.problems!r}"
 
 
+@pytest.mark.parametrize(
+    "arguments",
+    [
+        "--dsn=hunter2",
+        "--db=hunter2",
+        "[--db=hunter2",
+        '["--dsn", "hunter2", 1]',
+        "--password hunter2",
+        "-Ddb.login=hunter2",
+        "mysql -phunter2",
+        "curl -u ann:hunter2 db",
+        "ann:hunter2@tcp(db)/shop",
+        "http://db/?sig=hunter2",
+        "\n        - --db=hunter2: a",
+        "\n        - --password\n        - *hunter2",
+    ],
+)
+def test_a_secret_in_a_command_line_is_in_neither_the_quoted_line_nor_the_message(arguments):
+    head = "apiVersion: argoproj.io/v1alpha1\nkind: Rollout\nmetadata: {name: shop}\nspec:\n  template:\n    spec:\n"
+    with pytest.raises(ManifestError) as raised:
+        read_text(f"{head}      containers:\n      - name: shop\n        args: {arguments}\n")
+    assert "*******" in str(raised.value)
+    assert "hunter2" not in f"{raised.value} {raised.value.problems!r}"
+
+
 def test_the_word_value_in_a_message_is_not_taken_for_a_field():
     message = "unknown field; valid fields: name, value and valueFrom"
     assert masked_message(message) == message
 
 
-@pytest.mark.parametrize("piece", ["://a:", "url:a:", ",value", "token:a,", "token", "a-", "A", "A=,", " ", ","])
+@pytest.mark.parametrize(
+    "piece", ["://a:", "url:a:", ",value", "token:a,", "token", "a-", "A", "A=,", " ", ",", "-", ".-", ":a", "-u "]
+)
 def test_a_very_long_line_is_masked_without_quadratic_work(piece):
     line = piece * 100_000  # Quadratic work would exceed the test timeout.
     assert len(masked_line(line)) == len(line)

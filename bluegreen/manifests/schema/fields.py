@@ -16,6 +16,7 @@ from attrs import frozen
 from bluegreen.core.spec import JSON
 from bluegreen.errors import did_you_mean, nearest
 from bluegreen.manifests.syntax.copied_text import copied
+from bluegreen.manifests.syntax.masking import masked_line
 from bluegreen.manifests.syntax.problems import Path, ProblemList
 from bluegreen.manifests.syntax.scalars import repr_json
 from bluegreen.manifests.syntax.values import Document
@@ -243,5 +244,6 @@ def _type_of(value: JSON) -> str:
     if value == "":
         return "an empty string"
     if isinstance(value, str):
+        value = masked_line(value)
         return f'the string "{value}"' if len(value) <= 60 else f'the string "{value[:60]}…"'
     return repr_json(value) if isinstance(value, bool) else f"the number {value}"
