@@ -8,11 +8,12 @@ from typing import Any, Final
 
 from attrs import field, frozen
 
+from bluegreen.backends.dropped_values import without_dropped_values
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import Forbidden, NotFound, NotInstalled
 from bluegreen.backends.kubernetes.client.kinds import OWN_ROLLOUT, ROLLOUT, Object, annotations_of
 from bluegreen.backends.kubernetes.dropped_fields import take_dropped_fields
-from bluegreen.backends.kubernetes.workloads.empty_values import stored_hash, without_dropped_values
+from bluegreen.backends.kubernetes.workloads.empty_values import stored_hash
 from bluegreen.backends.kubernetes.workloads.pod_template import template_text, without_added_metadata
 from bluegreen.backends.kubernetes.workloads.workload_ref import KINDS
 from bluegreen.codec import load_record

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 
 from bluegreen.backends.dependencies import missing
+from bluegreen.backends.dropped_values import alike_revision
 from bluegreen.backends.last_observed import LastObserved
 from bluegreen.backends.memory.objects import MemoryRevision, revision_of
 from bluegreen.backends.memory.world import World
@@ -30,12 +31,22 @@ class MemoryWorkloads:
         self._seen.observe(self._world.changes["workloads"])
         self._world.min_ready_seconds = rollout.min_ready_seconds
         states = tuple(self._world.state(revision) for revision in self._world.revisions.values())
-        if self._cached_revision is None or self._cached_revision[0] is not rollout.template:
-            self._cached_revision = rollout.template, revision_of(rollout.template)
         now = self._world.time()
         restorable = frozenset(self._world.restorable)
         terminating = frozenset(revision for revision, until in self._world.stops_at.items() if now < until)
-        return WorkloadsState(self._cached_revision[1], states, now, restorable, terminating=terminating)
+        return WorkloadsState(self._revision(rollout), states, now, restorable, terminating=terminating)
+
+    def _revision(self, rollout: Rollout) -> RevisionId:
+        """Return the revision of the rollout's pod template. An exact match comes first."""
+        if self._cached_revision is None or self._cached_revision[0] is not rollout.template:
+            self._cached_revision = rollout.template, revision_of(rollout.template)
+        exact = self._cached_revision[1]
+        world = self._world
+        known = {other.id: other.template for other in (*world.restorable.values(), *world.revisions.values())}
+        recorded = (world.record.stable, world.record.current) if world.record else ()
+        if exact in known or exact in recorded:
+            return exact
+        return alike_revision(rollout.template, known, *recorded) or exact
 
     async def ensure(self, rollout: Rollout, revision: RevisionId, replicas: int) -> None:
         """Scale the revision up to at least `replicas`, creating it if needed.

@@ -3,6 +3,7 @@
 import os
 import sys
 from contextlib import asynccontextmanager
+from datetime import UTC, datetime
 
 import pytest
 from attrs import evolve
@@ -14,6 +15,7 @@ from bluegreen.backends.local.runtime.pod import read_pod
 from bluegreen.backends.local.runtime.process import adopt
 from bluegreen.backends.local.runtime.user import User
 from bluegreen.backends.local.state.declarations import SecretCopies, read_settings, write_settings
+from bluegreen.core.record import Record
 from bluegreen.core.spec import Hook, HookPoint, SecretKeyRef
 from bluegreen.deployment.stores.local import LocalRolloutStore
 from bluegreen.errors import PermanentBackendError
@@ -134,3 +136,34 @@ async def test_a_replicas_libraries_are_not_loaded_before_root_is_given_up(conne
     assert "LD_PRELOAD" not in start.env
     assert start.wrapper[-3:] == ("--", "/usr/bin/env", "LD_PRELOAD=/home/shop/malloc.so")
     assert start.argv[len(start.wrapper)] == sys.executable
+
+
+def with_pod_fields(rollout, **fields):
+    return rollout.with_template({**rollout.template, "spec": {**rollout.template["spec"], **fields}})
+
+
+@pytest.mark.parametrize("container", [{}, FROM_SECRET])
+async def test_an_empty_value_that_kubernetes_drops_keeps_the_revision(connect, make_rollout, container):
+    rollout = make_rollout(container={**container, "resources": {"limits": {}}})
+    alike = with_pod_fields(make_rollout(container=container), priorityClassName="")
+    async with connect(rollout, A=VALUE) as engine:
+        revision = await engine.apply(rollout)
+        assert await engine.apply(alike) == revision
+        await engine.backend.workloads.ensure(engine.rollout, revision, 1)
+        assert await engine.apply(with_pod_fields(rollout, affinity={})) != revision
+        assert await engine.apply(alike) == revision
+    async with connect(rollout, A="rotated") as engine:
+        assert (await engine.apply(alike) != revision) == bool(container)
+
+
+async def test_an_exact_match_comes_first_and_then_the_stable_revision(connect, make_rollout):
+    old = make_rollout()
+    new = with_pod_fields(old, priorityClassName="")
+    stable, newest = (local.revision_of(rollout.template) for rollout in (old, new))
+    async with connect(old) as engine:
+        await engine.backend.workloads.ensure(old, stable, 1)
+        await engine.backend.workloads.ensure(new, newest, 1)
+        record = evolve(Record.new(datetime.now(UTC)), stable=stable)
+        await engine.backend.records.save(record, old, if_version=(await engine.backend.records.load()).version)
+        assert await engine.apply(new) == newest
+        assert await engine.apply(with_pod_fields(old, tolerations=[])) == stable

@@ -11,6 +11,7 @@ from typing import Final
 
 from attrs import evolve, frozen
 
+from bluegreen.backends.dropped_values import alike_revision
 from bluegreen.backends.local.declare.inputs import RevisionInputs, collect, collect_applied
 from bluegreen.backends.local.declare.sources import SecretSources
 from bluegreen.backends.local.runtime.env_sources import SECRET, Inputs, references, resolve
@@ -18,6 +19,7 @@ from bluegreen.backends.local.runtime.pod import Exec, LocalPod, read_pod
 from bluegreen.backends.local.runtime.user import User, read_user
 from bluegreen.backends.local.state.declarations import RevisionSettings, read_settings, write_settings
 from bluegreen.backends.local.state.store import RevisionRow, StateStore
+from bluegreen.codec import load_record
 from bluegreen.core.spec import JSON, RevisionId, Rollout, revision_name
 from bluegreen.errors import BackendError, PermanentBackendError, SpecError
 from bluegreen.io.processes import as_bytes, base_environment
@@ -131,6 +133,26 @@ class Declarer:
         self.sources.copies.remove(revision)
 
     async def _resolve(
+        self, rollout: Rollout, previous: Rollout | None, *, applied: bool
+    ) -> tuple[Rollout, RevisionInputs | None]:
+        """Return the rollout with the pod template of its revision, and the inputs to copy, if any."""
+        rollout, inputs = await self._with_inputs(rollout, previous, applied=applied)
+        return self._with_known_template(rollout, previous), inputs
+
+    def _with_known_template(self, rollout: Rollout, previous: Rollout | None) -> Rollout:
+        """Replace a new pod template with that of an existing revision, if they differ only in dropped values."""
+        known = {row.id: row.template for row in self.store.revisions()}
+        declared = {revision_name(previous.template): previous.template} if previous else {}
+        known |= declared  # it has no row during its `beforePreview` hooks
+        if revision_name(rollout.template) in known:
+            return rollout
+        record_text, _ = self.store.stored_texts()
+        stable = load_record(record_text).stable if record_text else None
+        alike = alike_revision(rollout.template, known, stable, *declared)
+        matched = rollout.with_template(known[alike]) if alike else rollout
+        return matched if _pod_of(matched) == _pod_of(rollout) else rollout  # no value that has an effect is lost
+
+    async def _with_inputs(
         self, rollout: Rollout, previous: Rollout | None, *, applied: bool
     ) -> tuple[Rollout, RevisionInputs | None]:
         """Return the rollout with its annotation, and the inputs to copy, or None if there is nothing to copy."""
