@@ -203,6 +203,7 @@ class Actor:
         return False
 
     def _back_off(self, what: str, action: Action, error: Exception, before: _Backoff | None) -> None:
+        self._tasks.known_secrets.mask_error(error)
         self._unexpected.log(what, error)
         times = before.times + 1 if before else 1
         hint_s = error.retry_after_s if isinstance(error, BackendError) else None

@@ -1,4 +1,4 @@
-"""Masks all secrets of a rollout in the result of each task. A hook may print a password that only replicas get."""
+"""Masks all secrets of a rollout in what tasks and routers report. A hook may print the replicas' password."""
 
 from __future__ import annotations
 
@@ -10,18 +10,20 @@ from attrs import evolve
 
 from bluegreen.core.actions import Measure, Task
 from bluegreen.core.runs import AnalysisPhase
-from bluegreen.core.snapshot import Observed, Outcome, Snapshot
+from bluegreen.core.snapshot import Observed, Outcome, RouterState, Snapshot
 from bluegreen.core.spec import Metric, Rollout, SecretKeyRef
-from bluegreen.errors import is_permanent
+from bluegreen.errors import BackendError, is_permanent
 from bluegreen.ports import Secrets
 from bluegreen.ports.abilities import CopiedSecrets, WholeSecrets, has_ability
 from bluegreen.ports.masking import SECRET_MIN, redacted
-from bluegreen.ports.secret_references import environment_secrets, rollout_secrets
+from bluegreen.ports.secret_references import pod_secrets, rollout_secrets
 
 READ_S: Final = 5.0
 """Timeout for reading a secret that is needed only for masking, in seconds."""
 FRESH_S: Final = 60.0
 """Seconds for which the tasks of one attempt share such a read."""
+VALUE_MAX: Final = 16 * 1024
+"""Length, in characters, of the longest value that is taken from a whole Secret."""
 _CHANGED_VERDICT: Final = (
     "the result contains a secret of the rollout, and masking it would change the verdict "
     "(change the query so that it does not return the secret)"
@@ -34,6 +36,7 @@ class KnownSecrets:
     def __init__(self, source: Secrets | None) -> None:
         self.observed: tuple[Rollout, Snapshot] | None = None
         """The inputs of the latest decision. An analysis that runs without a rollout has none."""
+        self.rollout_name = ""
         self.values: dict[str, str] = {}
         self._source = source
         self._last_read: dict[SecretKeyRef, tuple[int, float]] = {}
@@ -43,15 +46,13 @@ class KnownSecrets:
         """Read the secrets that the task could print. One that is missing or forbidden does not fail the task."""
         if (source := self._source) is None:
             return
-        if has_ability(self._source, CopiedSecrets):
-            self.add(*self._source._copied_values())
+        self._add_copies()
         refs = set(self._references(task)).difference(task.secrets.values())
         await asyncio.gather(*(self._read(source, ref, task.key.attempt) for ref in refs))
 
     def add(self, *values: str) -> None:
         """Remember these values. The rollout's name, often a user name too, is left out: it names the Jobs."""
-        name = self.observed[0].name if self.observed else ""
-        self.values |= {value: value for value in values if len(value) >= SECRET_MIN and value != name}
+        self.values |= {value: value for value in values if len(value) >= SECRET_MIN and value != self.rollout_name}
 
     def masked(self, task: Task, outcome: Outcome, own: Mapping[str, str]) -> Outcome:
         """Return the outcome without the known secrets and the task's `own`, or an error if that alters its verdict."""
@@ -62,21 +63,39 @@ class KnownSecrets:
         metric = task._metric
         # A value that a condition spells out, such as "production", is stored with the rollout anyway.
         conditions = f"{metric.success_condition} {metric.failure_condition}" if metric else ""
-        hidden = {value: value for value in self.values if value not in conditions}
-        labels, error = redacted([outcome.labels, outcome.error], {**hidden, **own})
-        masked = evolve(outcome, value=redacted(outcome.value, hidden), labels=labels, error=error)
+        value, *details = redacted([outcome.value, outcome.labels, outcome.error], self.values, public=conditions)
+        labels, error = redacted(details, own)
+        masked = evolve(outcome, value=value, labels=labels, error=error)
         if metric and masked != outcome and _verdict(metric, masked) != _verdict(metric, outcome):
             return Outcome(task.key, outcome.started_at, outcome.finished_at, error=_CHANGED_VERDICT, retry=False)
         return masked
 
+    def mask_error(self, error: Exception) -> None:
+        """Mask an adapter's error, which may quote a server. It is changed in place, because observers get it too."""
+        if isinstance(error, BackendError):
+            error.args = (self._masked_text(str(error)),)
+
+    def masked_note(self, state: RouterState) -> RouterState:
+        """Return a router's state with its note masked."""
+        return evolve(state, note=self._masked_text(state.note)) if state.note else state
+
+    def _masked_text(self, text: str) -> str:
+        """Mask the values that are known without a request, because a rollback must not wait for a Secret."""
+        self._add_copies()
+        return str(redacted(text, self.values))
+
+    def _add_copies(self) -> None:
+        if has_ability(self._source, CopiedSecrets):
+            self.add(*self._source._copied_values())
+
     def _references(self, task: Task) -> Iterator[SecretKeyRef]:
-        yield from environment_secrets(task.query if isinstance(task, Measure) else task.hook)
+        yield from pod_secrets(task.query if isinstance(task, Measure) else task.hook)
         if self.observed is None:
             return
         rollout, snapshot = self.observed
         revisions = snapshot.workloads.value.revisions if isinstance(snapshot.workloads, Observed) else ()
         templates = [state.template for state in revisions if state.replicas or state.id == task.key.revision]
-        yield from environment_secrets([rollout.template, *templates, *(hook.options for hook in rollout.policy.hooks)])
+        yield from pod_secrets([rollout.template, *templates, *(hook.options for hook in rollout.policy.hooks)])
         yield from rollout_secrets(rollout)
 
     async def _read(self, source: Secrets, ref: SecretKeyRef, attempt: int) -> None:
@@ -88,7 +107,9 @@ class KnownSecrets:
                 if ref.key:
                     self.add(await source.read(ref.name, ref.key))
                 elif has_ability(source, WholeSecrets):
-                    self.add(*(await source._read_all(ref.name)).values())
+                    # Masking a bundle of certificates or a binary keystore would block the event loop for seconds.
+                    values = (await source._read_all(ref.name)).values()
+                    self.add(*(value for value in values if len(value) <= VALUE_MAX and "\ufffd" not in value))
         except Exception as error:
             if not is_permanent(error):
                 return  # the next call tries again

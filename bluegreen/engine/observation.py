@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Awaitable, Callable, Iterable
 from datetime import datetime
 from functools import partial
-from typing import Any, TypeAlias, TypeVar
+from typing import Any, TypeAlias, TypeVar, cast
 
 from attrs import evolve, frozen
 
@@ -84,6 +84,7 @@ class WorldReader:
         self._backend = backend
         self._clock = clock
         self._tasks = tasks
+        tasks.known_secrets.rollout_name = rollout.name
         self._unobserved: dict[str, Unobserved] = {}
         self._unexpected = UnexpectedErrors()
 
@@ -189,7 +190,10 @@ class WorldReader:
             async with asyncio.timeout(timeout_s):
                 value = await read()
             check_types(value, expected_type)
+            if isinstance(value, RouterState):
+                value = cast(T, self._tasks.known_secrets.masked_note(value))
         except Exception as error:
+            self._tasks.known_secrets.mask_error(error)
             self._unexpected.log(f"observing {what}", error)
             since = self._unobserved[what].since if what in self._unobserved else started_at
             message = error_text(error, timeout_s)

@@ -35,13 +35,15 @@ _URL_PASSWORD: Final = re.compile(r"://[^\s/:@]*+:([^\s/@]{6,}+)@")
 _GO_JSON_ESCAPES = str.maketrans({"<": "\\u003c", ">": "\\u003e", "&": "\\u0026"})
 
 
-def redacted(value: JSON, secrets: Mapping[str, str]) -> JSON:
+def redacted(value: JSON, secrets: Mapping[str, str], *, public: str = "") -> JSON:
     """Return the value with each secret, in any common encoding, replaced by `***`.
 
     A number is masked only if it equals a whole secret (482913 or 482913.0), not if it merely contains one.
+    A secret or a fragment that occurs in the text `public` is kept.
     """
-    patterns = sorted({pattern for secret in secrets.values() for pattern in _forms(secret)}, key=len, reverse=True)
-    numbers = {secret.strip() for secret in secrets.values()}
+    forms = {form for secret in secrets.values() for form in _forms(secret) if form not in public}
+    patterns = sorted(forms, key=len, reverse=True)
+    numbers = {secret.strip() for secret in secrets.values()} & forms
     return _redacted(value, patterns, numbers, {}) if patterns else value
 
 

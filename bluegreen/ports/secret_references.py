@@ -27,13 +27,23 @@ def rollout_secrets(rollout: Rollout) -> Iterator[SecretKeyRef]:
                 yield from secret_refs_of(plugins.find(plugins.METRICS, metric.provider), metric.query)
 
 
-def environment_secrets(value: JSON) -> Iterator[SecretKeyRef]:
-    """Yield the secrets in the `env` and `envFrom` of pod templates, at any depth. An empty key means all keys."""
+def pod_secrets(value: JSON) -> Iterator[SecretKeyRef]:
+    """Yield the secrets in the `env`, `envFrom` and `volumes` of pod templates, at any depth. No key means all keys."""
     if isinstance(value, Mapping):
         ref = value.get("secretKeyRef") or value.get("secretRef")
         if isinstance(ref, Mapping) and ref.get("name"):
             yield SecretKeyRef(str(ref["name"]), str(ref.get("key", "")))
+        yield from _mounted_secrets(value.get("volumes"))
         value = [part for name, part in value.items() if name != "volumes"]  # a driver's `secretRef` reaches no pod
     if isinstance(value, list | tuple):
         for item in value:
-            yield from environment_secrets(item)
+            yield from pod_secrets(item)
+
+
+def _mounted_secrets(volumes: JSON) -> Iterator[SecretKeyRef]:
+    for volume in volumes if isinstance(volumes, list | tuple) else ():
+        match volume:
+            case {"secret": {"secretName": str(name)} | {"name": str(name)}}:
+                yield SecretKeyRef(name, "")
+            case {"projected": {"sources": sources}}:
+                yield from _mounted_secrets(sources)

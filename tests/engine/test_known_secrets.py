@@ -1,5 +1,6 @@
 """Every secret of a rollout is masked in the results of all its hooks and measurements."""
 
+import asyncio
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
@@ -9,8 +10,11 @@ from attrs import evolve
 
 from bluegreen import Engine, Healthy
 from bluegreen.backends import local, memory
+from bluegreen.core.actions import RunHook
 from bluegreen.core.record import Record
+from bluegreen.core.snapshot import Key
 from bluegreen.core.spec import Analysis, Hook, HookPoint, Metric
+from bluegreen.engine.known_secrets import VALUE_MAX, KnownSecrets
 from bluegreen.errors import BackendError, RolloutDegraded
 from bluegreen.testing import virtual_time
 from tests.engine.test_engine_secrets import SECRET, TOKEN, Echo
@@ -19,16 +23,21 @@ from tests.support.worlds import rollout
 REF = {"name": "prometheus", "key": "token"}
 ENV = {"env": [{"name": "PASSWORD", "valueFrom": {"secretKeyRef": {**REF, "optional": True}}}]}
 ENV_FROM = {"envFrom": [{"secretRef": {"name": "missing"}}, {"secretRef": {"name": "prometheus"}}]}
+VOLUME = {"volumes": [{"name": "login", "secret": {"secretName": "prometheus"}}]}
+PROJECTED = {"volumes": [{"name": "login", "projected": {"sources": [{"secret": {"name": "prometheus"}}]}}]}
 PRINTS = Hook("prints", HookPoint.BEFORE_PROMOTION, "echo")
+
+
+def template(image: str, volumes: Any = (), **container: Any) -> Any:
+    return {"spec": {"containers": [{"name": "shop", "image": image, **container}], "volumes": list(volumes)}}
 
 
 def record_after(folder: Path, old: Any, new: Any, result: Any = None, **fields: Any) -> Record:
     """Release a container with the fields `old`, and then one with `new`. Each measurement gives `result`."""
-    (folder / "prometheus.env").write_text(f"token='{SECRET}'\nstage=production\ndebug=1\n")
+    (folder / "prometheus.env").write_text(f"token='{SECRET}'\nstage=production\ndebug=1\nfile='stage: production'\n")
     (folder / "prometheus.env").chmod(0o600)
     first, second = (
-        evolve(rollout(**fields), template={"spec": {"containers": [{"name": "shop", "image": image, **more}]}})
-        for image, more in (("v1", old), ("v2", new))
+        evolve(rollout(**fields), template=template(image, **more)) for image, more in (("v1", old), ("v2", new))
     )
 
     async def measure(_query: Any) -> Any:
@@ -54,6 +63,8 @@ def record_after(folder: Path, old: Any, new: Any, result: Any = None, **fields:
     [
         pytest.param({}, ENV, (), id="env"),
         pytest.param({}, ENV_FROM, (), id="envFrom"),
+        pytest.param({}, VOLUME, (), id="volume"),
+        pytest.param({}, PROJECTED, (), id="projected volume"),
         pytest.param(ENV, {}, (), id="the stable revision"),
         pytest.param({}, {}, (Hook("revert", HookPoint.ON_ABORT, "echo", {}, TOKEN),), id="another hook"),
     ],
@@ -79,3 +90,51 @@ def test_a_measurement_is_masked_and_keeps_its_verdict(
     record = record_after(tmp_path, {}, ENV_FROM, result, pre_promotion_analysis=analysis)
     assert isinstance(record.phase, Healthy) == passes
     assert "sesame" not in repr(record)
+
+
+class MountedFiles:
+    reads = 0
+
+    async def read(self, _name: str, _key: str) -> str:
+        raise NotImplementedError
+
+    async def _read_all(self, _name: str) -> dict[str, str]:
+        self.reads += 1
+        return {"password": SECRET, "ca.crt": "a" * (VALUE_MAX + 1), "store.jks": "\ufffd" * 100}
+
+
+async def test_large_and_binary_files_are_left_out() -> None:
+    known = KnownSecrets(MountedFiles())
+    await known.refresh(RunHook(Key("a", 1, "job"), VOLUME, timeout_s=1))
+    assert set(known.values) == {SECRET}
+
+
+@pytest.mark.parametrize("fault", ["observe", "point", "note"])
+def test_what_a_router_reports_is_masked_without_another_read(fault: str) -> None:
+    first, second = (evolve(rollout(hooks=(PRINTS,)), template=template(image, **VOLUME)) for image in ("v1", "v2"))
+    source = MountedFiles()
+    events: list[Any] = []
+
+    async def main() -> None:
+        backend = memory.backend_for(memory.World(first), hooks=Echo())
+        router = backend.routers[0]
+        observe = router.observe
+
+        async def quote(*_args: Any, **_options: Any) -> Any:
+            if fault == "note":
+                return evolve(await observe(), note=f"login {SECRET}")
+            raise BackendError(f"login {SECRET}")
+
+        async with Engine(first, evolve(backend, secrets=source), observers=[events.append]) as engine:
+            await engine.wait_for(Healthy)
+            await engine.apply(second)
+            await engine.wait_for(Healthy)
+            source.reads = 0
+            setattr(router, "point" if fault == "point" else "observe", quote)
+            await engine.apply(first)
+            await asyncio.sleep(20)
+
+    virtual_time.run(main())
+    assert "login ***" in repr(events)
+    assert "sesame" not in repr(events)
+    assert source.reads == 0

@@ -24,6 +24,7 @@ from bluegreen.backends.kubernetes.client.errors import NotFound
 from bluegreen.backends.kubernetes.client.kinds import JOB, POD, Kind, Object, annotations_of
 from bluegreen.backends.kubernetes.workloads.containers import (
     CREATING,
+    NOT_STARTED,
     UNCREATED,
     UNPULLED,
     age_s,
@@ -62,7 +63,6 @@ _EVENT: Final = Kind("v1", "Event", "events")
 _POD_NAME: Final = re.compile(r'^.*?Error creating: (pods "[^"]*" is forbidden: )?')
 _NOT_FOUND: Final = "ContainerStatusUnknown"
 """The reason of the exit code 137 that the kubelet reports for a container it cannot find, even if it never ran."""
-_NOT_STARTED: Final = ("StartError", "ContainerCannotRun")
 
 
 @frozen
@@ -391,7 +391,7 @@ def _failed_container(pod: Object) -> tuple[str, str, int | None]:
         reason = ended.get("reason") or "Error"
         is_killed = _is_deleted(pod) and reason == _NOT_FOUND
         if not is_killed and (code := ended.get("exitCode")):
-            if reason in _NOT_STARTED:  # any other message may be a part of the log, with a part of a secret
+            if reason in NOT_STARTED:
                 reason += f": {shorten(state_message(ended))}"
             why = f"{container.label} ended with exit code {code}" + (f" ({reason})" if reason != "Error" else "")
             return container.name, ": ".join(filter(None, (with_restarts(why, container.restarts), pod_reason))), code

@@ -17,6 +17,11 @@ _PULL_FAILED: Final = {"ErrImagePull", "ImagePullBackOff", "RegistryUnavailable"
 UNPULLED: Final = frozenset({*_PULL_FAILED, "InvalidImageName", "ErrImageNeverPull", "ImageInspectError"})
 UNCREATED: Final = frozenset({"CreateContainerConfigError", "CreateContainerError"})
 CREATING: Final = frozenset({"ContainerCreating", "PodInitializing"})
+NOT_STARTED: Final = frozenset({"StartError", "ContainerCannotRun"})
+"""The reasons for which the runtime writes the termination message. Any other message is the program's output.
+
+That output is never quoted. Masking it would need the pod's Secrets, which the account often may not read.
+"""
 _REASON_LENGTH: Final = 300
 _STOPPED_CODES: Final = {0, 137, 143}
 """The usual exit codes of a container that the kubelet stops: after a clean shutdown, SIGKILL and SIGTERM."""
@@ -103,7 +108,10 @@ class PodContainer:
     def _crash(self) -> str:
         code = self.ended.get("exitCode", 0)
         reason = self.ended.get("reason")
-        details = shorten(", ".join(filter(None, (f"exit code {code}", reason, state_message(self.ended)))))
+        message = state_message(self.ended)
+        if message and reason not in NOT_STARTED:
+            message = "kubectl describe pod shows its termination message"
+        details = shorten(", ".join(filter(None, (f"exit code {code}", reason, message))))
         probes = " or ".join(probe for probe in ("startupProbe", "livenessProbe") if self._could_fail(probe))
         if probes and code in _STOPPED_CODES and reason in ("Completed", "Error"):
             # Only an Event says that a probe was the cause, and reading Events is an optional permission.

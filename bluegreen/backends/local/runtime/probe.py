@@ -47,7 +47,7 @@ async def perform(action: Action, launch: Launch, port: int, timeout_s: float) -
                 case TcpSocket():
                     return ProbeResult(await _connect(port))
                 case Exec(command):
-                    return ProbeResult(await _run(expand_all(command, launch.env), launch))
+                    return ProbeResult(await _run(command, launch))
                 case Sleep(seconds):
                     await asyncio.sleep(seconds)
                     return ProbeResult()
@@ -114,5 +114,6 @@ async def _connect(port: int) -> str:
 
 
 async def _run(command: tuple[str, ...], launch: Launch) -> str:
-    code = await wait_for_child(await start_child((*launch.wrapper, *command), launch.env, launch.folder))
+    argv = (*launch.wrapper, *expand_all(command, launch.env))  # never shown, because a variable may be a secret
+    code = await wait_for_child(await start_child(argv, launch.env, launch.folder))
     return "" if code == 0 else f"running {command[0]}: exit code {code}"

@@ -35,6 +35,7 @@ from bluegreen.core.snapshot import ApprovalDecision, DependencyState, LayerSeen
 from bluegreen.core.spec import Rollout
 from bluegreen.engine import Engine, Step
 from bluegreen.engine.draft import Draft
+from bluegreen.engine.known_secrets import KnownSecrets
 from bluegreen.engine.observation import Observation, may_be_restricted
 from bluegreen.engine.tasks import Tasks
 from bluegreen.ports import Stored
@@ -143,8 +144,9 @@ async def decide_from_cache(
     )
     state = await workloads.observe(rollout)
     marker = Marker(rollout_kind(owner)) if owner else Marker(only_reads=True)
+    secrets = tasks.known_secrets if tasks else KnownSecrets(None)  # a note must read as in an uncached observation
     routers = [
-        LayerSeen(router.name, Observed(await router.observe(), now, live=trusted))
+        LayerSeen(router.name, Observed(secrets.masked_note(await router.observe()), now, live=trusted))
         for router in routers_of(rollout, cache, caches, marker=marker)
     ]
     calendars = calendars if may_be_restricted(record, state.template, routers) else None

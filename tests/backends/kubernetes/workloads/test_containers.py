@@ -200,3 +200,11 @@ async def test_the_previous_run_is_read_if_the_current_one_has_no_log(current: s
     api: Any = Kubelet()
     entries = await read_log(api, pod(container("shop", RUNS, exited(1), restarts=1)), "shop", 10)
     assert [text for _, text in entries] == [expected]
+
+
+@pytest.mark.parametrize(("code", "cause"), [(1, "Error"), (0, "Completed"), (137, "OOMKilled")])
+def test_the_termination_message_of_a_program_is_not_quoted(code: int, cause: str) -> None:
+    end = exited(code, cause, message="cannot log in with hunter2")
+    (reason,) = unready_reasons([pod(container("shop", state, end)) for state in (end, BACKS_OFF)], {})
+    assert f"exit code {code}, {cause}" in reason
+    assert "hunter2" not in reason

@@ -119,3 +119,9 @@ def test_references_are_expanded_as_kubernetes_does(text: str, expanded: str) ->
 async def test_only_a_port_without_a_listener_counts_as_refused(port: int, tmp_path: Path) -> None:
     results = [await perform(HttpGet("/503"), here(tmp_path), number, 60) for number in (port, free_port())]
     assert [(result.is_refused, result.is_inconclusive) for result in results] == [(False, False), (True, False)]
+
+
+async def test_a_failed_command_is_named_without_the_values_of_its_variables(tmp_path: Path) -> None:
+    launch = Launch((), {"PASSWORD": "hunter2"}, str(tmp_path), wrapper=("/usr/bin/env",))
+    result = await perform(Exec(("check $(PASSWORD)",)), launch, 1, 30)
+    assert result.failure == "running check $(PASSWORD): exit code 127"
