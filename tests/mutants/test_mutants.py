@@ -33,7 +33,7 @@ AREAS = {
         "bluegreen/backends/local/state/lock.py",
     ),
     "controller": ("bluegreen/controller/",),
-    "kubernetes": ("bluegreen/backends/kubernetes/",),
+    "kubernetes": ("bluegreen/backends/kubernetes/", "bluegreen/backends/dropped_values.py"),
     "google_cloud": ("bluegreen/backends/gateways/google_cloud/",),
     "alb": ("bluegreen/backends/gateways/alb/",),
     "probes": ("bluegreen/backends/probed.py",),
