@@ -9,6 +9,7 @@ from typing import Final
 from attrs import evolve
 
 from bluegreen.core.actions import Measure, Task
+from bluegreen.core.caches import LruDict
 from bluegreen.core.runs import AnalysisPhase
 from bluegreen.core.snapshot import Observed, Outcome, RouterState, Snapshot
 from bluegreen.core.spec import Metric, Rollout, SecretKeyRef
@@ -39,6 +40,8 @@ class KnownSecrets:
         self.rollout_name = ""
         self.values: dict[str, str] = {}
         self._source = source
+        self._texts = LruDict[tuple[str, int], str](16)
+        """Masked texts. Each observation repeats a router's note, and masking a certificate takes tens of ms."""
         self._last_read: dict[SecretKeyRef, tuple[int, float]] = {}
         """The attempt, and the time of the event loop, at which each secret was last read."""
 
@@ -82,7 +85,8 @@ class KnownSecrets:
     def _masked_text(self, text: str) -> str:
         """Mask the values that are known without a request, because a rollback must not wait for a Secret."""
         self._add_copies()
-        return str(redacted(text, self.values))
+        key = (text, len(self.values))  # values are only added
+        return self._texts.keep(key, self._texts.get(key) or str(redacted(text, self.values)))
 
     def _add_copies(self) -> None:
         if has_ability(self._source, CopiedSecrets):
