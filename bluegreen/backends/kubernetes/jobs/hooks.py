@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from contextlib import suppress
 from datetime import UTC, datetime
 from typing import Final, Protocol
+from weakref import WeakKeyDictionary
 
 from attrs import asdict
 
@@ -34,6 +35,11 @@ JOURNAL_LENGTH: Final = 200
 """How many of the most recently started Jobs the journal keeps."""
 _REJECTIONS: Final = (PermanentBackendError, NotFound, OverQuota)
 """The errors which show that a request has created no Job."""
+_UNANSWERED: Final = WeakKeyDictionary[Api, dict[str, float]]()
+"""Until when each Job whose creation had no clear answer can still appear, on the event loop's clock.
+
+It belongs to the connection, because a changed policy replaces the `Jobs` that has sent the request.
+"""
 
 
 class Jobs:
@@ -59,8 +65,7 @@ class Jobs:
         self._watcher = JobWatcher(api, caches, rollout.namespace)
         self._journal = journal or JobJournal(api, rollout.namespace, rollout.name, owner)
         self._incarnations = Incarnations()
-        self._unanswered: dict[str, float] = {}
-        """Until when each Job whose creation had no clear answer can still appear, on the event loop's clock."""
+        self._unanswered = _UNANSWERED.setdefault(api, {})
 
     async def start(self, key: Key, hook: Mapping[str, JSON]) -> None:
         """Create the Job for this hook run, unless one was already created for the idempotency key `key`.

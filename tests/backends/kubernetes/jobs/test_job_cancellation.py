@@ -169,7 +169,7 @@ def test_a_job_that_may_have_been_requested_is_awaited_until_the_server_has_give
         with pytest.raises((TimeoutError, Forbidden)):
             await asyncio.wait_for(cluster.jobs.start(KEY, hook("true")), 0.5)
         began_s = cluster.server_time_s()
-        await cluster.jobs.cancel(KEY)
+        await Jobs(cluster, cluster, rollout_in("shop")).cancel(KEY)
         assert cluster.server_time_s() - began_s == pytest.approx(wait_s, abs=1)
 
     scenario()
