@@ -126,6 +126,20 @@ def test_commands_that_wait_only_for_an_abort_hook_say_so(released, runner: Runn
         assert machine.live().ordinal == 1
 
 
+def test_an_abort_stops_a_push_that_waits_for_an_abort_hook(released, runner: Runner) -> None:
+    @released
+    async def _(machine: Machine) -> None:
+        path = Path(with_contract(machine))
+        path.write_text(path.read_text().replace("afterRetirement", "onAbort"))
+        await machine("run", "-f", str(path), "--until", "healthy")
+        async with machine.served():
+            await machine("abort", "--timeout", "10")
+            await machine("set", "image", "shop:v3", "--timeout", "5")
+            assert (await machine("abort")).code is Exit.OK
+            assert (await machine("status")).code is Exit.DEGRADED
+        assert (runner.images, machine.live().ordinal) == (["shop:v2"], 1)
+
+
 def test_a_command_that_exits_earlier_says_what_runs_the_hook(released, runner: Runner) -> None:
     @released
     async def _(machine: Machine) -> None:

@@ -21,9 +21,10 @@ from bluegreen.backends.kubernetes.client.kinds import (
 )
 from bluegreen.backends.kubernetes.rbac_manifest import RIGHTS, rules_of
 from bluegreen.backends.kubernetes.rollout_client import RolloutClient
+from bluegreen.core.spec.policy_version import POLICY_VERSION
 from bluegreen.deployment.manifest import read_manifest
 from bluegreen.deployment.stores.cluster import ClusterRolloutStore
-from bluegreen.errors import CommandError
+from bluegreen.errors import CommandError, SpecError
 from bluegreen.manifests import load_path
 from tests.backends.kubernetes.embedding import allow
 from tests.backends.kubernetes.test_cli import bluegreen
@@ -245,7 +246,6 @@ async def test_only_the_fields_of_kubectl_apply_are_removed(idle, cluster, tmp_p
     await client.declare(document)
     expected = deepcopy(job.spec) | {"replicas": 3, "revisionHistoryLimit": 4, "paused": True}
     expected["template"]["spec"]["dnsConfig"] = {"searches": ["a"]}
-    del expected["template"]["spec"]["securityContext"]
     live = await job.shop.get()
     assert live["spec"] == expected
     assert live["metadata"]["generation"] == before["metadata"]["generation"] + 1
@@ -331,15 +331,47 @@ async def test_a_removed_list_item_goes_whole_unless_another_tool_declares_all_o
 
 
 @pytest.mark.parametrize("empty", [{}, {"nodeAffinity": {}}])
-async def test_a_manifest_that_empties_a_map_is_released_once(idle, empty):
+async def test_a_manifest_that_empties_a_map_is_released_once(idle, empty, monkeypatch):
+    apply = idle.world.api.apply
+
+    async def apply_and_be_overtaken(*arguments, **options):
+        result = await apply(*arguments, **options)
+        await write_as(idle, "other", {"template": {"spec": {"hostname": "shop"}}})
+        return result
+
     rules = {"preferredDuringSchedulingIgnoredDuringExecution": [{"weight": 1, "preference": {}}]}
     idle.spec["template"] = pods("v1", affinity={"nodeAffinity": rules})
     await idle.apply()
-    await write_as(idle, "other", {"template": {"spec": {"hostname": "shop"}}})
+    monkeypatch.setattr(idle.world.api, "apply", apply_and_be_overtaken)
     idle.spec["template"] = pods("v2", affinity=empty)
+    idle.spec["minReadySeconds"] = 1
     first = await declared(idle)
-    assert not first["template"]["spec"].get("affinity")
+    assert first["template"] == pods("v2", PORT, affinity=empty, hostname="shop")
     assert await declared(idle) == first
+    del idle.spec["minReadySeconds"], idle.spec["template"]["spec"]["affinity"]
+    assert await declared(idle) == idle.spec | {"template": pods("v2", PORT, hostname="shop")}
+
+
+async def test_a_revert_to_an_empty_map_returns_to_the_earlier_revision(job):
+    container = job.spec["template"]["spec"]["containers"][0]
+    container["securityContext"] = {}
+    await job.apply()
+    await job.shop.becomes("Healthy")
+    for version, context in (("v2", {"runAsUser": 7}), ("v1", {})):
+        container |= {"image": f"shop:{version}", "securityContext": context}
+        await job.releases(version)
+    assert sorted((await job.shop.versions()).values()) == ["v1", "v2"]
+
+
+async def test_an_unapplied_revert_that_only_removes_a_field_of_the_workload_is_refused(job):
+    pod = with_workload(job)["template"]["spec"]
+    await job.apply("--server-side")
+    await job.releases("v1")
+    pod["hostAliases"] = ALIASES
+    await job.kubectl("apply", "--server-side", "-f-", stdin=json.dumps(job.objects[-1]))
+    await job.releases("v1")
+    del pod["hostAliases"]
+    assert "kubectl apply" in await job.refusal()
 
 
 async def test_additions_to_a_workload_from_a_server_side_apply_only_warn(idle):
@@ -376,3 +408,12 @@ async def test_without_the_controller_default_approvals_and_a_restart_are_refuse
     assert "approvals" in await job.refusal()
     job.spec["template"] = pods("v1")
     await job.releases("v1")
+
+
+async def test_files_whose_policy_versions_differ_are_not_handed_to_the_controller(idle):
+    await idle.apply()
+    for document in idle.objects:
+        document["metadata"]["annotations"] = {POLICY_VERSION: "2" if document["kind"] == "Rollout" else "1"}
+    with pytest.raises(SpecError, match=POLICY_VERSION):
+        await idle.deploy(timeout_s=5)
+    assert POLICY_VERSION not in (await idle.shop.get())["metadata"]["annotations"]

@@ -14,36 +14,49 @@ from bluegreen.backends.kubernetes.cache.entry import LAST_APPLIED
 from bluegreen.backends.kubernetes.cache.managed_fields import ARGO
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.kinds import MANAGER, Kind, Object
-from bluegreen.backends.kubernetes.workloads.empty_values import has_values
 from bluegreen.core.spec import JSON
 from bluegreen.errors import Conflict
 
 Fields: TypeAlias = dict[str, Any]
 """A tree in the format `FieldsV1`. A key is `f:NAME`, `k:KEYS` or `v:VALUE` for a list item, or `.` for the parent."""
 
-_KUBECTL: Final = (("kubectl-client-side-apply", "Update"), ("kubectl", "Apply"))
+_PATCHER: Final = f"{MANAGER}-apply"
+"""The field manager of a patch that stands in for an apply."""
+_APPLIERS: Final = (("kubectl-client-side-apply", "Update"), ("kubectl", "Apply"), (_PATCHER, "Update"))
 _OWN: Final = (MANAGER, "Apply")
 _REWRITTEN: Final = {(MANAGER, "Update"): ("f:template",), (ARGO, "Update"): ("f:template", "f:strategy")}
 """Parts of the spec in which a manager only repeats a manifest: in an `undo`, or when Argo writes the object back."""
 
 
-async def take_dropped_fields(api: Api, kind: Kind, manifest: Object) -> Object:
+async def apply_manifest(api: Api, kind: Kind, manifest: Object) -> Object:
+    """Apply `manifest` to an existing object, remove the fields that it has dropped, and return the object."""
+    place = (kind, manifest["metadata"]["namespace"], manifest["metadata"]["name"])
+    template = manifest["spec"].get("template")
+    while True:
+        body = await _take_dropped_fields(api, kind, manifest)
+        if body["spec"].get("template") == template:
+            return await api.apply(*place, body)
+        # An apply cannot empty a map. Without `securityContext: {}`, a revert would be a new revision and no rollback.
+        result = await api.apply(*place, body, dry_run=True)
+        _restore_maps(template, result["spec"]["template"])
+        steps = [{"op": "replace", "path": f"/{part}", "value": result[part]} for part in ("metadata", "spec")]
+        with suppress(Conflict):  # the metadata has the resourceVersion
+            await api.patch(*place, steps, manager=_PATCHER)
+            body["spec"]["template"] = template
+            return await api.apply(*place, body)  # this changes no value, and gives the empty maps a manager
+
+
+async def _take_dropped_fields(api: Api, kind: Kind, manifest: Object) -> Object:
     """Become the manager of the fields that `manifest` has dropped, if there are any. Return the body to apply."""
     place = (kind, manifest["metadata"]["namespace"], manifest["metadata"]["name"])
     while True:
-        live = await api.get(*place)
-        metadata = live["metadata"]
+        metadata = (await api.get(*place))["metadata"]
         entries = metadata.get("managedFields") or []
         own = next((entry for entry in entries if _manager(entry) == _OWN), None)
         if own is None:
             own = {"manager": MANAGER, "operation": "Apply", "apiVersion": kind.version, "fieldsType": "FieldsV1"}
             entries.append(own)
         body: Object = json.loads(json.dumps(manifest))  # unlike `deepcopy`, this separates the uses of a YAML alias
-        if (template := body["spec"].get("template")) and (current := live["spec"].get("template")):
-            # An earlier apply may have left out an emptied map. Adding only that would start another release.
-            trimmed = _without_new_empty_maps(template, current)
-            if trimmed != template and has_values(current, trimmed):
-                body["spec"]["template"] = trimmed
         if not (dropped := _pop_dropped(entries, body)):
             return body
         merge_fields(own.setdefault("fieldsV1", {}), dropped)
@@ -69,14 +82,14 @@ def _pop_dropped(entries: list[Object], manifest: Object) -> Fields:
     kept: Fields = {"f:spec": {"f:replicas": {}}, "f:metadata": {"f:annotations": {f"f:{LAST_APPLIED}": {}}}}
     applied: Fields = {}
     for entry in entries:
-        if _manager(entry) in (*_KUBECTL, _OWN):
+        if _manager(entry) in (*_APPLIERS, _OWN):
             merge_fields(applied, entry.get("fieldsV1") or {})
     own: Fields = {}
     dropped: Fields = {}
     sources = list[Fields]()
     for entry in entries:
         fields = entry.get("fieldsV1") or {}
-        if _manager(entry) in _KUBECTL:
+        if _manager(entry) in _APPLIERS:
             sources.append(fields)
         elif _manager(entry) == _OWN:
             merge_fields(own, fields)
@@ -128,16 +141,15 @@ def _pop_missing(fields: Fields, declared: JSON, kept: Fields, applied: Fields) 
     return missing
 
 
-def _without_new_empty_maps(declared: JSON, live: JSON) -> JSON:
-    """Return `declared` without the empty maps that `live` lacks. An empty selector stays: it selects everything."""
-    if isinstance(declared, list) and isinstance(live, list):
-        named = {_child(item, "f:name"): item for item in live}
-        return [_without_new_empty_maps(item, named.get(_child(item, "f:name") or "", item)) for item in declared]
-    if not isinstance(declared, dict):
-        return declared
-    present = live if isinstance(live, dict) else {}
-    fields = {key: _without_new_empty_maps(value, present.get(key)) for key, value in declared.items()}
-    return {key: value for key, value in fields.items() if value != {} or key in present or key.endswith("Selector")}
+def _restore_maps(declared: JSON, applied: JSON) -> None:
+    """Add an empty map to `applied` wherever it lacks a map of `declared`."""
+    if isinstance(declared, list) and isinstance(applied, list):
+        named = {name: item for item in applied if (name := _child(item, "f:name"))}
+        for item in declared:
+            _restore_maps(item, named.get(_child(item, "f:name")))
+    elif isinstance(declared, dict) and isinstance(applied, dict):
+        for key, value in declared.items():
+            _restore_maps(value, applied.setdefault(key, {}) if isinstance(value, dict) else applied.get(key))
 
 
 def _child(declared: JSON, key: str) -> JSON:

@@ -12,7 +12,7 @@ from bluegreen.backends.dropped_values import without_dropped_values
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import Forbidden, NotFound, NotInstalled
 from bluegreen.backends.kubernetes.client.kinds import OWN_ROLLOUT, ROLLOUT, Object, annotations_of
-from bluegreen.backends.kubernetes.dropped_fields import take_dropped_fields
+from bluegreen.backends.kubernetes.dropped_fields import apply_manifest
 from bluegreen.backends.kubernetes.workloads.empty_values import stored_hash
 from bluegreen.backends.kubernetes.workloads.pod_template import template_text, without_added_metadata
 from bluegreen.backends.kubernetes.workloads.workload_ref import KINDS
@@ -254,8 +254,7 @@ class RolloutClient:
         body: Object = {**document, "metadata": metadata}
         # The workload is read first, so that a failure to read it leaves nothing applied.
         workload = await referenced_workload(self._api, self._rollout.namespace, body)
-        body = await take_dropped_fields(self._api, self._kind, body)
-        return RolloutStatus.of(await self._api.apply(self._kind, self._rollout.namespace, name, body), workload)
+        return RolloutStatus.of(await apply_manifest(self._api, self._kind, body), workload)
 
     async def status(self) -> RolloutStatus | None:
         """Read the Rollout's current status. Return None if the Rollout is deleted or is being deleted."""

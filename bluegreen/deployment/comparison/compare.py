@@ -31,7 +31,7 @@ async def compare(
 
     objects = _with_namespaces(objects, rollout)
     is_controlled = revisions.body is not None
-    template = await released_template(api, rollout, objects, warn)
+    template = await released_template(api, rollout, objects, revisions, warn)
     effective = rollout
     problems = list[str]()
     if is_controlled:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 
@@ -9,19 +10,28 @@ from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import Forbidden, NotFound
 from bluegreen.backends.kubernetes.client.kinds import ROLLOUT_POLICY, Object
 from bluegreen.core.spec import Rollout
+from bluegreen.errors import BackendError, error_text
 from bluegreen.manifests.kinds.policy import DefaultFor
 
 _CONTROLLER_NAMESPACE = "bluegreen"
 """The default namespace of `bluegreen install`."""
+_READ_S = 5.0
+"""Timeout for listing the policies, in seconds. The release may be a rollback, which must not depend on them."""
 
 
 async def bypassed_approvals(
     api: Api, rollout: Rollout, objects: Sequence[Object], report: Callable[[str], None]
 ) -> list[str]:
     """Describe the default policies that require approvals, and `report` the others that are not among `objects`."""
+    try:
+        async with asyncio.timeout(_READ_S):
+            policies = await _readable_policies(api, rollout.namespace)
+    except (BackendError, TimeoutError) as error:
+        report(f"warning: cannot check whether the cluster has default policies: {error_text(error, _READ_S)}")
+        return []
     declared = [obj["spec"] for obj in objects if obj["kind"] == ROLLOUT_POLICY.name]
     problems = list[str]()
-    for policy in await _readable_policies(api, rollout.namespace):
+    for policy in policies:
         spec = policy.get("spec") or {}
         home = policy["metadata"]["namespace"]
         scopes = tuple(DefaultFor) if home == rollout.namespace else (DefaultFor.CLUSTER,)

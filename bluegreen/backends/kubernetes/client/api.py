@@ -11,6 +11,7 @@ from itertools import count
 from typing import TYPE_CHECKING, Any, ClassVar, Final, TypeVar, overload
 
 from aiohttp import ClientError, ClientResponse, ClientTimeout
+from attrs import evolve
 from yarl import URL
 
 from bluegreen import deprecated_names
@@ -164,26 +165,34 @@ class Api:
         return await self._object(ApiRequest("create", kind, namespace, body=_typed(kind, body)))
 
     async def patch(
-        self, kind: Kind, namespace: str, name: str, body: Any, *, part: str = "", dry_run: bool = False
+        self,
+        kind: Kind,
+        namespace: str,
+        name: str,
+        body: Any,
+        *,
+        part: str = "",
+        dry_run: bool = False,
+        manager: str = "",
     ) -> Object:
         """Change an object with a merge patch, or with a JSON patch if `body` is a list.
 
         If a merge patch contains `metadata.resourceVersion`, raises `Conflict` when the object has another version.
         With `dry_run`, the server checks the change and returns its result, but stores nothing.
+        `manager` replaces the default field manager.
         """
-        if dry_run:  # `on_answer` must not see an object that does not exist
-            return await self._call(
-                ApiRequest("patch", kind, namespace, name, part, {"dryRun": "All"}, body), read_object
-            )
-        return await self._object(ApiRequest("patch", kind, namespace, name, part, body=body))
+        query = {"fieldManager": manager} if manager else {}
+        request = ApiRequest("patch", kind, namespace, name, part, query, body)
+        return await (self._dry_run(request) if dry_run else self._object(request))
 
     async def update(self, kind: Kind, namespace: str, name: str, body: Object, *, part: str = "") -> Object:
         """Replace an object or a subresource. Raises `Conflict` unless it still has the resourceVersion in `body`."""
         return await self._object(ApiRequest("update", kind, namespace, name, part, body=_typed(kind, body)))
 
-    async def apply(self, kind: Kind, namespace: str, name: str, body: Object) -> Object:
+    async def apply(self, kind: Kind, namespace: str, name: str, body: Object, *, dry_run: bool = False) -> Object:
         """Create or update an object with server-side apply. Fields that `body` does not mention are kept."""
-        return await self._object(ApiRequest("apply", kind, namespace, name, body=body))
+        request = ApiRequest("apply", kind, namespace, name, body=body)
+        return await (self._dry_run(request) if dry_run else self._object(request))
 
     async def delete(
         self, kind: Kind, namespace: str, name: str, *, if_version: str = "", propagation: str = "Background"
@@ -239,6 +248,10 @@ class Api:
     def server_url(self) -> str:
         """Return the API server's URL."""
         return self._transport.server
+
+    async def _dry_run(self, request: ApiRequest) -> Object:
+        """Return what a write would store. `on_answer` is not called: it must not see an object that does not exist."""
+        return await self._call(evolve(request, query={**request.query, "dryRun": "All"}), read_object)
 
     async def _object(self, request: ApiRequest) -> Object:
         obj: Object = await self._call(request, read_object)

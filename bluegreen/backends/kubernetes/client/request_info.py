@@ -63,7 +63,7 @@ class ApiRequest:
         """Return the HTTP request for this API request."""
         query = {key: value for key, value in self.query.items() if value}
         if self.verb in ("create", "patch", "apply", "update"):
-            query["fieldManager"] = MANAGER
+            query.setdefault("fieldManager", MANAGER)
         if self.verb == "apply":
             query["force"] = "true"
         patch = JSON_PATCH if isinstance(self.body, list) else MERGE
