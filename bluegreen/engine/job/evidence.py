@@ -74,12 +74,19 @@ class JobEvidence:
     _noted_at: datetime | None = None
     _check_passed: bool = False
     _check_failure: str = ""
+    _was_released: bool = False
+    """Whether the last observation before the stop showed the revision as stable, with its routes confirmed."""
 
     def note(self, state: RolloutState, now: datetime) -> None:
         """Remember an observation that is current at `now`."""
         self._noted_at = now
-        self.state = state
         record = state.observation.stored.record
+        if self.stopped is None:
+            live = confirmed_live(state.observation.snapshot)
+            self._was_released = bool(record and live and live == record.stable == self.revision)
+        elif self._was_released:  # a stopped job connects again, and has no time to repeat the routers' probes
+            state = _with_confirmed_routes(state, self.revision)
+        self.state = state
         if record is not None and record.current == self.revision:
             self.record = record
             adopted = record.attempt == 1 and any(adopts(entry, self.revision) for entry in record.history)
@@ -234,3 +241,15 @@ def rollback_incomplete(why: str, stopped: Exit | None) -> JobOutcome:
     """Return the outcome of a job that ends during a rollback. The failure takes precedence over a timeout."""
     code = Exit.DEGRADED if stopped is None or stopped is Exit.TIMED_OUT else stopped
     return JobOutcome(ReleaseResult.LATE, ROLLBACK_INCOMPLETE, why, code)
+
+
+def _with_confirmed_routes(state: RolloutState, revision: RevisionId | None) -> RolloutState:
+    """Return the state with each router confirmed that still routes live traffic to `revision`."""
+    snapshot = state.observation.snapshot
+    routers = tuple(
+        evolve(router, seen=evolve(router.seen, value=evolve(router.seen.value, converged=True)))
+        if isinstance(router.seen, Observed) and router.seen.value.active == revision
+        else router
+        for router in snapshot.layers
+    )
+    return evolve(state, observation=evolve(state.observation, snapshot=evolve(snapshot, layers=routers)))
