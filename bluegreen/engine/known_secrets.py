@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Iterator, Mapping
+from itertools import accumulate
 from typing import Final
 
 from attrs import evolve
@@ -23,8 +24,8 @@ READ_S: Final = 5.0
 """Timeout for reading a secret that is needed only for masking, in seconds."""
 FRESH_S: Final = 60.0
 """Seconds for which the tasks of one attempt share such a read."""
-VALUE_MAX: Final = 16 * 1024
-"""Length, in characters, of the longest value that is taken from a whole Secret."""
+TEXT_MAX: Final = 16 * 1024
+"""The number of characters that are taken from a whole Secret."""
 _CHANGED_VERDICT: Final = (
     "the result contains a secret of the rollout, and masking it would change the verdict "
     "(change the query so that it does not return the secret)"
@@ -111,13 +112,17 @@ class KnownSecrets:
                 if ref.key:
                     self.add(await source.read(ref.name, ref.key))
                 elif has_ability(source, WholeSecrets):
-                    # Masking a bundle of certificates or a binary keystore would block the event loop for seconds.
-                    values = (await source._read_all(ref.name)).values()
-                    self.add(*(value for value in values if len(value) <= VALUE_MAX and "\ufffd" not in value))
+                    self.add(*_shortest_texts(await source._read_all(ref.name)))
         except Exception as error:
             if not is_permanent(error):
                 return  # the next call tries again
         self._last_read[ref] = (attempt, now_s)
+
+
+def _shortest_texts(secret: Mapping[str, str]) -> list[str]:
+    """Return the values to mask. Many certificates, or a binary keystore, would block the event loop for seconds."""
+    texts = sorted((value for value in secret.values() if "\ufffd" not in value), key=len)
+    return [text for text, total in zip(texts, accumulate(map(len, texts)), strict=True) if total <= TEXT_MAX]
 
 
 def _verdict(metric: Metric, outcome: Outcome) -> AnalysisPhase:

@@ -14,7 +14,7 @@ from bluegreen.core.actions import RunHook
 from bluegreen.core.record import Record
 from bluegreen.core.snapshot import Key
 from bluegreen.core.spec import Analysis, Hook, HookPoint, Metric
-from bluegreen.engine.known_secrets import VALUE_MAX, KnownSecrets
+from bluegreen.engine.known_secrets import TEXT_MAX, KnownSecrets
 from bluegreen.errors import BackendError, RolloutDegraded
 from bluegreen.testing import virtual_time
 from tests.engine.test_engine_secrets import SECRET, TOKEN, Echo
@@ -100,7 +100,7 @@ class MountedFiles:
 
     async def _read_all(self, _name: str) -> dict[str, str]:
         self.reads += 1
-        return {"password": SECRET, "ca.crt": "a" * (VALUE_MAX + 1), "store.jks": "\ufffd" * 100}
+        return {"ca.crt": "a" * TEXT_MAX, "password": SECRET, "store.jks": "\ufffd" * 100}
 
 
 async def test_large_and_binary_files_are_left_out() -> None:
