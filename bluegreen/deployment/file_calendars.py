@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable
 from datetime import UTC, datetime, timedelta
 from typing import Final
 
-from bluegreen.core.restrictions.windows import WindowGate, closure
+from bluegreen.core.restrictions.windows import WindowGate, closure, search_opening
 from bluegreen.core.spec import Rollout
 from bluegreen.core.spec.windows import Calendar
 from bluegreen.deployment.stores.base import ManifestObject, RolloutHandle, RolloutStore
@@ -41,16 +41,18 @@ async def check_calendars(
         if await _was_stable(await store.controlled(f"{namespace}/{rollout.name}") or handle, rollout):
             return  # first, because a rollback must not depend on reading the calendars
         installed, _ = await calendars.all(namespace)
+        in_force = [entry.calendar for entry in installed]
+        opens = search_opening(in_force, now, _CHANGES_MAX)[0] or now  # the files may extend an installed freeze
         for entry in declared:
             labels = await calendars.labels(namespace) if entry.needs_labels(namespace) else {}
             is_installed = any(other.calendar.windows == entry.calendar.windows for other in installed)
             may_apply = labels is None or entry.selects(namespace, labels)
-            if is_installed or not may_apply or (closes := _first_closed(entry.calendar, now)) is None:
+            if is_installed or not may_apply or (closes := _first_closed(entry.calendar, opens)) is None:
                 continue
             problem = hold_line(entry) or f"promotion would be held from {closes:%Y-%m-%d %H:%M} UTC"
             problem += f", but this version of ReleaseCalendar {entry.calendar.name} is not installed"
-            is_held = closure([other.calendar for other in installed], closes) is not None
-            if labels is not None and closes <= due and not is_held:
+            is_held = closure(in_force, closes) is not None
+            if labels is not None and closes <= max(due, opens) and not is_held:
                 raise CommandError(f"{problem}; nothing was applied: {remedy}, or leave it out of the files")
             report(f"warning: {problem}, so it holds nothing: {remedy}")
     except (PermanentBackendError, SpecError) as error:  # they may be installed, or the release may be a rollback

@@ -406,6 +406,8 @@ async def test_without_the_controller_default_approvals_and_a_restart_are_refuse
     assert await compared(job) == ""
     job.spec["template"] = pods("v3")
     assert "approvals" in await job.refusal()
+    words = ("set", "image", "shop", "shop:v3")
+    assert "approvals" in await asyncio.to_thread(bluegreen, cluster.kubeconfig, namespace, *words, code=2)
     job.spec["template"] = pods("v1")
     await job.releases("v1")
 

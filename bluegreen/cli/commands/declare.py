@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import shlex
 import sys
-from collections.abc import Awaitable
 
 import click
 
@@ -16,7 +15,7 @@ from bluegreen.cli.release.dependents import warn_of_dependents
 from bluegreen.cli.release.release_command import follow_saved, release_command, save_and_follow
 from bluegreen.core import commands
 from bluegreen.core.actions import router_names
-from bluegreen.core.spec import RevisionId
+from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.deployment.operator_command import user
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.deployment.undo import plan_undo, send_undo
@@ -118,8 +117,12 @@ async def set_image(
         receipt = await spec.set_image(handle, image, container if equals else None)
         return await follow_change(common, screen, handle, receipt, Goal(Until(until), receipt.revision), timeout_s)
 
-    def save(engine: Engine) -> Awaitable[RevisionId]:
-        return engine.change(lambda now: commands.set_image(now, image, container if equals else None), by=user())
+    def with_image(rollout: Rollout) -> Rollout:
+        return commands.set_image(rollout, image, container if equals else None)
+
+    async def save(engine: Engine) -> RevisionId:
+        await store_of(common).compare((), with_image(engine.rollout), lambda _: None)  # its notes are about files
+        return await engine.change(with_image, by=user())
 
     return await save_and_follow(common, screen, handle, save, "Image updated", Goal(Until(until)), timeout_s)
 

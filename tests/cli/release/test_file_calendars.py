@@ -37,3 +37,9 @@ def test_a_calendar_that_selects_by_label_is_refused_if_it_closes_in_time(cli, m
     calendar["spec"]["namespaceSelector"] = {"matchExpressions": [{"key": "tier", "operator": "DoesNotExist"}]}
     result = cli("run", "-f", manifest.write(more=[calendar]), code=code)
     assert "ReleaseCalendar bluegreen-freeze is not installed" in result.stdout + result.stderr
+
+
+def test_a_calendar_that_extends_the_installed_freeze_is_refused(cli, manifest) -> None:
+    cli("freeze", "--why", "sale", "--for", "2h")
+    extended = manifest.write(more=[freeze_object(None, "sale", None)])
+    assert "is not installed" in cli("run", "-f", extended, "--timeout", "30", code=2).stderr
