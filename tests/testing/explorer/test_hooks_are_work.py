@@ -34,7 +34,7 @@ HOOK_BUGS = [
 
 @pytest.mark.parametrize(("invariant", "rule", "result", "name"), HOOK_BUGS)
 def test_a_removed_rule_is_found(rule: str, result: Any, name: str, invariant: int) -> None:
-    with plant(rule, lambda *_: result):
+    with plant(rule, lambda *_, **_options: result):
         violation = Search(hooks_at_work()[name]).run().violation
     assert violation is not None
     assert f"invariant {invariant}:" in violation.harm
