@@ -100,8 +100,8 @@ async def _get(action: HttpGet, port: int) -> str:
     status, last_url = await get(url, action.headers, follow_redirects=action.follow_redirects)
     if 200 <= status < 400:
         return ""
-    # The query is left out, because it may hold a token.
-    redirected = "" if last_url == url else f"redirected to {last_url.partition('?')[0][:200]}, which "
+    # The target is left out, because its path or query may hold a token.
+    redirected = "" if last_url == url else "redirected to another path, which "
     return f"{_describe(action, port)}: {redirected}returned HTTP {status}"
 
 

@@ -40,7 +40,14 @@ async def test_a_redirect_to_a_failing_path_fails_the_probe(status: int, locatio
     async with serving({"/healthz": response(status, location), "/healthz/": response(500)}) as (port, _):
         failure = await probe(HttpGet("/healthz"), port)
     url = f"http://127.0.0.1:{port}/healthz"
-    assert failure == f"GET {url}: redirected to {url}/, which returned HTTP 500"
+    assert failure == f"GET {url}: redirected to another path, which returned HTTP 500"
+
+
+async def test_a_token_in_the_target_of_a_redirect_is_not_shown() -> None:
+    async with serving({"/": response(302, "/login/hunter2"), "/login/hunter2": response(500)}) as (port, _):
+        failure = await probe(HttpGet(), port)
+    assert "HTTP 500" in failure
+    assert "hunter2" not in failure
 
 
 @pytest.mark.parametrize("location", ["http://localhost:PORT/bad", ""])
