@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from itertools import accumulate
 from typing import Final
 
@@ -17,7 +17,8 @@ from bluegreen.core.spec import Metric, Rollout, SecretKeyRef
 from bluegreen.errors import BackendError, is_permanent
 from bluegreen.ports import Secrets
 from bluegreen.ports.abilities import CopiedSecrets, WholeSecrets, has_ability
-from bluegreen.ports.masking import SECRET_MIN, redacted
+from bluegreen.ports.masking import redacted
+from bluegreen.ports.passwords import SECRET_MIN, passwords_in
 from bluegreen.ports.secret_references import pod_secrets, rollout_secrets
 
 READ_S: Final = 5.0
@@ -25,7 +26,7 @@ READ_S: Final = 5.0
 FRESH_S: Final = 60.0
 """Seconds for which the tasks of one attempt share such a read."""
 TEXT_MAX: Final = 16 * 1024
-"""The number of characters that are taken from a whole Secret."""
+"""The number of characters that are taken from the values of a whole Secret, and again from the passwords in them."""
 _CHANGED_VERDICT: Final = (
     "the result contains a secret of the rollout, and masking it would change the verdict "
     "(change the query so that it does not return the secret)"
@@ -112,16 +113,17 @@ class KnownSecrets:
                 if ref.key:
                     self.add(await source.read(ref.name, ref.key))
                 elif has_ability(source, WholeSecrets):
-                    self.add(*_shortest_texts(await source._read_all(ref.name)))
+                    texts = [text for text in (await source._read_all(ref.name)).values() if "\ufffd" not in text]
+                    self.add(*_shortest(texts), *_shortest(passwords_in("\n".join(texts))))
         except Exception as error:
             if not is_permanent(error):
                 return  # the next call tries again
         self._last_read[ref] = (attempt, now_s)
 
 
-def _shortest_texts(secret: Mapping[str, str]) -> list[str]:
-    """Return the values to mask. Many certificates, or a binary keystore, would block the event loop for seconds."""
-    texts = sorted((value for value in secret.values() if "\ufffd" not in value), key=len)
+def _shortest(values: Iterable[str]) -> list[str]:
+    """Return the values that fit in `TEXT_MAX`. Masking many certificates would block the event loop for seconds."""
+    texts = sorted(values, key=len)
     return [text for text, total in zip(texts, accumulate(map(len, texts)), strict=True) if total <= TEXT_MAX]
 
 

@@ -12,10 +12,9 @@ from urllib.parse import quote, quote_plus, unquote
 
 from bluegreen.core.escaping import escaped_forms
 from bluegreen.core.spec import JSON
+from bluegreen.ports.passwords import passwords_in
 
 HIDDEN = "***"
-SECRET_MIN: Final = 6
-"""A shorter value in a Secret may be a setting, such as DEBUG=1. Masking it everywhere would hide exit codes too."""
 _DERIVED_MIN: Final = 4
 """Minimum length, in characters, of an encoded form of a secret that is masked. Shorter strings occur everywhere.
 
@@ -30,8 +29,8 @@ _TRUNCATION_MARK: Final = "\u2026 "
 """The mark of truncated hook output (see `hooks.command.process`). A fragment of any length is masked after it."""
 _KEPT_IN_URLS: Final = "%/?:@!$'()*,=;&+"
 """The special characters that the HTTP client does not encode in a URL."""
-_URL_PASSWORD: Final = re.compile(r"://[^\s/:@]*+:([^\s/@]{6,}+)@")
-"""The password in a secret that is a URL. A program may print it alone."""
+_SETTING: Final = re.compile(r"""[:=] ++(["']?(?:[a-z._-]++|[\d.]++)["',}]*+)\s*+$""")
+"""A word or a number after a field's name, as in `host: localhost`. It is a secret only if that name says so."""
 _GO_JSON_ESCAPES = str.maketrans({"<": "\\u003c", ">": "\\u003e", "&": "\\u0026"})
 
 
@@ -41,9 +40,10 @@ def redacted(value: JSON, secrets: Mapping[str, str], *, public: str = "") -> JS
     A number is masked only if it equals a whole secret (482913 or 482913.0), not if it merely contains one.
     A secret or a fragment that occurs in the text `public` is kept.
     """
-    forms = {form for secret in secrets.values() for form in _forms(secret) if form not in public}
+    texts = {text for secret in secrets.values() for text in (secret, *passwords_in(secret))}
+    forms = {form for secret in texts for form in _forms(secret) if form not in public}
     patterns = sorted(forms, key=len, reverse=True)
-    numbers = {secret.strip() for secret in secrets.values()} & forms
+    numbers = {secret.strip() for secret in texts} & forms
     return _redacted(value, patterns, numbers, {}) if patterns else value
 
 
@@ -59,7 +59,7 @@ def _forms(secret: str) -> set[str]:
     The forms are: unchanged, without surrounding whitespace, as cleaned up for display in a hook's output, escaped
     for a query, escaped inside quotes, URL-encoded, base64-encoded, and as quoted in a server's error.
     """
-    exact = {secret, secret.strip(), *_URL_PASSWORD.findall(secret)} - {""}
+    exact = {secret, secret.strip()} - {""}
     plain = exact | {_as_displayed(text) for text in exact}
     escaped = plain | {form for text in exact for form in (*escaped_forms(text), unquote(text))}
     quoted = {form for text in escaped for form in _quoted(text)}
@@ -128,15 +128,17 @@ def _fragments(secret: str) -> set[str]:
 
     If only the end of a command's output is kept, the cut may fall inside a secret, between two lines or words. Each
     line of the secret is therefore a part, and so is each ending of a line. For example, the line `one two three` has
-    the endings `two three` and `three`. A very short part counts only if it directly follows the truncation mark.
+    the endings `two three` and `three`. A very short part, or a setting, counts only directly after the truncation mark.
     """
     forms: set[str] = set()
+    settings: set[str] = set()
     for line in secret.splitlines():
+        settings.update(_SETTING.findall(line))
         fragment = line.strip()
         for _ in range(_FRAGMENTS_MAX):
             forms.add(fragment)
             fragment = "".join(fragment.split(maxsplit=1)[1:])
-    return {form for form in forms if len(form) >= _FRAGMENT_MIN} | {
+    return {form for form in forms - settings if len(form) >= _FRAGMENT_MIN} | {
         f"{_TRUNCATION_MARK}{form}" for form in forms if form
     }
 

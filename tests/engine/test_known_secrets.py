@@ -16,6 +16,8 @@ from bluegreen.core.snapshot import Key
 from bluegreen.core.spec import Analysis, Hook, HookPoint, Metric
 from bluegreen.engine.known_secrets import TEXT_MAX, KnownSecrets
 from bluegreen.errors import BackendError, RolloutDegraded
+from bluegreen.ports.masking import redacted
+from bluegreen.ports.passwords import passwords_in
 from bluegreen.testing import virtual_time
 from tests.engine.test_engine_secrets import SECRET, TOKEN, Echo
 from tests.support.worlds import rollout
@@ -92,6 +94,30 @@ def test_a_measurement_is_masked_and_keeps_its_verdict(
     assert "sesame" not in repr(record)
 
 
+@pytest.mark.parametrize(
+    ("file", "password"),
+    [
+        ('{"host":"localhost","credentials":{"password":"hunter2"},"token_type":"Bearer"}', "hunter2"),
+        ('{\n "apiKey": "a\\"b\\u00e9\\/cd",\n "host": "localhost"\n}', 'a"bé/cd'),
+        ("HOST=localhost\r\nexport DB_PASS=a,b;c d&e\r\nAUTH=true\r\n", "a,b;c d&e"),
+        ("host: localhost\nport: 5432\npassword: hunter2  # rotated\n", "hunter2"),
+        ("password: 'it''s me'\n", "it's me"),
+        ("[db]\nhost = localhost\npassword = opensesame\n", "opensesame"),
+        ("Server=localhost;Pwd=hunter2;Token=hunter3;Port=5432", "hunter3"),
+        ("password=hunter2 host=localhost", "hunter2"),
+        ('{"url": "postgres://shop:hunter%402@localhost:5432/shop"}', "hunter@2"),
+    ],
+)
+def test_a_password_in_a_file_is_masked_and_its_settings_are_not(file: str, password: str) -> None:
+    settings = 'true 5432 "localhost" Bearer'
+    assert redacted(f"{password} {settings}", {"file": file}) == f"*** {settings}"
+
+
+@pytest.mark.parametrize("piece", ["pw=", "pw='", 'pw="\\', "://a:", "token", "a-", "pw=a ", " "])
+def test_a_very_long_file_is_searched_without_quadratic_work(piece: str) -> None:
+    assert len(passwords_in(piece * 100_000)) < 5  # Quadratic work would exceed the test timeout.
+
+
 class MountedFiles:
     reads = 0
 
@@ -100,10 +126,10 @@ class MountedFiles:
 
     async def _read_all(self, _name: str) -> dict[str, str]:
         self.reads += 1
-        return {"ca.crt": "a" * TEXT_MAX, "password": SECRET, "store.jks": "\ufffd" * 100}
+        return {"ca.crt": "ab" * TEXT_MAX, "app.ini": f"token={SECRET}\n" + "#" * TEXT_MAX, "store.jks": "\ufffd" * 100}
 
 
-async def test_large_and_binary_files_are_left_out() -> None:
+async def test_only_the_passwords_of_large_files_are_kept() -> None:
     known = KnownSecrets(MountedFiles())
     await known.refresh(RunHook(Key("a", 1, "job"), VOLUME, timeout_s=1))
     assert set(known.values) == {SECRET}

@@ -23,7 +23,8 @@ from bluegreen.errors import BackendError, PermanentBackendError
 from bluegreen.io.processes import PASSED_ON, base_environment
 from bluegreen.ports import Secrets
 from bluegreen.ports.hook_secrets import SecretValue
-from bluegreen.ports.masking import SECRET_MIN, redacted
+from bluegreen.ports.masking import redacted
+from bluegreen.ports.passwords import SECRET_MIN
 
 _LOADER_VARIABLES: Final = ("LD_", "GCONV_PATH")
 """These make a program load code. They are set after `setpriv`, which would run the replica's libraries as root."""
