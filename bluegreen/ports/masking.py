@@ -128,7 +128,7 @@ def _fragments(secret: str) -> set[str]:
 
     If only the end of a command's output is kept, the cut may fall inside a secret, between two lines or words. Each
     line of the secret is therefore a part, and so is each ending of a line. For example, the line `one two three` has
-    the endings `two three` and `three`. A very short part, or a setting, counts only directly after the truncation mark.
+    the endings `two three` and `three`. A very short part or a setting counts only directly after the truncation mark.
     """
     forms: set[str] = set()
     settings: set[str] = set()

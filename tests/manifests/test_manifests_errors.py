@@ -143,7 +143,7 @@ def test_the_field_after_a_secret_is_shown():
     line = "        env: [{value: hunter2,nmae: A}]"
     said = said_of(MINIMAL.replace("        image: shop:v1\n", f"        image: shop:v1\n{line}\n"))
     assert "env[0].nmae: unknown field" in said
-    assert "[{value: *******,nmae: A}]" in said
+    assert "[{value: *******,nmae: *}]" in said
 
 
 def test_the_name_of_a_secret_is_shown():

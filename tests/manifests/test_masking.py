@@ -5,6 +5,17 @@ import pytest
 from bluegreen.manifests import ManifestError, read_text
 from bluegreen.manifests.syntax.masking import masked_line, masked_message
 
+CONTAINER = """\
+apiVersion: argoproj.io/v1alpha1
+kind: Rollout
+metadata: {name: shop}
+spec:
+  template:
+    spec:
+      containers:
+      - name: shop
+        """
+
 
 @pytest.mark.parametrize(
     "line",
@@ -26,6 +37,8 @@ from bluegreen.manifests.syntax.masking import masked_line, masked_message
         "STRIPE_KEY: hunter2",
         "env: {DSN: hunter2}",
         "  - login=hunter2",
+        "args: [--db=$hunter2]",
+        '{"env":{"A":"]","B":"hunter2"}}',
     ],
 )
 def test_a_secret_is_masked_and_the_columns_stay(line):
@@ -41,7 +54,11 @@ def test_a_secret_is_masked_and_the_columns_stay(line):
         "url: http://prometheus:9090/api/v1",
         "valueFrom: {secretKeyRef: {name: db, key: url}}",
         "topologyKey: zone",
-        "args: [--port, 8080, --no-auth, --verbose]",
+        'args: [--port, "$(PORT)", --no-auth, "--verbose"]',
+        "command: env PORT=${PORT} app --port=$PORT",
+        'schedule: "CRON_TZ=Europe/Berlin 0 9 * * *"',
+        "labels: {env: production}",
+        "{env: [{name: A}], image: shop}",
         "previewService: shop-preview",
         "    result == 1",
         'query: up{job="shop"}',
@@ -59,6 +76,7 @@ def test_a_line_without_a_secret_is_unchanged(line):
         "A=1\nB=hunter2: hunter2\n",
         "[default]\nlogin = hunter2\n",
         "hunter2\n",
+        "hunter2: a\n",
         "hunter2==\n",
         "*hunter2\n",
         "db:5432:shop:shop:hunter2\n",
@@ -94,11 +112,43 @@ def test_a_file_that_is_no_manifest_is_quoted_without_its_values(text):
     ],
 )
 def test_a_secret_in_a_command_line_is_in_neither_the_quoted_line_nor_the_message(arguments):
-    head = "apiVersion: argoproj.io/v1alpha1\nkind: Rollout\nmetadata: {name: shop}\nspec:\n  template:\n    spec:\n"
     with pytest.raises(ManifestError) as raised:
-        read_text(f"{head}      containers:\n      - name: shop\n        args: {arguments}\n")
+        read_text(f"{CONTAINER}args: {arguments}\n")
     assert "*******" in str(raised.value)
     assert "hunter2" not in f"{raised.value} {raised.value.problems!r}"
+
+
+@pytest.mark.parametrize(
+    "field",
+    [
+        "env: {DB: a4711}",
+        "env: {A: b, DB: 04711}",
+        "env:\n- DB: a4711",
+        "env:\n  DB: a4711: b",
+        "env:\n  a4711",
+        "env: [a4711]",
+        "env: [{name: A, a4711}]",
+        'env: [{name: A, "a4711"}]',
+        "env: [{name: A, value: a,4711}]",
+        "args: --pin 4711",
+        "args: [--pin, 4711]",
+        "args: [--pin, 04711]",
+        "args:\n- --pin\n- 4711",
+        "args:\n- --pin\n- a4711: b",
+    ],
+)
+def test_the_value_of_a_variable_or_an_option_is_masked_whatever_its_name(field):
+    with pytest.raises(ManifestError) as raised:
+        read_text(CONTAINER + field.replace("\n", "\n        "))
+    problems = repr([raised.value.problems, raised.value.warnings])
+    assert "****" in problems
+    assert "4711" not in problems
+
+
+@pytest.mark.parametrize("field", ["env:\n        - name: A", "args:\n        - --verbose"])
+def test_the_next_field_is_shown(field):
+    with pytest.raises(ManifestError, match="ports: http"):
+        read_text(f"{CONTAINER}{field}\n        ports: http\n")
 
 
 def test_the_word_value_in_a_message_is_not_taken_for_a_field():
@@ -110,5 +160,5 @@ def test_the_word_value_in_a_message_is_not_taken_for_a_field():
     "piece", ["://a:", "url:a:", ",value", "token:a,", "token", "a-", "A", "A=,", " ", ",", "-", ".-", ":a", "-u "]
 )
 def test_a_very_long_line_is_masked_without_quadratic_work(piece):
-    line = piece * 100_000  # Quadratic work would exceed the test timeout.
+    line = "env: [" + piece * 100_000  # Quadratic work would exceed the test timeout.
     assert len(masked_line(line)) == len(line)

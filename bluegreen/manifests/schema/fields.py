@@ -73,6 +73,11 @@ class Field:
         return isinstance(self.value, list)
 
     @property
+    def is_masked(self) -> bool:
+        """Whether the value may be a secret, which an error must not repeat."""
+        return self.problems.is_masked(self.document.source, self.document.mark(self.path))
+
+    @property
     def valid(self) -> bool:
         """Whether this field and all fields under it are free of reported errors."""
         return not any(path[: len(self.path)] == self.path for path in self.document.reported)
@@ -124,6 +129,8 @@ class Field:
             message, remedy, index = artifact
             self.error(message, remedy, index=index)
             raise Unreadable
+        if self.is_masked:
+            self.fail(f"expected {expected}", remedy)
         self.reject(f"expected {expected}", _type_of(self.value), remedy)
 
     def require(self, key: str, message: str, remedy: str = "") -> None:

@@ -60,7 +60,8 @@ def text(at: Field) -> str:
         return at.value
     if isinstance(at.value, bool | int | float):
         # Do not suggest the parsed form of a float, because 1.10 has become 1.1.
-        remedy = "quote the value" if isinstance(at.value, float) else f'write "{repr_json(at.value)}" in quotes'
+        omit_value = isinstance(at.value, float) or at.is_masked
+        remedy = "quote the value" if omit_value else f'write "{repr_json(at.value)}" in quotes'
         at.type_error("a string", remedy)
     at.type_error("a string")
 

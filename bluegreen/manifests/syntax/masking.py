@@ -10,19 +10,21 @@ import re
 from collections.abc import Iterable, Sequence
 from itertools import pairwise
 
+from bluegreen.ports.passwords import SECRET_NAME
+
 # An unquoted secret continues after a comma or bracket, unless a space, punctuation or the next field follows.
 _VALUE = r"""(?P<secret> "(?:[^"\\]|\\.)*"? | '[^']*'?
     | [^\s,}\]"'] (?: [^,}\]]++ | [,}\]]++ (?! [\s{\["'] | (?<=,) [\w-]++ : \s | $ ) )* )"""
 
-_SECRET_WORD = "(?: password | passwd | passphrase | pwd | secret | token | credential | api_?key | dsn(?![a-z]) )"
+# A value that only refers to a variable or an argument is no secret.
+_PLACEHOLDER = r"""["']? (?: \{\{ [\w. -]++ }} | \$ [({]? [A-Z_][A-Z0-9_]*+ [)}]? ) (?: [\s"'&,\]] | $ )"""
 
 # Environment variable values, and fields or headers named like secrets. Misspellings of `value` count too. A reference
 # to a Secret holds only its name, and is not masked.
 _FIELD = re.compile(
     rf"""(?ix) (?<![\w-]) ["']?
         (?! secretName ["']? \s* : | (?: secretKeyRef | secretRef | imagePullSecrets ) ["']? \s* : \s* [{{\[] )
-        (?: v[aleu]{{2,5}} | (?= [\w-]*? {_SECRET_WORD} ) [\w-]++
-          | [\w-]* (?: authorization | cookie | [-_]key | -auth ) )
+        (?: v[aleu]{{2,5}} | {SECRET_NAME} )
         ["']? \s* [:=] \s*"""
     + _VALUE
 )
@@ -35,16 +37,13 @@ _NO_SCHEME = re.compile(
 _NO_COLON = re.compile(r"""(?x) (?: ^ [\s-]*+ | [{,] \s*+ ) value \s++ (?! : )""" + _VALUE)
 # A line of an env or properties file, as in a ConfigMap, and a variable that a command line sets.
 _ASSIGNMENT = re.compile(r"^[\s-]*+(?:export\s++)?\w[\w.-]*+\s*+=(?![=~])\s*+(?P<secret>.*)")
-_VARIABLE = re.compile(r"(?x) (?<![\w-]) [A-Z][A-Z0-9_]*+ = (?![=~])" + _VALUE)
-# Any `--name=value`, and a parameter of a URL or of a connection string, unless the value is a placeholder.
-_PARAMETER = re.compile(
-    r"""(?x) (?: (?<![\w.-]) - | [?&;] ) [\w.-]++ = (?! [=~] | \{\{ [\w. -]++ }} (?: [\s"'&] | $ ) )""" + _VALUE
-)
-# An option whose value is the next word or list item. That is masked only if the option is named like a secret.
-_SECRET_OPTION = rf"""(?ix) (?<![\w-]) - (?: (?= [\w-]*? (?: {_SECRET_WORD} | key | auth | pass ) ) [\w-]++ | p )
-    ["']?+ """
-_OPTION_VALUE = re.compile(_SECRET_OPTION + r"[\s,]++ (?! - )" + _VALUE)
-_LAST_OPTION = re.compile(_SECRET_OPTION + r"[\s,\\]*+ $")
+_VARIABLE = re.compile(rf"(?x) (?<![\w-]) (?! (?:CRON_)? TZ= ) [A-Z][A-Z0-9_]*+ = (?! [=~] | {_PLACEHOLDER} ) {_VALUE}")
+# Any `--name=value`, and a parameter of a URL or of a connection string.
+_PARAMETER = re.compile(rf"(?x) (?: (?<![\w.-]) - | [?&;] ) [\w.-]++ = (?! [=~] | {_PLACEHOLDER} ) {_VALUE}")
+# Any long option, or `-p`, whose value is the next word or list item.
+_OPTION = r"""(?x) (?<![^\s,\["']) (?: --? [A-Za-z] [\w.-]++ | -[pP] ) ["']?+ """
+_OPTION_VALUE = re.compile(rf"""{_OPTION} [\s,]++ (?! ["']? - | {_PLACEHOLDER} ) {_VALUE}""")
+_LAST_OPTION = re.compile(_OPTION + r"[\s,\\]*+ $")
 # The forms `mysql -pPASSWORD`, `curl -u user:PASSWORD` and `user:PASSWORD@tcp(host)`.
 _CLIENT_PASSWORD = re.compile(
     r"""(?x) (?: (?<![\w-]) - (?: p | (?: u | -user ) ["',\s]++ [\w.@-]++ : ) | : (?= [^\s:@]++ @ \w++ \( ) )
@@ -62,6 +61,15 @@ _URL_PATH = re.compile(
 )
 _NOTIFICATION_KEY = re.compile(r"""(?<![\w.-]) (?: notify | webhook | service\.[\w.-]++ ) ["']? \s*+ :""", re.VERBOSE)
 
+_ENV_KEY = re.compile(r"""(?x) (?<![\w.-]) "? env ["']? \s*+ : \s*+ (?= [{\[\#&|>] | $ )""")
+# No list is nested in `env`, so the first `]` outside quotes ends it.
+_INLINE_ENV = re.compile(_ENV_KEY.pattern + r"""(?: "(?:[^"\\]|\\.)*"? | '[^']*'? | [^\]] )*""")
+# Everything in `env` is masked, except for field names and the fields that name a variable or its source.
+_ENV_VALUE = re.compile(
+    rf"""(?x) ["']? (?: name | key | optional | fieldPath | resource ) ["']? : \s*+ ["']? [\w.-]++ ["']?
+        | -?\s | (?: [\w.-]++ : (?!\S) | "[\w.-]++": )? \s*+ (?: [{{\[] | {_VALUE} | [,}}\]] | $ )"""
+)
+
 _SECRET_KIND = re.compile(
     r"""\b kind ["']? : \s*+ ["']? (?: Secret | Config ) ["']? \s*+ (?: [\#,}] | $ )""", re.VERBOSE
 )
@@ -70,20 +78,26 @@ _OBJECT_FIELD = re.compile(
         (?: apiVersion ["']? \s*+ : | kind ["']? \s*+ : [\s"']*+ [A-Z] )""",
     re.VERBOSE,
 )
-# The `=` that pads base64 does not end a name.
-_AFTER_FIELD_NAME = re.compile(r"^\s*+(?>[\w.-]++:(?:\s++|$)|(?:export )?[A-Z0-9_]++=(?=[\w\"']))?+(?P<secret>.*)")
+# Any other key may itself be a secret. The `=` that pads base64 does not end a name.
+_AFTER_FIELD_NAME = re.compile(
+    r"""(?x) ^ \s*+ (?> (?: apiVersion | kind | metadata | name | spec | data | stringData ) : (?: \s++ | $ )
+        | (?: export\s )? [A-Z0-9_]++ = (?=[\w"']) )?+ (?P<secret> .* )"""
+)
 
 _IN_MESSAGES = (_FIELD, _URL_USER, _SLASH_IN_PASSWORD, CHAT_WEBHOOK)
 _IN_LINES = (*_IN_MESSAGES, _NO_SCHEME, _NO_COLON, _ASSIGNMENT, _VARIABLE, _PARAMETER, _OPTION_VALUE, _CLIENT_PASSWORD)
 
 
-def masked_line(line: str) -> str:
-    """Return a line of a manifest with its secrets masked."""
-    return _masked(line, _IN_LINES)
+def masked_line(line: str, *, in_env: bool = False) -> str:
+    """Return a line of a manifest with its secrets masked. `in_env` says that it is one of the `env_lines`."""
+    text = _masked(line, _IN_LINES)
+    if in_env:
+        return _masked(text, (_ENV_VALUE,))
+    return _INLINE_ENV.sub(lambda env: _masked(env[0], (_ENV_VALUE,)), text)
 
 
 def secret_lines(lines: Sequence[str]) -> set[int]:
-    """Return the indexes of the lines of each Secret or kubeconfig, and of each line after an option like `--token`.
+    """Return the indexes of the lines of each Secret or kubeconfig, and of each line that is an option's value.
 
     All lines count if the file declares no object at its top level. It may be an env file, a key or a chart's values.
     """
@@ -93,19 +107,32 @@ def secret_lines(lines: Sequence[str]) -> set[int]:
     starts = [0, *(index for index, line in enumerate(lines) if line.startswith("---")), len(lines)]
     documents = (range(start, end) for start, end in pairwise(starts))
     secret = {index for part in documents if any(_SECRET_KIND.search(lines[at]) for at in part) for index in part}
-    return secret | {index + 1 for index, line in enumerate(lines) if _LAST_OPTION.search(line)}
+    after_option = (index for index in range(1, len(lines)) if _LAST_OPTION.search(lines[index - 1]))
+    return secret | {index for index in after_option if _indent(lines[index]) >= _indent(lines[index - 1])}
+
+
+def env_lines(lines: Sequence[str]) -> set[int]:
+    """Return the indexes of the lines that are nested in an `env` field."""
+    return {index for index in _block_lines(lines, _ENV_KEY) if not _ENV_KEY.search(lines[index])}
 
 
 def notification_lines(lines: Sequence[str]) -> set[int]:
     """Return the indexes of the lines of each `notify` list, `webhook`, and service in Argo's ConfigMap."""
+    return _block_lines(lines, _NOTIFICATION_KEY)
+
+
+def _indent(line: str) -> int:
+    return len(line) - len(re.sub(r"^(?:-?\s)*", "", line))
+
+
+def _block_lines(lines: Sequence[str], key: re.Pattern[str]) -> set[int]:
     found = set[int]()
     key_column: int | None = None
     for index, line in enumerate(lines):
-        content = line.lstrip(" \t-")
-        column = len(line) - len(content)
-        if key_column is not None and (column > key_column or content.strip()[:1] in ("", "#")):
+        column = _indent(line)
+        if key_column is not None and (column > key_column or line[column:][:1] in ("", "#", "-")):
             found.add(index)
-        elif _NOTIFICATION_KEY.search(line):
+        elif key.search(line):
             found.add(index)
             key_column = column
         else:
@@ -119,7 +146,7 @@ def masked_urls(text: str) -> str:
 
 
 def masked_secret_line(line: str) -> str:
-    """Return a line of a Secret with everything but its leading field name masked."""
+    """Return a line of a Secret with everything masked but a standard field's name or a variable's name."""
     return _masked(line, (_AFTER_FIELD_NAME,))
 
 

@@ -10,6 +10,7 @@ from attrs import evolve, field, frozen
 from bluegreen.errors import Problem, SpecError
 from bluegreen.manifests.syntax.allowances import Allowances
 from bluegreen.manifests.syntax.masking import (
+    env_lines,
     masked_line,
     masked_message,
     masked_secret_line,
@@ -94,6 +95,7 @@ class ProblemList:
         self._lines: dict[tuple[str, int], str] = {}
         self._secret_lines: dict[str, set[int]] = {}
         self._notification_lines: dict[str, set[int]] = {}
+        self._env_lines: dict[str, set[int]] = {}
         self._seen: set[object] = set()
         self._more = False
         self._searches = 0
@@ -192,15 +194,22 @@ class ProblemList:
             ManifestProblem(path, masked_message(message), remedy, rule, file=source.name, text=text, **position)
         )
 
+    def is_masked(self, source: Source, mark: Mark) -> bool:
+        """Return True if the quoted line hides the value at `mark`. A message must then not repeat that value."""
+        return self._masked_line(source, mark.line).startswith("*", mark.column)
+
     def _masked_line(self, source: Source, line: int) -> str:
         if line >= len(source.lines):
             return ""
         if source.name not in self._secret_lines:
             self._secret_lines[source.name] = secret_lines(source.lines)
             self._notification_lines[source.name] = notification_lines(source.lines)
+            self._env_lines[source.name] = env_lines(source.lines)
         if (source.name, line) not in self._lines:
-            mask = masked_secret_line if line in self._secret_lines[source.name] else masked_line
-            text = mask(source.lines[line])
+            if line in self._secret_lines[source.name]:
+                text = masked_secret_line(source.lines[line])
+            else:
+                text = masked_line(source.lines[line], in_env=line in self._env_lines[source.name])
             if line in self._notification_lines[source.name]:
                 text = masked_urls(text)
             self._lines[source.name, line] = _CONTROL.sub("\ufffd", text)
@@ -269,6 +278,7 @@ def _without_secret_key(line: str, masked: str, column: int, path: Path) -> Path
 
     Inside `{ }`, YAML ends an unquoted password at a comma, and reads the rest of it as the name of another field.
     """
+    column += line.startswith(('"', "'"), column)
     if path and isinstance(key := path[-1], str) and line.startswith(key, column):
         return (*path[:-1], masked[column : column + len(key)])
     return path

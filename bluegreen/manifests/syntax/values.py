@@ -165,7 +165,7 @@ class DocumentReader:
         try:
             return json_value(node.word) if self._source.is_json else scalar_value(node.word)
         except AmbiguousScalar as ambiguous:
-            discreet = path[-1:] == ("value",) and not node.word.isalpha() and not {"env", "headers"}.isdisjoint(path)
+            discreet = not node.word.isalpha() and self._problems.is_masked(self._source, node.mark)
             message = ambiguous.discreet if discreet else ambiguous.message
             remedy = "put the value in quotes" if discreet else ambiguous.remedy
             self._error(path, node.mark, message, remedy)
@@ -248,7 +248,11 @@ class DocumentReader:
             message = ambiguous.message
         if isinstance(word, str):
             return word
-        self._error((*path, node.word), node.mark, message, f'write "{node.word}" in quotes' if node.word else "")
+        remedy = f'write "{node.word}" in quotes' if node.word else ""
+        if self._problems.is_masked(self._source, node.mark):
+            message = "a field name must be a string"
+            remedy = "put it in quotes"
+        self._error((*path, node.word), node.mark, message, remedy)
         return None
 
 
