@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator, Mapping
-from datetime import UTC, datetime, time
+from datetime import UTC, datetime
 from itertools import dropwhile
 from zoneinfo import ZoneInfo
 
 from bluegreen.core.record import Record
-from bluegreen.core.spec.windows import Window
+from bluegreen.core.spec.windows import Window, midnight_warning
 from bluegreen.core.units import split_duration
 
 INDENT = "    "
@@ -110,10 +110,8 @@ def midnight_warnings(windows: Iterable[Window], now: datetime) -> Iterator[str]
     The spelling is not stored. So in a zone without an offset, such an end looks like any date, and gets no warning.
     """
     for window in windows:
-        if window.end is None:
-            continue
-        zone = ZoneInfo(window.time_zone)
-        end = window.end.astimezone(UTC)
-        if end.time() == time() and end.astimezone(zone).utcoffset() and now.astimezone(zone).date() <= end.date():
-            remedy = f'if it should include that day in {zone}, write to: "{end.date()}" in quotes'
-            yield f"warning: a window ends at midnight UTC on {end.date()}: {remedy}"
+        if window.end and (warning := midnight_warning(window)):
+            zone = ZoneInfo(window.time_zone)
+            is_past = now.astimezone(zone).date() > window.end.astimezone(UTC).date()
+            if window.end.astimezone(zone).utcoffset() and not is_past:
+                yield ": ".join(("warning", *warning))

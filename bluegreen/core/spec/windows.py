@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import unicodedata
-from datetime import datetime
+from datetime import UTC, datetime, time
 from enum import StrEnum
 from typing import Final
 
@@ -47,6 +47,15 @@ class Window:
     end: datetime | None = None
     time_zone: str = "UTC"
     description: str = field(default="", converter=cleaned_description)
+
+
+def midnight_warning(window: Window) -> tuple[str, str] | None:
+    """Return a message and a remedy if the window ends at midnight UTC, as after a YAML tool has rewritten a date."""
+    if window.end is None or (end := window.end.astimezone(UTC)).time() != time():
+        return None
+    message = f"a window ends at midnight UTC on {end.date()}, not at the end of that day in {window.time_zone}"
+    message += "; a YAML tool may have rewritten a date"
+    return message, f'write "{end.date()}" in quotes to include that day, or a time without an offset'
 
 
 @frozen

@@ -13,7 +13,7 @@ from zoneinfo import ZoneInfo, available_timezones
 from attrs import frozen
 
 from bluegreen.core.spec import JSON, BlueGreen, Rollout, RolloutPolicy, Window, WindowKind
-from bluegreen.core.spec.windows import Calendar
+from bluegreen.core.spec.windows import Calendar, midnight_warning
 from bluegreen.core.units import UnitError, duration_s
 from bluegreen.errors import SpecError, nearest
 from bluegreen.manifests.schema.fields import Field, Unreadable, items
@@ -31,7 +31,7 @@ WINDOWS_DESCRIPTION: Final = "Periods in which promotions are allowed or denied.
 _DATE_LENGTH: Final = len("2030-12-24")
 _YAML_LOCAL_TIME: Final = re.compile("[0-9-]{10}([T ][0-9:]{8}([.][0-9]+)?)?")
 """A date or a time without an offset that YAML 1.1 reads as a timestamp in UTC. A time without seconds is a string."""
-_MIDNIGHT_UTC: Final = re.compile("[0-9-]{10}[T ]00:00(:00([.]0+)?)? ?(Z|[+-]00(:?00)?)")
+_IN_UTC: Final = re.compile(".*(Z|[+-]00(:?00)?)")
 
 
 class LabelOperator(StrEnum):
@@ -182,7 +182,7 @@ def _window(at: Field, table: Table) -> Window:
             f"this window is over, so it {effect}", "remove it, or change its dates", rule="window-over"
         )
     _warn_of_unquoted_dates(at)
-    if warning := _midnight_warning(at):
+    if warning := _rewritten_end(at, window):
         at.child("to").warn(*warning, rule="window-midnight-utc")
     return window
 
@@ -194,14 +194,10 @@ def _warn_of_unquoted_dates(window: Field) -> None:
             at.warn(message, f'write "{at.value}" in quotes', rule="window-unquoted-date")
 
 
-def _midnight_warning(window: Field) -> tuple[str, str] | None:
-    """Return a message and a remedy if the window's `to` looks like a date that a YAML tool has rewritten."""
-    end = str(window.child("to").value)
-    zone = window.child("timeZone").value
-    if not (zone and _MIDNIGHT_UTC.fullmatch(end)):
-        return None
-    message = f"{end} is midnight UTC, not the end of that day in {zone}; a YAML tool may have rewritten a date"
-    return message, f'write "{end[:_DATE_LENGTH]}" in quotes to include that day, or a time without an offset'
+def _rewritten_end(at: Field, window: Window) -> tuple[str, str] | None:
+    """Return the window's `midnight_warning` if its `to` is written in UTC, although it has a `timeZone`."""
+    is_suspect = at.child("timeZone").value and _IN_UTC.fullmatch(str(at.child("to").value))
+    return midnight_warning(window) if is_suspect else None
 
 
 @reads(list_of(_window).schema)
@@ -273,6 +269,6 @@ def calendar(at: Field) -> DeclaredCalendar:
     except SpecError as error:
         for problem in error.problems:
             spec.descend(problem.path[2:]).error(problem.message, problem.remedy)
-    warning = next(filter(None, map(_midnight_warning, spec.child("windows").children())), ())
+    warning = next(filter(None, map(_rewritten_end, spec.child("windows").children(), values["windows"])), ())
     read = Calendar(name, values["windows"], ": ".join(warning))
     return DeclaredCalendar(read, values.get("namespaceSelector", ()), at.value)
