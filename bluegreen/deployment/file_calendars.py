@@ -1,22 +1,53 @@
-"""Refuses a release that a ReleaseCalendar in its own files denies. Only an installed calendar holds a promotion."""
+"""Makes a job obey the ReleaseCalendars in its own files, which a release does not install.
+
+The job's own engine holds the promotion. No other supervisor can see the files, so a release that is due while such a
+calendar is closed is refused.
+"""
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Callable, Iterable
 from datetime import UTC, datetime, timedelta
 from typing import Final
 
+from attrs import frozen
+
 from bluegreen.core.restrictions.windows import WindowGate, closure, search_opening
+from bluegreen.core.snapshot import WorkloadsState
 from bluegreen.core.spec import Rollout
 from bluegreen.core.spec.windows import Calendar
+from bluegreen.core.undo import is_return
 from bluegreen.deployment.stores.base import ManifestObject, RolloutHandle, RolloutStore
 from bluegreen.deployment.stores.calendars import hold_line
 from bluegreen.engine.declaration import revision_to_apply
+from bluegreen.engine.observation import call_timeout_s
 from bluegreen.errors import CommandError, PermanentBackendError, SpecError
-from bluegreen.manifests.calendars import calendar_of
+from bluegreen.ports import Backend
+from bluegreen.ports.abilities import is_watched
 
 _CHANGES_MAX: Final = 100
 """The number of starts and ends of windows that the search for a closure follows."""
+
+
+@frozen
+class JobCalendars:
+    """Reads the installed calendars of `backend`, and adds those that are `uninstalled`."""
+
+    backend: Backend
+    uninstalled: tuple[Calendar, ...]
+
+    @property
+    def call_timeout_s(self) -> float:
+        return call_timeout_s(self.backend._calendars, 0.0)
+
+    async def __call__(self, rollout: Rollout) -> tuple[Calendar, ...]:
+        read = self.backend._calendars
+        return (*(await read(rollout) if read else ()), *self.uninstalled)
+
+    async def changed(self) -> None:
+        read = self.backend._calendars
+        await (read.changed() if is_watched(read) else asyncio.Event().wait())
 
 
 async def check_calendars(
@@ -25,21 +56,27 @@ async def check_calendars(
     objects: Iterable[ManifestObject],
     rollout: Rollout,
     report: Callable[[str], None],
-) -> None:
-    """Raise `CommandError` if a calendar among `objects` is not installed, and is closed when the release is due.
+) -> tuple[Calendar, ...]:
+    """Return the calendars among `objects` that apply to the rollout and are not known to be installed.
 
-    If it closes later, or an installed one holds the release, only `report` it.
+    Raises `CommandError` if one is closed when the release is due, and no installed one holds the release then.
     """
-    declared = [calendar_of(body) for body in objects if body.get("kind") == "ReleaseCalendar"]
-    if not declared or (calendars := await store.calendars()) is None:
-        return
+    from bluegreen.manifests.calendars import calendar_of  # most commands read no manifest
+
     namespace = rollout.namespace
+    declared = [calendar_of(body) for body in objects if body.get("kind") == "ReleaseCalendar"]
+    by_name = (
+        entry.calendar for entry in declared if entry.selects(namespace, {}) and not entry.needs_labels(namespace)
+    )
+    if not declared or (calendars := await store.calendars()) is None:
+        return tuple(by_name)
+    uninstalled = list[Calendar]()
     now = datetime.now(UTC)
     due = now + timedelta(seconds=rollout.progress_deadline_seconds + rollout.strategy.auto_promotion_seconds)
     remedy = f"install it with {'bluegreen freeze -f FILE' if store.backend == 'local' else 'kubectl apply'}"
     try:
-        if await _was_stable(await store.controlled(f"{namespace}/{rollout.name}") or handle, rollout):
-            return  # first, because a rollback must not depend on reading the calendars
+        if await _is_exempt(await store.controlled(f"{namespace}/{rollout.name}") or handle, rollout):
+            return ()  # first, because a rollback must not depend on reading the calendars
         installed, _ = await calendars.all(namespace)
         in_force = [entry.calendar for entry in installed]
         opens = search_opening(in_force, now, _CHANGES_MAX)[0] or now  # the files may extend an installed freeze
@@ -47,16 +84,21 @@ async def check_calendars(
             labels = await calendars.labels(namespace) if entry.needs_labels(namespace) else {}
             is_installed = any(other.calendar.windows == entry.calendar.windows for other in installed)
             may_apply = labels is None or entry.selects(namespace, labels)
-            if is_installed or not may_apply or (closes := _first_closed(entry.calendar, opens)) is None:
+            if is_installed or not may_apply:
+                continue
+            uninstalled += [] if labels is None else [entry.calendar]
+            if (closes := _first_closed(entry.calendar, opens)) is None:
                 continue
             problem = hold_line(entry) or f"promotion would be held from {closes:%Y-%m-%d %H:%M} UTC"
             problem += f", but this version of ReleaseCalendar {entry.calendar.name} is not installed"
-            is_held = closure(in_force, closes) is not None
-            if labels is not None and closes <= max(due, opens) and not is_held:
+            if labels is not None and closes <= max(due, opens) and not closure(in_force, closes):
                 raise CommandError(f"{problem}; nothing was applied: {remedy}, or leave it out of the files")
-            report(f"warning: {problem}, so it holds nothing: {remedy}")
+            effect = "it holds nothing" if labels is None else "a controller or another command ignores it"
+            report(f"warning: {problem}, so {effect}: {remedy}")
     except (PermanentBackendError, SpecError) as error:  # they may be installed, or the release may be a rollback
-        report(f"warning: cannot check the ReleaseCalendars in the files, which apply only if installed: {error}")
+        report(f"warning: cannot check whether the ReleaseCalendars in the files are installed: {error}")
+        return tuple(by_name)
+    return tuple(uninstalled)
 
 
 def _first_closed(calendar: Calendar, now: datetime) -> datetime | None:
@@ -69,11 +111,13 @@ def _first_closed(calendar: Calendar, now: datetime) -> datetime | None:
     return None
 
 
-async def _was_stable(handle: RolloutHandle, rollout: Rollout) -> bool:
-    """Return True if the declared revision is stable or was, so that the release may be a rollback or change no pod."""
+async def _is_exempt(handle: RolloutHandle, rollout: Rollout) -> bool:
+    """Return True if the release is a return, or if its revision is one that no installed calendar would hold."""
     if not await handle.exists():
         return False
     stored = await handle.stored()
     async with handle.connect(rollout) as backend:
         revision = await revision_to_apply(backend, rollout, stored)
-    return stored.record is not None and revision in (stored.record.stable, *stored.record.stable_order)
+    if (record := stored.record) is None:
+        return False
+    return revision in (record.stable, *record.proven) or is_return(record, WorkloadsState(revision))

@@ -12,6 +12,8 @@ from attrs import define, evolve, field
 from bluegreen.core.python_gates import with_code_of
 from bluegreen.core.record import Rollback
 from bluegreen.core.spec import Rollout
+from bluegreen.core.spec.windows import Calendar
+from bluegreen.deployment.file_calendars import JobCalendars
 from bluegreen.deployment.program_routers import absent_routers, forget_routers, warn_of_removal
 from bluegreen.deployment.progress import ProgressOutput
 from bluegreen.deployment.stores.base import RolloutHandle
@@ -46,6 +48,7 @@ async def run_or_follow(
     goal: EndCondition | None,
     *,
     save: SaveCommand | None = None,
+    calendars: tuple[Calendar, ...] = (),
 ) -> Ending:
     """Reconcile the rollout until it reaches `goal`, and return the exit code with its reason.
 
@@ -55,8 +58,10 @@ async def run_or_follow(
 
     `save` is an optional callback that is called once, at the start. It saves a user's command, such as promote, and
     returns the goal to wait for. Connection errors other than `DriverBusy` propagate.
+
+    While this process reconciles, it obeys `calendars` in addition to the installed ones.
     """
-    session = CommandSession(handle, screen, stop, goal, save)
+    session = CommandSession(handle, screen, stop, goal, save, calendars)
     while session.save is not None or await handle.exists():
         session.ending = NOT_DONE
         session.failed = False
@@ -97,6 +102,7 @@ class CommandSession:
     stop: StopSignal
     goal: EndCondition | None
     save: SaveCommand | None
+    calendars: tuple[Calendar, ...] = ()
     ending: Ending = NOT_DONE
     failed: bool = False
     _watched: int | str | None = None
@@ -118,7 +124,8 @@ class CommandSession:
                 self._note(state, is_shown=True)
             return self.ending if await self.handle.is_being_deleted() else self.ending.if_final()
 
-        async with self.handle.connect_as_driver(rollout) as backend:
+        async with self.handle.connect_as_driver(rollout) as opened:
+            backend = evolve(opened, _calendars=JobCalendars(opened, self.calendars)) if self.calendars else opened
             if self._watched is not None:
                 previous = driver_words(self._watched)
                 self.screen.echo(f"{self.handle.name} is no longer run by {previous}. This command takes over.")

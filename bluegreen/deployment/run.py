@@ -12,6 +12,7 @@ from bluegreen.core.record import Healthy, elapsed
 from bluegreen.core.retirement import has_pending_hooks
 from bluegreen.core.spec import Rollout
 from bluegreen.core.spec.policy_version import POLICY_VERSION, policy_mismatch
+from bluegreen.core.spec.windows import Calendar
 from bluegreen.deployment.file_calendars import check_calendars
 from bluegreen.deployment.follow import run_or_follow
 from bluegreen.deployment.progress import ProgressOutput
@@ -57,7 +58,7 @@ async def release_manifest(
     await handle.finish_deletion()
     await handle.use_manifest(rollout, objects)
     await handle.check_secrets(rollout)
-    await check_calendars(store, handle, objects, rollout, progress.echo)
+    calendars = await check_calendars(store, handle, objects, rollout, progress.echo)
     controller = await store.controller_for(objects, rollout, options)
     if controller is None and (mismatch := policy_mismatch(rollout)):  # only a controller can get the policy later
         path = ("metadata", "annotations", POLICY_VERSION)
@@ -69,7 +70,7 @@ async def release_manifest(
         ending, report = await controller.run(progress, stop)
         return FinishedRelease(ending, report, handle)
     rollout = await store.with_replicas(objects, rollout)
-    finished = await _release(handle, rollout, options, progress, stop, several)
+    finished = await _release(handle, rollout, options, progress, stop, several, calendars)
     if rollout.restart_at is not None and store.backend == "local" and finished.ending.code is Exit.OK:
         from bluegreen.deployment.restart import await_restart_at  # the local backend needs Linux
 
@@ -84,6 +85,7 @@ async def _release(
     progress: ProgressOutput,
     stop: StopSignal,
     several: bool,
+    calendars: tuple[Calendar, ...],
 ) -> FinishedRelease:
     job = ReleaseJob(rollout, options, partial(_command_engine, handle, rollout), Clock())
 
@@ -101,7 +103,7 @@ async def _release(
         while True:
             try:
                 return await run_or_follow(
-                    handle, rollout, progress, stop, job, save=apply if job.needs_apply else None
+                    handle, rollout, progress, stop, job, save=apply if job.needs_apply else None, calendars=calendars
                 )
             except BackendError as error:
                 if error.permanent or job.evidence.revision is None:  # Until the first save, giving up is harmless.

@@ -1,10 +1,13 @@
 """A release whose files have a ReleaseCalendar."""
 
 from datetime import UTC, datetime, timedelta
+from types import SimpleNamespace
 
 import pytest
 import yaml
 
+from bluegreen import deploy
+from bluegreen.deployment import file_calendars
 from bluegreen.deployment.stores.calendars import freeze_object
 from tests.cli.support import Cli, Manifest
 
@@ -25,6 +28,7 @@ def test_a_closed_calendar_that_is_not_installed_refuses_only_new_revisions(cli:
     assert "shop:v1" in manifest.live()
     run("shop:v2", 0, "another")
     run("shop:v1", 0)
+    assert "ReleaseCalendar sales" in run("shop:v2", 2)  # it was undone, so this is no rollback
     cli("freeze", "-f", str(calendar))
     run("shop:v3", 4)
     assert "shop:v1" in manifest.live()
@@ -43,3 +47,14 @@ def test_a_calendar_that_extends_the_installed_freeze_is_refused(cli, manifest) 
     cli("freeze", "--why", "sale", "--for", "2h")
     extended = manifest.write(more=[freeze_object(None, "sale", None)])
     assert "is not installed" in cli("run", "-f", extended, "--timeout", "30", code=2).stderr
+
+
+def test_a_calendar_that_closes_during_a_long_release_holds_the_jobs_promotion(cli, manifest, monkeypatch) -> None:
+    cli("run", "-f", manifest.write("shop:v1"))
+    calendar = freeze_object(None, "sale", None)
+    calendar["spec"]["windows"][0]["from"] = f"{datetime.now(UTC) - timedelta(hours=1):%Y-%m-%dT%H:%M}"
+    started = datetime.now(UTC) - timedelta(days=1)
+    monkeypatch.setattr(file_calendars, "datetime", SimpleNamespace(now=lambda _zone: started))
+    report = deploy(manifest.write("shop:v2", more=[calendar]), state_dir=cli.state_dir, timeout_s=120)
+    assert "shop:v1" in manifest.live()
+    assert "bluegreen-freeze" in report.why
