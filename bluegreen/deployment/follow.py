@@ -169,9 +169,9 @@ class CommandSession:
             return self.ending if state.driver is None else self.ending.if_final()
 
         async with self.handle.connect(rollout) as backend:
-            replaced = (await backend.records.load()).rollout or rollout
-            self._declared_routers.update(router.name for router in replaced.policy.routers)
-            await self._save_once(Engine(rollout, backend))
+            engine = Engine(rollout, backend)
+            self._declared_routers |= await _stored_routers(engine)
+            await self._save_once(engine)
             if driver != self._watched:
                 name = self.handle.name
                 self.screen.echo(f"{name} is already run by {driver_words(driver)}. This command shows its progress.")

@@ -5,7 +5,7 @@ from __future__ import annotations
 from contextlib import suppress
 from datetime import datetime
 
-from attrs import frozen
+from attrs import define, field
 
 from bluegreen.backends.kubernetes import ConfigMapRecords, Connection
 from bluegreen.backends.kubernetes.client.errors import Forbidden
@@ -14,22 +14,24 @@ from bluegreen.backends.kubernetes.configmap_records import record_name
 from bluegreen.backends.kubernetes.owners import controller_of
 from bluegreen.backends.kubernetes.rollout_client import RolloutStatus, is_written_by_argo, record_in, template_digest
 from bluegreen.backends.kubernetes.routers.service_selector import selector_of
-from bluegreen.backends.kubernetes.workloads.pod_template import revision_name, template_hash, template_text
-from bluegreen.backends.kubernetes.workloads.replicasets import ReplicaSets
-from bluegreen.backends.kubernetes.workloads.revisions import read_revisions
+from bluegreen.backends.kubernetes.workloads.revisions import ReplicaSetRevision, read_revisions
+from bluegreen.backends.kubernetes.workloads.template_match import TemplateMatch
 from bluegreen.core.record import Record
-from bluegreen.core.snapshot import WorkloadsState
+from bluegreen.core.snapshot import RevisionState, WorkloadsState
 from bluegreen.core.spec import Rollout
 from bluegreen.core.undo import is_return
+from bluegreen.ports import Stored
 
 
-@frozen
+@define
 class Revisions:
-    """The revisions of a rollout. `body` is its Rollout object in the cluster, if it has one."""
+    """The revisions of a rollout, read at most once. `body` is its Rollout object in the cluster, if it has one."""
 
     connection: Connection
     rollout: Rollout
     body: Object | None
+    _loaded: Stored | None = None
+    _listed: dict[str, list[Object]] = field(factory=dict[str, list[Object]])
 
     async def stable_templates(self, service: Object) -> list[Object]:
         """Return the stable pod template. Until a ReplicaSet has it, return those of the pods behind `service`."""
@@ -47,22 +49,21 @@ class Revisions:
     async def record_problems(self) -> list[str]:
         """Describe a record that has missed a release, as under a controller. It would send traffic back."""
         name = self.rollout.name
-        revisions = read_revisions(await self._replica_sets(f"{ROLLOUT_LABEL}={name}"))
-        record = await self._record()  # read last, so that a release in between is in it
+        record = await self._record()
         if record is None or record.stable is None:
             return []
         known = (record.stable, record.current, record.previous, *record.stable_order)
         return [
             f"revision {revision.id} is stable, but the record in ConfigMap {record_name(name)} is older, and would "
             f"send traffic to revision {record.stable}. Delete that ConfigMap to continue from the live revision"
-            for revision in revisions
+            for revision in await self._own()
             if revision.marked_stable and revision.replicas and revision.id not in known
         ]
 
     async def stable_with(self, template: Object) -> Object | None:
         """Return the stable ReplicaSet of a rollout without the controller, if it has this pod template."""
         record = await self._record()
-        for revision in read_revisions(await self._replica_sets(f"{ROLLOUT_LABEL}={self.rollout.name}")):
+        for revision in await self._own():
             is_stable = revision.id == record.stable if record else revision.marked_stable
             if is_stable and template_digest(revision.template) == template_digest(template):
                 return revision.body
@@ -73,7 +74,7 @@ class Revisions:
         due = self.rollout.restart_at
         if due is None or (stable := await self.stable_with(template)) is None:
             return []
-        stored = (await self._records().load()).rollout
+        stored = (await self._stored()).rollout
         created = datetime.fromisoformat(stable["metadata"]["creationTimestamp"])
         if due <= created or (stored and stored.restart_at == due):
             return []
@@ -82,16 +83,16 @@ class Revisions:
     async def is_return(self, template: Object) -> bool:
         """Return True if declaring this pod template is known to be a return."""
         record = await self._record()
-        with suppress(Forbidden):
+        known = list[ReplicaSetRevision]()
+        with suppress(Forbidden):  # the template alone gives the revision's ID, unless that was adopted
             if record is None:
                 return self.body is not None and await self._is_return_under_argo(self.body, template)
-            rollout = self.rollout.with_template(template)
-            replica_sets = ReplicaSets(
-                self.connection.api, self.connection.caches, rollout, drives=False, record=record
-            )
-            return is_return(record, await replica_sets.observe(rollout))
-        revision = revision_name(template_hash(template_text(template)), ())  # its ID, unless it was adopted
-        return record is not None and is_return(record, WorkloadsState(revision))
+            known = await self._own()
+        states = tuple(
+            RevisionState(other.id, other.ordinal, other.replicas, available=0, version="") for other in known
+        )
+        revision = TemplateMatch(template, known).revision(record)
+        return record is not None and is_return(record, WorkloadsState(revision, states))
 
     async def _is_return_under_argo(self, body: Object, template: Object) -> bool:
         """Argo does not record which revisions were stable, so any from before the stable one counts."""
@@ -105,11 +106,21 @@ class Revisions:
     async def _record(self) -> Record | None:
         if self.body is not None:
             return None if is_written_by_argo(self.body) else record_in(self.body)
-        return (await self._records().load()).record
+        return (await self._stored()).record
 
-    def _records(self) -> ConfigMapRecords:
-        opened = self.connection
-        return ConfigMapRecords(opened.api, opened.caches, self.rollout.name, self.rollout.namespace)
+    async def _stored(self) -> Stored:
+        if self._loaded is None:
+            with suppress(Forbidden):
+                await self._own()  # first, so that a release in between is in the record
+            opened = self.connection
+            records = ConfigMapRecords(opened.api, opened.caches, self.rollout.name, self.rollout.namespace)
+            self._loaded = await records.load()
+        return self._loaded
+
+    async def _own(self) -> list[ReplicaSetRevision]:
+        return read_revisions(await self._replica_sets(f"{ROLLOUT_LABEL}={self.rollout.name}"))
 
     async def _replica_sets(self, labels: str) -> list[Object]:
-        return (await self.connection.api.list(REPLICA_SET, self.rollout.namespace, labels=labels))[0]
+        if labels not in self._listed:
+            self._listed[labels], _ = await self.connection.api.list(REPLICA_SET, self.rollout.namespace, labels=labels)
+        return self._listed[labels]

@@ -97,11 +97,14 @@ class ClusterRolloutStore(RolloutStore):
     async def controlled(self, name: str) -> ControlledRollout | None:
         namespace, _, plain = name.rpartition("/")
         namespace = namespace or await self.namespace()
+        kind, _ = await self._rollout_object(namespace, plain)
+        return ControlledRollout(self, kind, plain, namespace) if kind else None
+
+    async def _rollout_object(self, namespace: str, name: str) -> tuple[Kind, Object] | tuple[None, None]:
         for kind in ROLLOUTS:
             with suppress(NotFound, Forbidden):  # Releasing without Rollout objects needs no permission to read them.
-                await (await self.connection()).api.get(kind, namespace, plain)
-                return ControlledRollout(self, kind, plain, namespace)
-        return None
+                return kind, await (await self.connection()).api.get(kind, namespace, name)
+        return None, None
 
     async def all_controlled(self, namespace: str = "") -> list[RolloutHandle] | None:
         api = (await self.connection()).api
@@ -127,8 +130,7 @@ class ClusterRolloutStore(RolloutStore):
 
     async def compare(self, objects: Iterable[ManifestObject], rollout: Rollout, report: Callable[[str], None]) -> None:
         opened = await self.connection()
-        handle = await self.controlled(f"{rollout.namespace}/{rollout.name}")
-        body = await opened.api.get(handle.kind, rollout.namespace, rollout.name) if handle else None
+        _, body = await self._rollout_object(rollout.namespace, rollout.name)
         await compare(opened.api, rollout, list(objects), Revisions(opened, rollout, body), report)
 
     async def create_missing(
