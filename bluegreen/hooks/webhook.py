@@ -81,7 +81,7 @@ class WebhookHooks:
         self._not_before: dict[str, float] = {}
         """The earliest time for the next request with each idempotency key, on the event loop's clock."""
         self._calls: dict[Key, asyncio.Task[Outcome]] = {}
-        self._incarnations: dict[Key, str] = {}
+        self._incarnations: dict[Key, str | None] = {}
         self._cancelled: dict[Key, Outcome] = {}
         self._client = HttpClient()
 
@@ -90,8 +90,7 @@ class WebhookHooks:
 
         Raises `PermanentBackendError` for an invalid hook.
         """
-        started_by = self._incarnations.get(key)
-        if started_by is None or INCARNATION.get(started_by) != started_by:
+        if key not in self._calls or INCARNATION.get() not in (None, self._incarnations[key]):
             call = _parse_call(hook)
             await self.cancel(key)  # a call of an earlier rollout with this name
             self._incarnations[key] = INCARNATION.get()
@@ -241,7 +240,7 @@ def idempotency_key(release: Mapping[str, Any]) -> str:
     move counts too, because an `always` hook can run twice for the stable revision in one attempt.
     """
     names = ("namespace", "rollout", "revision", "attempt", "hook", *(["move"] if "move" in release else ()))
-    return run_digest([release.get(name) for name in names], INCARNATION.get())[:32]
+    return run_digest([release.get(name) for name in names])[:32]
 
 
 def _parse_call(hook: Mapping[str, JSON]) -> _Call:

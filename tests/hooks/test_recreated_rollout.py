@@ -8,7 +8,7 @@ from aiohttp import web
 from bluegreen import Engine, Healthy
 from bluegreen.backends import memory
 from bluegreen.core.spec import Hook, HookPoint
-from bluegreen.hooks import LocalHooks
+from bluegreen.hooks import LocalHooks, connect
 from bluegreen.hooks.webhook import idempotency_key
 from tests.hooks.server import in_turn, serving
 from tests.hooks.support import RELEASE, times_run
@@ -52,13 +52,17 @@ def test_a_record_without_an_incarnation_keeps_the_released_idempotency_keys() -
     assert idempotency_key(RELEASE) == "d56a984753818c1c900419c5caccd3d7"
 
 
-async def test_a_program_can_poll_and_cancel_a_hook_that_its_engine_has_started(
-    steps: LocalHooks, tmp_path: Path
-) -> None:
-    declared = with_hooks(command(f"touch {tmp_path / 'ran'}; sleep 100", HookPoint.BEFORE_PREVIEW))
-    async with Engine(declared, memory.backend_for(memory.World(declared), hooks=steps)) as engine:
-        await until((tmp_path / "ran").exists)
-        (key,) = engine.tasks.running()
-    assert await steps.poll(key) is None
-    await steps.cancel(key)
-    assert (await until(lambda: steps.poll(key))).error == "cancelled"
+async def test_another_program_can_poll_and_cancel_the_latest_run_that_an_engine_has_started(tmp_path: Path) -> None:
+    ran = tmp_path / "ran"
+    declared = with_hooks(
+        command(f"echo ran >> {ran}; [ $(wc -l < {ran}) = 1 ] || sleep 100", HookPoint.BEFORE_PREVIEW)
+    )
+    async with connect(tmp_path / "hooks") as steps, connect(tmp_path / "hooks") as outside:
+        async with Engine(declared, memory.backend_for(memory.World(declared), hooks=steps)) as engine:
+            await engine.wait_for(Healthy, timeout_s=100)
+        async with Engine(declared, memory.backend_for(memory.World(declared), hooks=steps)) as engine:
+            await until(lambda: times_run(ran) == 2)
+            (key,) = engine.tasks.running()
+        assert await outside.poll(key) is None
+        await outside.cancel(key)
+        assert (await until(lambda: outside.poll(key))).error == "cancelled"

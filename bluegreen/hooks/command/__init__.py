@@ -25,7 +25,7 @@ from bluegreen.hooks.command import runner
 from bluegreen.hooks.command.process import last_lines, spawn
 from bluegreen.io.processes import Process, UnixSession, alive, base_environment, exit_code, session_members
 from bluegreen.ports.hook_secrets import mask_secrets
-from bluegreen.ports.incarnation import Incarnations, run_digest
+from bluegreen.ports.incarnation import INCARNATION, run_digest, shared_prefix
 from bluegreen.ports.task_obstacles import report_obstacle
 
 RevisionEnvironment: TypeAlias = Callable[[RevisionId, bool], Awaitable[Mapping[str, str]]]
@@ -60,7 +60,6 @@ class CommandHooks:
         self._environment = environment
         self._unmaskable: set[Key] = set()
         self._children: dict[Key, Process] = {}
-        self._incarnations = Incarnations()
 
     async def start(self, key: Key, hook: Mapping[str, JSON]) -> None:
         """Start the hook's command (`argv`) as a detached process, for the hook run that `key` identifies.
@@ -68,7 +67,6 @@ class CommandHooks:
         The program's environment consists of the inherited variables, the hook's `env` and the BLUEGREEN_* variables.
         `argv` and `env` can refer to the BLUEGREEN_* variables as `$(NAME)`.
         """
-        self._incarnations.note_start(key)
         variables = hook_variables(hook.get("release") or {})
         argv = expand_variables(_argv(hook), variables)
         cwd = _cwd(hook)
@@ -172,15 +170,22 @@ class CommandHooks:
 
     def _run_folder(self, key: Key) -> Path:
         """Return the folder of one hook run. The name has a readable prefix, and a digest that makes it unique."""
-        digest = run_digest(asdict(key), self._incarnations.of(key))[:20]
         run = re.sub(r"[^A-Za-z0-9]+", "-", key.run)[:60]
-        return self._folder / f"{key.attempt}-{run}-{key.number}-{digest}"
+        name = f"{key.attempt}-{run}-{key.number}-{run_digest(asdict(key))[:20]}"
+        started = self._folder.glob(f"{shared_prefix(name)}*") if INCARNATION.get() is None else ()
+        return max(started, key=_started_at, default=self._folder / name)
 
     def _delete_old_outputs(self) -> None:
         ended = sorted(self._folder.glob(f"*/{runner.END}"), key=lambda path: path.stat().st_mtime)
         for path in ended[:-OUTPUTS_KEPT]:
             for name in (runner.OUTPUT, f"{runner.OUTPUT}.1"):
                 path.with_name(name).unlink(missing_ok=True)
+
+
+def _started_at(step: Path) -> float:
+    """Return when a run started. Its folder changes later too, but its marker is written once."""
+    mark = step / runner.MARK
+    return (mark if mark.exists() else step).stat().st_mtime
 
 
 def _read_json(path: Path) -> dict[str, Any] | None:

@@ -24,7 +24,7 @@ from bluegreen.core.release_variables import hook_variables
 from bluegreen.core.snapshot import Key, Outcome
 from bluegreen.core.spec import JSON, Rollout
 from bluegreen.errors import BackendError, PermanentBackendError
-from bluegreen.ports.incarnation import INCARNATION, Incarnations, run_digest
+from bluegreen.ports.incarnation import INCARNATION, run_digest, shared_prefix
 from bluegreen.ports.task_obstacles import report_obstacle
 
 RETRY_S: Final = 1.0
@@ -38,7 +38,8 @@ _REJECTIONS: Final = (PermanentBackendError, NotFound, OverQuota)
 _UNANSWERED: Final = WeakKeyDictionary[Api, dict[str, float]]()
 """Until when each Job whose creation had no clear answer can still appear, on the event loop's clock.
 
-It belongs to the connection, because a changed policy replaces the `Jobs` that has sent the request.
+It belongs to the connection, because a changed policy replaces the `Jobs` that has sent the request. It need not
+outlive the process: the API server cancels the requests of a connection that has closed.
 """
 
 
@@ -64,7 +65,6 @@ class Jobs:
         self._rollout = rollout
         self._watcher = JobWatcher(api, caches, rollout.namespace)
         self._journal = journal or JobJournal(api, rollout.namespace, rollout.name, owner)
-        self._incarnations = Incarnations()
         self._unanswered = _UNANSWERED.setdefault(api, {})
 
     async def start(self, key: Key, hook: Mapping[str, JSON]) -> None:
@@ -73,7 +73,6 @@ class Jobs:
         If a request fails in a way that leaves it unknown whether the Job exists, this retries instead of raising. An
         error would make the engine retry the hook with a new key, which could start a second Job.
         """
-        self._incarnations.note_start(key)
         job = self._job(key, hook)
         while not await self._create(job):  # noqa: ASYNC110 (this polls the API server)
             await asyncio.sleep(RETRY_S)
@@ -83,11 +82,14 @@ class Jobs:
 
         The result's value is `{"job": NAME, "output": END_OF_LOG}`.
         """
-        name = self._name(key)
+        try:
+            name = await self._started_name(key)
+        except BackendError:
+            return None  # the caller polls again
         try:
             result = await self._watcher.result(name)
         except NotFound:
-            return None if await self._is_stopping(name) else await self._outcome_without_job(key)
+            return None if await self._is_stopping(name) else await self._outcome_without_job(key, name)
         # Before Kubernetes 1.31, a Job has failed while its pods are still terminating.
         if result is None or (result.error and await self._is_stopping(name)):
             return None
@@ -102,7 +104,7 @@ class Jobs:
 
         The Job object is kept until its TTL expires, so that a delayed call to `start` cannot create and run it again.
         """
-        name = self._name(key)
+        name = await self._started_name(key)
         namespace = self._rollout.namespace
         try:
             if is_namesake(controller_of(await self._find(name)), self._owner):
@@ -153,7 +155,7 @@ class Jobs:
         name = job["metadata"]["name"]
         try:
             known = await self._journal.read()
-            if name in known:
+            if _latest_run(name, known) in known:
                 return True
             if await self._predecessor_runs(job) or not await self._create_once(job):
                 return False
@@ -207,8 +209,7 @@ class Jobs:
             await discard(self._api, JOB, existing)
         return False
 
-    async def _outcome_without_job(self, key: Key) -> Outcome | None:
-        name = self._name(key)
+    async def _outcome_without_job(self, key: Key, name: str) -> Outcome | None:
         try:
             known = await self._journal.read()
         except BackendError as error:
@@ -224,9 +225,17 @@ class Jobs:
         )
         return Outcome(key, when, when, error=message, retry=False)
 
+    async def _started_name(self, key: Key) -> str:
+        """Return the name of the Job that the caller means. Raises `BackendError` if that is not known yet."""
+        name = self._name(key)
+        if INCARNATION.get() is None:
+            with suppress(PermanentBackendError, NotFound):  # no Job starts without a journal
+                return _latest_run(name, await self._journal.read())
+        return name
+
     def _name(self, key: Key) -> str:
         """Return the Job's name: a readable prefix, and a digest that makes it unique to the key."""
-        digest = run_digest([self._rollout.name, asdict(key)], self._incarnations.of(key))[:16]
+        digest = run_digest([self._rollout.name, asdict(key)])[:16]
         parts = name_part(self._rollout.name, 20), name_part(key.run.rpartition("/")[2], 20), digest
         return "-".join(filter(None, parts))
 
@@ -246,6 +255,14 @@ class Jobs:
         if incarnation := INCARNATION.get():
             labels["incarnation"] = incarnation
         return job_object(with_images(job, release), self._name(key), labels, hook_variables(release))
+
+
+def _latest_run(name: str, known: Mapping[str, str]) -> str:
+    """Return `name`, or for a caller outside an engine, the journal's latest Job with the same key."""
+    if INCARNATION.get() is not None:
+        return name
+    runs = (job for job in known if shared_prefix(job) == shared_prefix(name))
+    return max(runs, key=lambda job: known[job], default=name)
 
 
 class Journal(Protocol):

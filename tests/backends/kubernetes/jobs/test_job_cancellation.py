@@ -122,7 +122,10 @@ async def test_a_predecessors_job_that_awaits_a_node_is_stopped_first(api, cache
     await until(lambda: api.list(POD, namespace), holds=lambda found: any(map(is_stuck, found[0])))
     await asyncio.create_task(start("new", hook("true")))
     assert not await running_pods(api, namespace, "bluegreen.dev/incarnation=old")
-    assert not (await until(lambda: jobs.poll(KEY))).error, "a caller outside the engine gets the latest run"
+    outside = Jobs(api, caches, rollout_in(namespace))
+    await outside.start(KEY, hook("false"))
+    assert not (await until(lambda: outside.poll(KEY))).error, "a caller outside the engine gets the latest run"
+    assert len((await api.list(JOB, namespace))[0]) == 2
 
 
 @pytest.mark.real
