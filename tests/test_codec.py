@@ -80,7 +80,9 @@ def lived() -> list[Record]:
     move = TrafficMove(V1, 2, ("afterPromotion/purge",))
     records.append(evolve(late.memory, queued=V1, called_off=CalledOff(V1, "ann", True, "typo"), move=move))
     records.append(evolve(late.memory, skips_on_abort=True, preview_hooks=("beforePreview/migrate",)))
-    records.append(evolve(late.memory, is_return=True, hold=Hold(START), incarnation="20260101000000000000"))
+    records.append(
+        evolve(late.memory, abort_gates=("rest",), is_return=True, hold=Hold(START), incarnation="20260101000000000000")
+    )
     records.append(evolve(late.memory, restrictions=(Restriction("window", "0 9 * * 1 UTC 60s", allows=True),)))
     return [*records, started().memory]
 

@@ -103,6 +103,8 @@ def _may_still_run(record: Record, gate: str) -> bool:
         return answers.get(gate) == ""
     if gate.startswith(f"{HookPoint.ON_ABORT}/") and (gate in answers or record.findings.hooks_due):
         return True
+    if gate in record.abort_gates and has_failed(record):
+        return not answers.get(gate)
     if not (due := scheduled(record)):  # only `afterRetirement` hooks, and the gates before them, run after that
         return False
     return not answers[gate] if gate in answers else gate in due

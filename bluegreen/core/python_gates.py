@@ -73,7 +73,7 @@ class FunctionGate:
 class MissingGate:
     """A placeholder for a stored gate whose code this process lacks. It never passes, and has no deadline.
 
-    The real gate's stage is not stored, so `decide` lets the placeholder block every stage but `ON_ABORT`.
+    It blocks every stage of an attempt. After an abort, it delays the next attempt if `Record.abort_gates` names it.
     """
 
     name: str

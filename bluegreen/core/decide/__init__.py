@@ -131,7 +131,7 @@ from bluegreen.core.decide.capacity import retry_rejected
 from bluegreen.core.decide.decision import Decision, Plan
 from bluegreen.core.decide.forecast import Waits as Waits
 from bluegreen.core.decide.forecast import predict_waits as predict_waits
-from bluegreen.core.decide.gates import acknowledge, cancel_unwanted
+from bluegreen.core.decide.gates import acknowledge, cancel_unwanted, note_abort_gates
 from bluegreen.core.decide.images import remember_images
 from bluegreen.core.decide.moments import clamped
 from bluegreen.core.decide.phases import run_phase
@@ -201,6 +201,7 @@ def _catch_up(plan: Plan) -> None:
 
 def _advance_release(plan: Plan, *, keeps_time: bool) -> None:
     """Start an attempt if one is due, and run its phase. Only this stage moves live traffic."""
+    note_abort_gates(plan)
     if keeps_time and plan.record.asked:
         remember_images(plan)  # for the hooks that `follow_template` resumes
     if plan.record.current is None and plan.workloads is None:

@@ -260,7 +260,7 @@ def ask_after_abort(plan: Plan, *, may_start_hooks: bool) -> str:
 
     Return a description of the gates that are still pending, or "" if there are none.
     """
-    waits: list[str] = []
+    waits = [gate.answer(None, plan.now).reason for gate in missing_abort_gates(plan)]
     started = {gate.name: gate for gate in started_hooks(plan)}
     for gate in _pending_abort_gates(plan):
         if isinstance(gate, HookGate) and not (may_start_hooks or plan.record.approved(gate.name)):
@@ -276,6 +276,26 @@ def ask_after_abort(plan: Plan, *, may_start_hooks: bool) -> str:
 def after_abort_pending(plan: Plan, *, only_hooks: bool) -> bool:
     """Return True if any on-abort gate, or any `onAbort` hook, has neither passed nor failed yet."""
     return any(isinstance(gate, HookGate) or not only_hooks for gate in _pending_abort_gates(plan))
+
+
+def note_abort_gates(plan: Plan) -> None:
+    """Store the names of the custom on-abort gates. A process that lacks a gate's code cannot tell its stage."""
+    known = plan.record.abort_gates
+    names = tuple(
+        gate.name
+        for gate in plan.rollout.gates
+        if not isinstance(gate, StandInGate)
+        if gate.stage == Stage.ON_ABORT or (isinstance(gate, MissingGate) and gate.name in known)
+    )
+    if names != known:
+        plan.remember(abort_gates=names)
+
+
+def missing_abort_gates(plan: Plan) -> list[MissingGate]:
+    """Return the on-abort gates that are due, but whose code this process lacks."""
+    due = plan.record.abort_gates if plan.given_up and not plan.record.skips_on_abort else ()
+    missing = (gate for gate in plan.rollout.gates if isinstance(gate, MissingGate) and gate.name in due)
+    return [gate for gate in missing if _is_unresolved(plan, gate, Stage.ON_ABORT)]
 
 
 def _pending_abort_gates(plan: Plan) -> list[Gate]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from bluegreen.core.decide.always_hooks import are_always_hooks_due
 from bluegreen.core.decide.decision import Plan
-from bluegreen.core.decide.gates import after_abort_pending
+from bluegreen.core.decide.gates import after_abort_pending, missing_abort_gates
 from bluegreen.core.decide.hook_rules import started_hooks
 from bluegreen.core.hook_runs import point_of
 from bluegreen.core.record import Promoting, WaiverKind, has_ended, requests_full_promotion, waits_aborted
@@ -33,7 +33,9 @@ def must_wait_for_hooks(plan: Plan, template: RevisionId, *, had_hooks: bool) ->
         return False
     if had_hooks or after_abort_pending(plan, only_hooks=is_full):
         return True
-    return not (is_full or returns(plan)) and are_always_hooks_due(plan, record.stable)
+    if is_full or returns(plan):
+        return False
+    return bool(missing_abort_gates(plan)) or are_always_hooks_due(plan, record.stable)
 
 
 def note_queued(plan: Plan, template: RevisionId | None, *, waits: bool) -> None:

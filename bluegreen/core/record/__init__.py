@@ -102,6 +102,7 @@ class Record:
     - `skips_on_abort`: the attempt runs no `onAbort` hooks, because it was called off, or failed when superseded.
     - `preview_hooks`: the `beforePreview` hooks that the policy had when a release last read it.
     - `move`: where live traffic last settled, for `always` hooks.
+    - `abort_gates`: the names of the custom `ON_ABORT` gates, for a process that lacks their code.
     - `incarnation`: tells this record's hook runs from those of a deleted rollout with the same name.
     - `schema`: the stored format. Only `decide` raises it, and only with a change that has to be saved anyway, because
       older versions refuse a newer format. While it is 1, the constructor derives the newer fields from the older.
@@ -148,6 +149,7 @@ class Record:
     skips_on_abort: bool = field(default=False, metadata=SINCE_SCHEMA_2)
     preview_hooks: tuple[str, ...] = field(default=(), metadata=SINCE_SCHEMA_2)
     move: TrafficMove | None = field(default=None, metadata=SINCE_SCHEMA_2)
+    abort_gates: tuple[str, ...] = field(default=(), metadata=SINCE_SCHEMA_2)
     incarnation: str = field(default="", metadata=SINCE_SCHEMA_2)
     restrictions: tuple[Restriction, ...] = field(default=(), metadata=SINCE_SCHEMA_2)
 

@@ -124,3 +124,44 @@ def test_a_gate_object_that_answers_with_a_bool_stays_pending() -> None:
     run(play, v2)
     assert "answer must return Yes, No, WaitUntil or CannotSay, not bool" in play.record.phase.message
     assert live(play) == V1
+
+
+def aborted_without_code(stage: Stage = Stage.ON_ABORT) -> tuple[Play, Rollout]:
+    """Return v2, aborted by a process that lacks the gate `rest`, and the rollout with that gate."""
+    play, v2 = releasing(Says("rest", stage=stage), auto_promotion_enabled=False)
+    run(play, v2)
+    play.record = commands.abort(play.record, V2, "ann", play.now)
+    run(play, without_code(v2))
+    return play, v2
+
+
+@pytest.mark.parametrize("remedy", ["code", "approval", "removal"])
+@pytest.mark.parametrize("image", ["v2", "v3"])
+def test_the_next_attempt_waits_for_a_missing_gate_after_an_abort(image: str, remedy: str) -> None:
+    play, v2 = aborted_without_code()
+    if image == "v2":
+        play.record = commands.retry(play.record, V2, "ann", play.now)
+    run(play, without_code(v2).with_image(image))
+    assert (play.record.attempt, live(play)) == (2, V1)
+    assert "gate rest" in play.record.phase.message
+    if remedy == "approval":
+        play.record = commands.approve(play.record, V2, "ann", play.now, gate="rest")
+    gates = {"code": (Says("rest", Yes("rested"), Stage.ON_ABORT),), "approval": play.rollout.gates, "removal": ()}
+    run(play, evolve(play.rollout, gates=gates[remedy]))
+    assert play.record.attempt == 3
+
+
+def test_a_missing_gate_after_an_abort_delays_no_return_and_no_full_promotion() -> None:
+    play, v2 = aborted_without_code()
+    run(play, without_code(v2).with_image("v1"))
+    assert isinstance(play.record.phase, Healthy)
+    play, v2 = aborted_without_code()
+    play.record = commands.promote_full(play.record, V2, "ann", play.now)
+    run(play, without_code(v2))
+    assert live(play) == V2
+
+
+def test_a_missing_gate_of_another_stage_does_not_delay_the_next_attempt() -> None:
+    play, v2 = aborted_without_code(Stage.PRE_PROMOTION)
+    run(play, without_code(v2).with_image("v3"))
+    assert play.record.attempt == 3
