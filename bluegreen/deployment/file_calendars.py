@@ -75,7 +75,7 @@ async def check_calendars(
     due = now + timedelta(seconds=rollout.progress_deadline_seconds + rollout.strategy.auto_promotion_seconds)
     remedy = f"install it with {'bluegreen freeze -f FILE' if store.backend == 'local' else 'kubectl apply'}"
     try:
-        if await _is_exempt(await store.controlled(f"{namespace}/{rollout.name}") or handle, rollout):
+        if await _is_exempt(store, handle, rollout):
             return ()  # first, because a rollback must not depend on reading the calendars
         installed, _ = await calendars.all(namespace)
         in_force = [entry.calendar for entry in installed]
@@ -111,8 +111,11 @@ def _first_closed(calendar: Calendar, now: datetime) -> datetime | None:
     return None
 
 
-async def _is_exempt(handle: RolloutHandle, rollout: Rollout) -> bool:
+async def _is_exempt(store: RolloutStore, handle: RolloutHandle, rollout: Rollout) -> bool:
     """Return True if the release is a return, or if its revision is one that no installed calendar would hold."""
+    if await store.is_return_under_argo(rollout):
+        return True
+    handle = await store.controlled(f"{rollout.namespace}/{rollout.name}") or handle
     if not await handle.exists():
         return False
     stored = await handle.stored()

@@ -174,6 +174,10 @@ class RolloutStore(Protocol):
         """
         return
 
+    async def is_return_under_argo(self, rollout: Rollout) -> bool:
+        """Return True if Argo's controller, which keeps no record, runs the rollout, and `rollout` is a return."""
+        return False
+
     async def create_missing(
         self, objects: Iterable[ManifestObject], rollout: Rollout, report: Callable[[str], None]
     ) -> None:

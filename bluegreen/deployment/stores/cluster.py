@@ -41,6 +41,7 @@ from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.core.spec.identity import unverifiable_approvals
 from bluegreen.deployment.comparison.compare import compare
 from bluegreen.deployment.comparison.revisions import Revisions
+from bluegreen.deployment.comparison.workload import released_template
 from bluegreen.deployment.hand_over import HandOver
 from bluegreen.deployment.stores.base import ManifestObject, PrintedLine, RolloutHandle, RolloutStore
 from bluegreen.deployment.stores.cluster_calendars import ClusterCalendarStore
@@ -132,6 +133,15 @@ class ClusterRolloutStore(RolloutStore):
         opened = await self.connection()
         _, body = await self._rollout_object(rollout.namespace, rollout.name)
         await compare(opened.api, rollout, list(objects), Revisions(opened, rollout, body), report)
+
+    async def is_return_under_argo(self, rollout: Rollout) -> bool:
+        _, body = await self._rollout_object(rollout.namespace, rollout.name)
+        if body is None or has_controller(body):
+            return False
+        opened = await self.connection()
+        revisions = Revisions(opened, rollout, body)
+        template = await released_template(opened.api, rollout, (), revisions, lambda _: None)  # `compare` warns
+        return template is not None and await revisions.is_return(template)
 
     async def create_missing(
         self, objects: Iterable[ManifestObject], rollout: Rollout, report: Callable[[str], None]

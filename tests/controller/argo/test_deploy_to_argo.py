@@ -5,6 +5,7 @@ from uuid import uuid4
 import pytest
 
 from bluegreen.backends.kubernetes.client.kinds import ANALYSIS_TEMPLATE, INSTANCE
+from bluegreen.deployment.stores.calendars import freeze_object
 from tests.cluster.node.pod import PREFIX
 from tests.cluster.process import Processes
 from tests.cluster.skipping import skipping
@@ -74,6 +75,9 @@ async def test_a_lost_port_is_refused_and_a_return_is_not(world, cluster, tmp_pa
     await job.releases("v2")
     job.policy["after"] = [{"name": "api"}]
     assert "kubectl apply" in await job.refusal()
+    job.objects.append(freeze_object(world.namespace, "sale", None))
+    job.spec["template"] = pods("v3")
+    assert "ReleaseCalendar" in await job.refusal()
     job.spec["template"] = pods("v1")
     await job.releases("v1")
 
