@@ -42,7 +42,7 @@ class KnownSecrets:
         self.rollout_name = ""
         self.values: dict[str, str] = {}
         self._source = source
-        self._texts = LruDict[tuple[str, int], str](16)
+        self._texts = LruDict[tuple[str | int, ...], str](16)
         """Masked texts. Each observation repeats a router's note, and masking a certificate takes tens of ms."""
         self._last_read: dict[SecretKeyRef, tuple[int, float]] = {}
         """The attempt, and the time of the event loop, at which each secret was last read."""
@@ -75,20 +75,20 @@ class KnownSecrets:
             return Outcome(task.key, outcome.started_at, outcome.finished_at, error=_CHANGED_VERDICT, retry=False)
         return masked
 
+    def masked_text(self, own: Mapping[str, str], text: str) -> str:
+        """Mask a task's `own` secrets, and those known without a request: a rollback must not wait for a Secret."""
+        self._add_copies()
+        key = (text, len(self.values), *own.values())  # values are only added
+        return self._texts.keep(key, self._texts.get(key) or str(redacted(text, {**self.values, **own})))
+
     def mask_error(self, error: Exception) -> None:
         """Mask an adapter's error, which may quote a server. It is changed in place, because observers get it too."""
         if isinstance(error, BackendError):
-            error.args = (self._masked_text(str(error)),)
+            error.args = (self.masked_text({}, str(error)),)
 
     def masked_note(self, state: RouterState) -> RouterState:
         """Return a router's state with its note masked."""
-        return evolve(state, note=self._masked_text(state.note)) if state.note else state
-
-    def _masked_text(self, text: str) -> str:
-        """Mask the values that are known without a request, because a rollback must not wait for a Secret."""
-        self._add_copies()
-        key = (text, len(self.values))  # values are only added
-        return self._texts.keep(key, self._texts.get(key) or str(redacted(text, self.values)))
+        return evolve(state, note=self.masked_text({}, state.note)) if state.note else state
 
     def _add_copies(self) -> None:
         if has_ability(self._source, CopiedSecrets):

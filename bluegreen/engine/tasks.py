@@ -29,7 +29,7 @@ from bluegreen.ports.abilities import secret_refs_of
 from bluegreen.ports.functions import call_function
 from bluegreen.ports.hook_secrets import collect_secrets
 from bluegreen.ports.incarnation import INCARNATION
-from bluegreen.ports.masking import in_result, redacted
+from bluegreen.ports.masking import in_result
 from bluegreen.ports.measured_release import set_measured_release
 from bluegreen.ports.metric_secrets import allow_secrets
 from bluegreen.ports.task_obstacles import listen_for_obstacles, report_obstacle
@@ -110,12 +110,10 @@ class Tasks:
         before = self._obstacles.pop(key, None)
         if reason:
             since = before.since if before else self._clock.now()
-            self._obstacles[key] = ActionFailure(f"run {task_label(key)}", self._masked(secrets, reason), since)
+            masked = self.known_secrets.masked_text(secrets, reason)
+            self._obstacles[key] = ActionFailure(f"run {task_label(key)}", masked, since)
         if self._obstacles.get(key) != before:
             self.on_obstacle()
-
-    def _masked(self, secrets: Mapping[str, str], text: str) -> str:
-        return str(redacted(text, {**self.known_secrets.values, **secrets}))
 
     def acknowledge(self, outcomes: tuple[Outcome, ...]) -> None:
         """Discard these measurement and hook results, once they are saved in the record or are no longer needed."""
@@ -193,7 +191,9 @@ class Tasks:
                     await self._backend.hooks.cancel(key)
                 return
             except Exception as error:
-                self._unexpected.log(f"cancel {task_label(key)}", error, partial(self._masked, secrets))
+                self._unexpected.log(
+                    f"cancel {task_label(key)}", error, partial(self.known_secrets.masked_text, secrets)
+                )
                 report_obstacle(f"its cancellation is not confirmed: {error_text(error, CANCEL_TRY_S)}")
             await asyncio.sleep(backoff_s(tries, POLL_S, CANCEL_RETRY_MAX_S))
 
@@ -221,7 +221,7 @@ class Tasks:
                 )
         except Exception as error:
             what = f"{task.key.run} {task.key.metric}".rstrip()
-            self._unexpected.log(what, error, partial(self._masked, secrets))
+            self._unexpected.log(what, error, partial(self.known_secrets.masked_text, secrets))
             message = error_text(error, task.timeout_s)
             retry = not is_permanent(error)
             outcome = Outcome(task.key, started_at, self._clock.now(), error=message, retry=retry)

@@ -21,6 +21,9 @@ _FIELD: Final = rf"""(?ix) (?<![\w-]) (?= [\w-]++ (?<! type | file | path | name
     (?: {SECRET_NAME} | [\w-]* (?: auth | pass | pw ) ) ["']? [ \t]*+ [:=] [ \t]*+ """
 _PASSWORDS: Final = (
     re.compile(r"://[^\s/:@]*+:([^\s/]+)@"),
+    re.compile(rf"(?ix) < {SECRET_NAME} > ([^<]++) </"),
+    re.compile(r"(?mx) ^ [^\s:]++ : (?: \d++ | \* ) : [^\s:]++ : [^\s:]++ : (.++)"),  # a line of .pgpass
+    re.compile(r"(?x) \b login \s++ \S++ \s++ password \s++ (\S++)"),  # an entry of .netrc
     re.compile(_FIELD + r"""(?: " ((?: [^"\\\n] | \\. )*) " | ' ((?: [^'\n] | '' )*) ' | ([^\s{\[] .*) )"""),
     # The format is unknown, so an unquoted value may also end before a comment or the next field of its line.
     re.compile(_FIELD + r"""([^\s{\["'] (?: [^\s,;&}"'] | [ ] (?! [ \#] | \w++ = ) )*)"""),

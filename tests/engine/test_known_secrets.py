@@ -104,6 +104,9 @@ def test_a_measurement_is_masked_and_keeps_its_verdict(
         ("password: 'it''s me'\n", "it's me"),
         ("[db]\nhost = localhost\npassword = opensesame\n", "opensesame"),
         ("Server=localhost;Pwd=hunter2;Token=hunter3;Port=5432", "hunter3"),
+        ("<server><host>localhost</host><password>hunter2</password></server>", "hunter2"),
+        ("localhost:5432:shop:ann:hunter2\r\n", "hunter2"),
+        ("machine db login ann password hunter2 account shop", "hunter2"),
         ("password=hunter2 host=localhost", "hunter2"),
         ('{"url": "postgres://shop:hunter%402@localhost:5432/shop"}', "hunter@2"),
     ],
@@ -113,7 +116,7 @@ def test_a_password_in_a_file_is_masked_and_its_settings_are_not(file: str, pass
     assert redacted(f"{password} {settings}", {"file": file}) == f"*** {settings}"
 
 
-@pytest.mark.parametrize("piece", ["pw=", "pw='", 'pw="\\', "://a:", "token", "a-", "pw=a ", " "])
+@pytest.mark.parametrize("piece", ["pw=", "pw='", 'pw="\\', "://a:", "token", "a-", "pw=a ", " ", "<token>", "login "])
 def test_a_very_long_file_is_searched_without_quadratic_work(piece: str) -> None:
     assert len(passwords_in(piece * 100_000)) < 5  # Quadratic work would exceed the test timeout.
 
