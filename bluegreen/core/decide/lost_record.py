@@ -82,10 +82,7 @@ def _ran_alone(plan: Plan, only: RevisionState, template: RevisionId) -> bool:
         return False
     if _is_external(only):
         return only.available > 0
-    selects_all = any(isinstance(target, Everything) for target in routes)
-    if plan.rollout.policy.approvals and not selects_all:
-        return False  # it may be a first deployment that was never approved, and adoption would give it traffic
-    is_serving = only.available > 0 and selects_all
+    is_serving = only.available > 0 and any(isinstance(target, Everything) for target in routes)
     return is_serving or only.id != template or len(plan.revisions) > 1  # otherwise it is a first deployment
 
 

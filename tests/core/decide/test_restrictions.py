@@ -404,16 +404,3 @@ def test_a_closed_window_is_known_before_the_release_reaches_it():
     assert closed().startswith("promotion is ")
     play.command(commands.approve, gate="window")
     assert closed() == ""
-
-
-def test_a_lost_record_gives_no_traffic_to_a_first_deployment_that_was_never_approved():
-    play = Release(first=True, approvals=BUSINESS)
-    play.world.point_elsewhere("edge", NOTHING)
-    play.release("v1").go(100)
-    play.record = None
-    play.restart()
-    play.release("v2").go(100)
-    assert (play.live(), play.memory.stable) == ({"edge": NOTHING}, None)
-    play.vote("ann")
-    play.go(10)
-    assert play.live() == {"edge": V2}
