@@ -42,7 +42,7 @@ class KnownSecrets:
         self.rollout_name = ""
         self.values: dict[str, str] = {}
         self._source = source
-        self._texts = LruDict[tuple[str | int, ...], str](16)
+        self._texts = LruDict[tuple[object, ...], str](16)
         """Masked texts. Each observation repeats a router's note, and masking a certificate takes tens of ms."""
         self._last_read: dict[SecretKeyRef, tuple[int, float]] = {}
         """The attempt, and the time of the event loop, at which each secret was last read."""

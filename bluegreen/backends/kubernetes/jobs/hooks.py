@@ -39,7 +39,7 @@ _UNANSWERED: Final = WeakKeyDictionary[Api, dict[str, float]]()
 """Until when each Job whose creation had no clear answer can still appear, on the event loop's clock.
 
 It belongs to the connection, because a changed policy replaces the `Jobs` that has sent the request. It need not
-outlive the process: the API server cancels the requests of a connection that has closed.
+outlive the process: the API server cancels a request as soon as it sees its connection close.
 """
 
 
@@ -83,7 +83,7 @@ class Jobs:
         The result's value is `{"job": NAME, "output": END_OF_LOG}`.
         """
         try:
-            name = await self._started_name(key)
+            name = await self._latest_run(self._name(key))
         except BackendError:
             return None  # the caller polls again
         try:
@@ -104,7 +104,7 @@ class Jobs:
 
         The Job object is kept until its TTL expires, so that a delayed call to `start` cannot create and run it again.
         """
-        name = await self._started_name(key)
+        name = await self._latest_run(self._name(key))
         namespace = self._rollout.namespace
         try:
             if is_namesake(controller_of(await self._find(name)), self._owner):
@@ -155,7 +155,7 @@ class Jobs:
         name = job["metadata"]["name"]
         try:
             known = await self._journal.read()
-            if _latest_run(name, known) in known:
+            if name in known or await self._latest_run(name, known) != name:
                 return True
             if await self._predecessor_runs(job) or not await self._create_once(job):
                 return False
@@ -225,13 +225,17 @@ class Jobs:
         )
         return Outcome(key, when, when, error=message, retry=False)
 
-    async def _started_name(self, key: Key) -> str:
-        """Return the name of the Job that the caller means. Raises `BackendError` if that is not known yet."""
-        name = self._name(key)
-        if INCARNATION.get() is None:
-            with suppress(PermanentBackendError, NotFound):  # no Job starts without a journal
-                return _latest_run(name, await self._journal.read())
-        return name
+    async def _latest_run(self, name: str, known: dict[str, str] | None = None) -> str:
+        """Return `name`, or for a caller outside an engine, the latest Job with the same key. Raises `BackendError`."""
+        if INCARNATION.get() is not None:
+            return name
+        started = dict[str, str]()
+        with suppress(PermanentBackendError, NotFound):  # a rollout without Jobs needs no access to them
+            started = await self._journal.read() if known is None else known
+            jobs, _ = await self._api.list(JOB, self._rollout.namespace, labels="bluegreen.dev/hook")
+            started = {job["metadata"]["name"]: job["metadata"]["creationTimestamp"] for job in jobs} | started
+        runs = (job for job in started if shared_prefix(job) == shared_prefix(name))
+        return max(runs, key=lambda job: started[job], default=name)
 
     def _name(self, key: Key) -> str:
         """Return the Job's name: a readable prefix, and a digest that makes it unique to the key."""
@@ -255,14 +259,6 @@ class Jobs:
         if incarnation := INCARNATION.get():
             labels["incarnation"] = incarnation
         return job_object(with_images(job, release), self._name(key), labels, hook_variables(release))
-
-
-def _latest_run(name: str, known: Mapping[str, str]) -> str:
-    """Return `name`, or for a caller outside an engine, the journal's latest Job with the same key."""
-    if INCARNATION.get() is not None:
-        return name
-    runs = (job for job in known if shared_prefix(job) == shared_prefix(name))
-    return max(runs, key=lambda job: known[job], default=name)
 
 
 class Journal(Protocol):

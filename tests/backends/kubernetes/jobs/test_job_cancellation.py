@@ -1,6 +1,7 @@
 """A hook's Job counts as stopped only when its pods have ended."""
 
 import asyncio
+from contextvars import copy_context
 from datetime import datetime
 from pathlib import Path
 from typing import Any
@@ -8,7 +9,7 @@ from typing import Any
 import pytest
 
 from bluegreen.backends.kubernetes.client.errors import Forbidden, NotFound, ServerFailure
-from bluegreen.backends.kubernetes.client.kinds import JOB, POD
+from bluegreen.backends.kubernetes.client.kinds import CONFIG_MAP, JOB, POD
 from bluegreen.backends.kubernetes.jobs import Jobs
 from bluegreen.backends.kubernetes.jobs.completion import is_stuck, may_create_pods
 from bluegreen.backends.kubernetes.jobs.running_pods import running_pods
@@ -126,6 +127,18 @@ async def test_a_predecessors_job_that_awaits_a_node_is_stopped_first(api, cache
     await outside.start(KEY, hook("false"))
     assert not (await until(lambda: outside.poll(KEY))).error, "a caller outside the engine gets the latest run"
     assert len((await api.list(JOB, namespace))[0]) == 2
+
+
+@pytest.mark.real
+@pytest.mark.cluster
+async def test_a_program_cancels_an_engines_job_that_is_not_in_the_journal(api, caches, namespace: str) -> None:
+    engine = copy_context()
+    engine.run(INCARNATION.set, "1")
+    await asyncio.create_task(Jobs(api, caches, rollout_in(namespace)).start(KEY, hook(SLEEPS)), context=engine)
+    await api.delete(CONFIG_MAP, namespace, "bluegreen.jobs-shop")
+    await Jobs(api, caches, rollout_in(namespace)).cancel(KEY)
+    (job,), _ = await api.list(JOB, namespace)
+    assert not may_create_pods(job)
 
 
 @pytest.mark.real

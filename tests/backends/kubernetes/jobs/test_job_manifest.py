@@ -44,6 +44,7 @@ async def created_job(**fields: Any) -> Any:
     api = AsyncMock()
     journal = AsyncMock(**{"read.return_value": {}})
     spec = {"template": {"spec": {"containers": [{"name": "migrate", "image": "psql:17"}]}}}
+    api.list.return_value = [], ""
     await Jobs(api, Mock(), rollout(), journal).start(key(), {"kind": "job", "spec": spec, **fields})
     return api.create.call_args.args[2]
 
