@@ -16,7 +16,7 @@ from bluegreen.core.gates import PROMOTION
 from bluegreen.core.history import note_declaration as note_declaration
 from bluegreen.core.history import noted as noted
 from bluegreen.core.history import with_entry
-from bluegreen.core.hook_runs import follows_move
+from bluegreen.core.hook_runs import due_abort_gates, follows_move
 from bluegreen.core.record import (
     Approval,
     ApprovalKind,
@@ -96,15 +96,13 @@ def _may_still_run(record: Record, gate: str) -> bool:
     """Return True if the current attempt may still evaluate the gate, so that an approval would have an effect."""
     if isinstance(record.phase, Promoting):
         return gate != PROMOTION  # that pause is over
-    if not has_ended(record):
+    if not has_ended(record) or gate in due_abort_gates(record):
         return True
     answers = {memory.gate: memory.answer for memory in record.gates}
     if follows_move(gate):
         return answers.get(gate) == ""
     if gate.startswith(f"{HookPoint.ON_ABORT}/") and (gate in answers or record.findings.hooks_due):
         return True
-    if gate in record.abort_gates and has_failed(record):
-        return not answers.get(gate)
     if not (due := scheduled(record)):  # only `afterRetirement` hooks, and the gates before them, run after that
         return False
     return not answers[gate] if gate in answers else gate in due

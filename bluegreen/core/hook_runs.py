@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from bluegreen.core.record import Record
+from bluegreen.core.record import Record, is_given_up
 from bluegreen.core.retirement import unfinished_hooks
 from bluegreen.core.snapshot import Outcome
 from bluegreen.core.spec import HookPoint
@@ -35,6 +35,13 @@ def holding_hooks(record: Record) -> list[str]:
     on_abort = (memory for memory in record.gates if memory.gate.startswith(f"{HookPoint.ON_ABORT}/"))
     pending = [*unfinished_hooks(record), *(memory.gate for memory in on_abort if not memory.answer)]
     return pending or (running_hooks(record) if record.queued else [])
+
+
+def due_abort_gates(record: Record) -> list[str]:
+    """Return the custom on-abort gates that the next attempt waits for."""
+    decided = {memory.gate for memory in record.gates if memory.answer}
+    is_due = is_given_up(record) and not record.skips_on_abort
+    return [gate for gate in record.abort_gates if is_due and gate not in decided]
 
 
 def waits_for_hooks(record: Record) -> bool:

@@ -10,7 +10,7 @@ from __future__ import annotations
 import shlex
 from contextlib import suppress
 
-from bluegreen.core.hook_runs import holding_hooks
+from bluegreen.core.hook_runs import due_abort_gates, holding_hooks, point_of
 from bluegreen.core.record import Record, has_failed
 from bluegreen.core.retirement import unfinished_hooks
 from bluegreen.core.spec import RevisionId
@@ -18,7 +18,7 @@ from bluegreen.deployment.operator_command import OperatorCommand
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.engine import Engine
 from bluegreen.engine.follow import Countdown, PolledSource, follow
-from bluegreen.engine.job.end_condition import is_holding_hook
+from bluegreen.engine.job.end_condition import is_holding_gate
 from bluegreen.errors import BackendError, IllegalCommand
 from bluegreen.ports import Stored
 
@@ -62,7 +62,7 @@ async def current_revision(
 
 async def must_have_started(handle: RolloutHandle, engine: Engine, order: OperatorCommand, flags: str) -> None:
     """Raise `IllegalCommand` if the declared release has not started, unless `order` may end its wait for a hook."""
-    if not is_holding_hook(order.gate):
+    if not (order.gate and is_holding_gate(order.gate, (await handle.stored()).record)):
         with suppress(BackendError):  # an abort must not depend on reading the workloads
             await current_revision(handle, engine, flags, aborts=order.name == "abort", named=order.revision)
 
@@ -84,9 +84,10 @@ def must_not_be_queued(handle: RolloutHandle, record: Record, flags: str) -> Non
     if record.findings.awaits_policy:
         raise IllegalCommand(f"{record.phase.message}. Apply that policy, or withdraw the revision")
     target = f"{shlex.quote(handle.name)}{flags}"
-    for hook in holding_hooks(record):
+    for gate in (*holding_hooks(record), *due_abort_gates(record)):
+        kind = "hook" if point_of(gate) else "gate"
         raise IllegalCommand(
-            f"the release of the declared revision has not started: it waits for hook {hook} of revision "
-            f"{record.current}. To end the wait: bluegreen approve {target} --gate {shlex.quote(hook)}. "
+            f"the release of the declared revision has not started: it waits for {kind} {gate} of revision "
+            f"{record.current}. To end the wait: bluegreen approve {target} --gate {shlex.quote(gate)}. "
             f"To declare the stable revision instead: bluegreen undo {target}"
         )

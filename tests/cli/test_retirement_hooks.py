@@ -107,12 +107,16 @@ def test_an_undo_behind_an_abort_hook_names_the_command_that_ends_the_wait(relea
         assert (runner.images, machine.live().ordinal) == (["shop:v3"], 1)
 
 
+async def release_with_abort_hook(machine: Machine) -> None:
+    path = Path(with_contract(machine))
+    path.write_text(path.read_text().replace("afterRetirement", "onAbort"))
+    await machine("run", "-f", str(path), "--until", "healthy")
+
+
 def test_commands_that_wait_only_for_an_abort_hook_say_so(released, runner: Runner) -> None:
     @released
     async def _(machine: Machine) -> None:
-        path = Path(with_contract(machine))
-        path.write_text(path.read_text().replace("afterRetirement", "onAbort"))
-        await machine("run", "-f", str(path), "--until", "healthy")
+        await release_with_abort_hook(machine)
         async with machine.served():
             abort = await machine("abort", "--timeout", "10")
             assert (abort.code, "could not complete: the rollback is complete" in abort.text) == (Exit.DEGRADED, True)
@@ -129,9 +133,7 @@ def test_commands_that_wait_only_for_an_abort_hook_say_so(released, runner: Runn
 def test_an_abort_stops_a_push_that_waits_for_an_abort_hook(released, runner: Runner) -> None:
     @released
     async def _(machine: Machine) -> None:
-        path = Path(with_contract(machine))
-        path.write_text(path.read_text().replace("afterRetirement", "onAbort"))
-        await machine("run", "-f", str(path), "--until", "healthy")
+        await release_with_abort_hook(machine)
         async with machine.served():
             await machine("abort", "--timeout", "10")
             await machine("set", "image", "shop:v3", "--timeout", "5")

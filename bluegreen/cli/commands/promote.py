@@ -7,6 +7,7 @@ from collections.abc import Awaitable, Callable
 from functools import partial
 
 import click
+from attrs import evolve
 
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.lookup import backend_line, find_any
@@ -25,7 +26,7 @@ from bluegreen.deployment.undo import must_not_be_returning
 from bluegreen.deployment.unstarted import current_revision, must_have_started
 from bluegreen.engine import Engine
 from bluegreen.engine.clock import Clock
-from bluegreen.engine.job.end_condition import Goal, Until, is_holding_hook
+from bluegreen.engine.job.end_condition import Goal, Until, is_holding_gate
 from bluegreen.errors import CommandError
 from bluegreen.views.rollout import summary
 
@@ -95,10 +96,15 @@ async def approve(
 
     Example: bluegreen approve shop --gate prePromotionAnalysis
     """
-    if is_holding_hook(gate) and not revision and (record := await record_of(await find_any(common, name))):
-        revision = record.current  # a newer revision may be waiting for the hook
+    record = await record_of(await find_any(common, name))
+    follows_next = is_holding_gate(gate, record)  # a newer revision may be waiting for the gate
+    if follows_next and record and not revision:
+        revision = record.current
     order = partial(OperatorCommand, "reject" if reject else "approve", gate=gate, reason=why)
-    return await _act(common, screen, name, revision, order, f"Gate {gate} approved", Goal(Until(until)), timeout_s)
+    goal = Goal(Until(until))
+    return await _act(
+        common, screen, name, revision, order, f"Gate {gate} approved", goal, timeout_s, follows_next=follows_next
+    )
 
 
 @click.command("abort")
@@ -214,11 +220,13 @@ async def _act(
     confirmation: str,
     goal: Goal,
     timeout_s: float | None,
+    *,
+    follows_next: bool = False,
 ) -> Exit:
     """Carry out a command such as promote or abort, follow the release until `goal`, and return the exit code.
 
     `order_for` returns the command for `revision`, or for the revision being released if that is None.
-    `confirmation` is printed once the command is saved.
+    `confirmation` is printed once the command is saved. With `follows_next`, the declared revision is followed.
     """
     handle = await find_any(common, name)
     target = await _revision_id(handle, revision) if revision else None
@@ -232,7 +240,7 @@ async def _act(
         elif goal.rollback:
             await must_not_be_returning(handle, common.flags)
         await save_command(engine, order)
-        if is_holding_hook(order.gate):  # follow the revision that was waiting for the hook, if any
+        if follows_next:
             return (await engine.backend.workloads.observe(engine.rollout)).template
         return order.revision
 
@@ -242,7 +250,8 @@ async def _act(
         order = order_for(target or await released_revision(handle, goal, common.flags))
         if goal.rollback and not target:
             await must_not_be_returning(handle, common.flags)
-        code = await request_and_follow(common, screen, handle, order, goal, timeout_s)
+        followed = evolve(goal, revision=None if follows_next else order.revision)
+        code = await request_and_follow(common, screen, handle, order, followed, timeout_s)
     else:
         doubtful = not await _is_accepted(handle, order_for, target)
         code = await save_and_follow(

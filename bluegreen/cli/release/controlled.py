@@ -31,7 +31,7 @@ from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.deployment.stores.observe import read_state
 from bluegreen.deployment.unstarted import BEGIN_S, abort_target, must_not_be_queued
 from bluegreen.engine.follow import Countdown, PolledSource, follow
-from bluegreen.engine.job.end_condition import Ending, Goal, Until, is_holding_hook
+from bluegreen.engine.job.end_condition import Ending, Goal, Until
 from bluegreen.engine.job.signals import StopSignal
 from bluegreen.errors import BluegreenError, IllegalCommand
 
@@ -81,7 +81,6 @@ async def request_and_follow(
     screen.echo(backend_line(common))
     receipt = await send_command(handle, order.name, order.revision, gate=order.gate, reason=order.reason)
     assert receipt is not None  # the rollout has a controller
-    goal = evolve(goal, revision=None if is_holding_hook(order.gate) else order.revision)  # another may be waiting
     if isinstance(receipt, ApprovalReceipt):
         verb = "approves" if receipt.approved else "rejects"
         screen.echo(f"Created RolloutApproval {receipt.name}: {receipt.approver} {verb} gate {receipt.gate}.")

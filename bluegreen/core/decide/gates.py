@@ -36,7 +36,7 @@ from bluegreen.core.gates import (
     Yes,
     must_hold,
 )
-from bluegreen.core.hook_runs import follows_move, has_passed, point_of
+from bluegreen.core.hook_runs import due_abort_gates, follows_move, has_passed, point_of
 from bluegreen.core.python_gates import MUST_HOLD_SUFFIX, MissingGate, StandInGate
 from bluegreen.core.record import (
     EntryKind,
@@ -157,7 +157,8 @@ def _required_gates(plan: Plan, stage: Stage) -> tuple[Gate, ...]:
     else:
         owed = [*started]
         declared = in_order(plan.rollout, stage, restricting, with_missing=True)
-        gates = tuple(hooks.get(gate.name, gate) for gate in declared)
+        skipped = plan.record.abort_gates if plan.record.is_return else ()  # their placeholders hold no rollback
+        gates = tuple(hooks.get(gate.name, gate) for gate in declared if gate.name not in skipped)
     if owed and are_hooks_unknown(plan):
         gates = (*gates, *(gate for gate in plan.rollout.gates if isinstance(gate, StandInGate)))
     else:
@@ -293,9 +294,8 @@ def note_abort_gates(plan: Plan) -> None:
 
 def missing_abort_gates(plan: Plan) -> list[MissingGate]:
     """Return the on-abort gates that are due, but whose code this process lacks."""
-    due = plan.record.abort_gates if plan.given_up and not plan.record.skips_on_abort else ()
-    missing = (gate for gate in plan.rollout.gates if isinstance(gate, MissingGate) and gate.name in due)
-    return [gate for gate in missing if _is_unresolved(plan, gate, Stage.ON_ABORT)]
+    due = [name for name in due_abort_gates(plan.record) if not plan.record.approved(name)]
+    return [gate for gate in plan.rollout.gates if isinstance(gate, MissingGate) and gate.name in due]
 
 
 def _pending_abort_gates(plan: Plan) -> list[Gate]:

@@ -27,7 +27,7 @@ from attrs import evolve, frozen
 from bluegreen.core.actions import Cancel, Forget, Point, Retire, RunHook, router_names
 from bluegreen.core.decide import Decision
 from bluegreen.core.gate_order import window_name
-from bluegreen.core.hook_runs import holding_hooks, point_of
+from bluegreen.core.hook_runs import due_abort_gates, holding_hooks, point_of
 from bluegreen.core.outages import unknown_live_revision
 from bluegreen.core.preview import must_be_closed
 from bluegreen.core.record import (
@@ -324,9 +324,9 @@ def called_off_notice(record: Record) -> str:
     return f"Revision {revision} was waiting to start, and is aborted. Use retry to release it."
 
 
-def is_holding_hook(gate: str) -> bool:
-    """Return True for the gate of a hook. The next attempt may be waiting for it."""
-    return point_of(gate) is not None
+def is_holding_gate(gate: str, record: Record | None) -> bool:
+    """Return True for the gate of a hook, or an on-abort gate that is due. The next attempt may be waiting for it."""
+    return point_of(gate) is not None or (record is not None and gate in due_abort_gates(record))
 
 
 def runs_abort_hooks(record: Record) -> bool:

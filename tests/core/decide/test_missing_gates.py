@@ -165,3 +165,11 @@ def test_a_missing_gate_of_another_stage_does_not_delay_the_next_attempt() -> No
     play, v2 = aborted_without_code(Stage.PRE_PROMOTION)
     run(play, without_code(v2).with_image("v3"))
     assert play.record.attempt == 3
+
+
+def test_a_missing_on_abort_gate_holds_no_return_to_a_retired_revision() -> None:
+    play, v2 = releasing(Says("rest", stage=Stage.ON_ABORT))
+    run(play, v2, 100)
+    assert play.world.revisions[V1].wanted == 0
+    run(play, without_code(v2).with_image("v1"))
+    assert live(play) == V1
