@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterable
 from datetime import UTC, datetime, timedelta
 from typing import Final
 
-from attrs import frozen
+from attrs import evolve, frozen
 
 from bluegreen.core.restrictions.windows import WindowGate, closure, search_opening
 from bluegreen.core.snapshot import WorkloadsState
@@ -26,6 +26,10 @@ from bluegreen.errors import CommandError, PermanentBackendError, SpecError
 from bluegreen.ports import Backend
 from bluegreen.ports.abilities import is_watched
 
+_ONLY_IN_FILES: Final = (
+    "this calendar comes from the job's files: install it before serve or another command continues the release, "
+    "or they promote at once"
+)
 _CHANGES_MAX: Final = 100
 """The number of starts and ends of windows that the search for a closure follows."""
 
@@ -43,7 +47,8 @@ class JobCalendars:
 
     async def __call__(self, rollout: Rollout) -> tuple[Calendar, ...]:
         read = self.backend._calendars
-        return (*(await read(rollout) if read else ()), *self.uninstalled)
+        installed = await read(rollout) if read else ()
+        return (*installed, *(evolve(calendar, warning=_ONLY_IN_FILES) for calendar in self.uninstalled))
 
     async def changed(self) -> None:
         read = self.backend._calendars

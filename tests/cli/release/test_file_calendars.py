@@ -58,3 +58,4 @@ def test_a_calendar_that_closes_during_a_long_release_holds_the_jobs_promotion(c
     report = deploy(manifest.write("shop:v2", more=[calendar]), state_dir=cli.state_dir, timeout_s=120)
     assert "shop:v1" in manifest.live()
     assert "bluegreen-freeze" in report.why
+    assert "install it" in report.why
