@@ -5,7 +5,7 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING
 
-from bluegreen.core.record import Record
+from bluegreen.core.record import Record, has_failed
 from bluegreen.core.spec import RevisionId
 from bluegreen.deployment.operator_command import CommandName, OperatorCommand
 from bluegreen.deployment.stores.base import RolloutHandle
@@ -47,12 +47,15 @@ async def send_command(
     async with handle.connect(rollout) as backend:
         engine = Engine(rollout, backend)
         await must_have_started(handle, engine, order, flags)
-        await save_command(engine, order)
+        await save_command(handle, engine, order)
     return None
 
 
-async def save_command(engine: Engine, order: OperatorCommand) -> None:
+async def save_command(handle: RolloutHandle, engine: Engine, order: OperatorCommand) -> None:
     """Save a command in the record. Its attempt is checked on the same version of the record that it changes."""
+    record = await record_of(handle) if order.name in ("retry", "promote-full") else None
+    if record and has_failed(record) and not record.is_return and record.current != record.stable:
+        await handle.check_approvals(engine.rollout)
     if order.name == "retry":
         await declare_again(engine.backend)
     await run_command(driver_of(engine), partial(order.apply, engine.rollout))

@@ -78,6 +78,9 @@ async def plan_undo(
     choice = choose_undo(record, source.workloads, to_revision)
     target = choice.revision.id
     undone = rolled_back(source.rollout, choice.revision, record, source.workloads, force=force)
+    was_stable = target in (record.stable, *record.stable_order)
+    if to_revision is not None and not (was_stable or is_return(record, evolve(source.workloads, template=target))):
+        await handle.check_approvals(undone)  # this is a release, not a rollback
     now = Clock().now()
     is_retry = target == record.current and has_failed(record)
     if is_retry:

@@ -412,6 +412,22 @@ async def test_without_the_controller_default_approvals_and_a_restart_are_refuse
     await job.releases("v1")
 
 
+async def test_without_the_controller_default_approvals_refuse_another_attempt_but_no_rollback(job, cluster):
+    async def command(text, code):
+        return await asyncio.to_thread(bluegreen, cluster.kubeconfig, job.world.namespace, *text.split(), code=code)
+
+    await job.releases("v1")
+    job.strategy["autoPromotionEnabled"] = False
+    job.spec["template"] = pods("v2")
+    await job.deploy(check=lambda _: False)
+    job.add(ROLLOUT_POLICY, "defaults", defaultFor="namespace", approvals=[{"gate": "qa"}])
+    await job.world.api.create(ROLLOUT_POLICY, job.world.namespace, job.objects.pop())
+    for text in ("retry shop", "promote shop --full", "undo shop --to-revision 2"):
+        assert "approvals" in await command(text, 2)
+    await command("undo shop --to-revision 1 --until healthy", 0)
+    assert await job.shop.live() == "v1"
+
+
 async def test_files_whose_policy_versions_differ_are_not_handed_to_the_controller(idle):
     await idle.apply()
     for document in idle.objects:

@@ -239,7 +239,7 @@ async def _act(
             await must_have_started(handle, engine, order, common.flags)
         elif goal.rollback:
             await must_not_be_returning(handle, common.flags)
-        await save_command(engine, order)
+        await save_command(handle, engine, order)
         if follows_next:
             return (await engine.backend.workloads.observe(engine.rollout)).template
         return order.revision

@@ -40,6 +40,7 @@ from bluegreen.core.snapshot import Key
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.core.spec.identity import unverifiable_approvals
 from bluegreen.deployment.comparison.compare import compare
+from bluegreen.deployment.comparison.defaults import bypassed_approvals
 from bluegreen.deployment.comparison.revisions import Revisions
 from bluegreen.deployment.comparison.workload import released_template
 from bluegreen.deployment.hand_over import HandOver
@@ -353,6 +354,11 @@ class ClusterRollout(RolloutHandle):
             raise first
         for entry in sorted(entries, key=lambda entry: entry.at):
             yield entry
+
+    async def check_approvals(self, rollout: Rollout) -> None:
+        api = (await self._cluster.connection()).api
+        if not self.is_controlled and (problems := await bypassed_approvals(api, rollout, (), lambda _: None)):
+            raise CommandError(f"cannot release {rollout.name}, so nothing was changed: {problems[0]}")
 
     def hook_log_location(self, key: Key) -> str:
         """Return the kubectl command that prints the logs of the hook's Job pods, as long as they exist."""
