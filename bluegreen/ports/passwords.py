@@ -17,7 +17,7 @@ SECRET_NAME: Final = r"""(?:
 
 # A name such as `token_type` or `passwordFile` only describes a secret. The short names are not part of
 # `SECRET_NAME`, which is also applied to sentences such as "the gate cannot pass: ...".
-_FIELD: Final = rf"""(?ix) (?<![\w-]) (?= [\w-]++ (?<! type | file | path | name | host ) ["']? [ \t]*+ [:=] )
+_FIELD: Final = rf"""(?ix) (?<![\w-]) (?= [\w-]++ (?<! type | file | path | name | host | _uri ) ["']? [ \t]*+ [:=] )
     (?: {SECRET_NAME} | [\w-]* (?: auth | pass | pw ) ) ["']? [ \t]*+ [:=] [ \t]*+ """
 _PASSWORDS: Final = (
     re.compile(r"://[^\s/:@]*+:([^\s/]+)@"),
@@ -28,6 +28,8 @@ _PASSWORDS: Final = (
     # The format is unknown, so an unquoted value may also end before a comment or the next field of its line.
     re.compile(_FIELD + r"""([^\s{\["'] (?: [^\s,;&}"'] | [ ] (?! [ \#] | \w++ = ) )*)"""),
 )
+_SETTINGS: Final = frozenset({"password", "required", "optional", "enabled", "disabled", "bearer"})
+"""The values of fields such as `auth` and `require_password`. They are common words in error messages."""
 
 
 def passwords_in(secret: str) -> set[str]:
@@ -37,4 +39,4 @@ def passwords_in(secret: str) -> set[str]:
     for text in written:
         with suppress(ValueError):
             passwords.add(json.loads(f'"{text}"').encode().decode())  # half of a surrogate pair cannot be encoded
-    return {text for text in map(str.strip, passwords) if len(text) >= SECRET_MIN}
+    return {text for text in map(str.strip, passwords) if len(text) >= SECRET_MIN and text.lower() not in _SETTINGS}

@@ -107,6 +107,7 @@ def test_a_measurement_is_masked_and_keeps_its_verdict(
         ("<server><host>localhost</host><password>hunter2</password></server>", "hunter2"),
         ("localhost:5432:shop:ann:hunter2\r\n", "hunter2"),
         ("machine db login ann password hunter2 account shop", "hunter2"),
+        ("auth: Bearer\ntoken_uri: localhost\ntoken: hunter2", "hunter2"),
         ("password=hunter2 host=localhost", "hunter2"),
         ('{"url": "postgres://shop:hunter%402@localhost:5432/shop"}', "hunter@2"),
     ],
