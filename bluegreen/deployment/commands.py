@@ -5,7 +5,7 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING
 
-from bluegreen.core.record import Record, has_failed
+from bluegreen.core.record import Record, is_given_up
 from bluegreen.core.spec import RevisionId
 from bluegreen.deployment.operator_command import CommandName, OperatorCommand
 from bluegreen.deployment.stores.base import RolloutHandle
@@ -54,7 +54,7 @@ async def send_command(
 async def save_command(handle: RolloutHandle, engine: Engine, order: OperatorCommand) -> None:
     """Save a command in the record. Its attempt is checked on the same version of the record that it changes."""
     record = await record_of(handle) if order.name in ("retry", "promote-full") else None
-    if record and has_failed(record) and not record.is_return and record.current != record.stable:
+    if record and is_given_up(record) and not record.is_return and record.current != record.stable:
         await handle.check_approvals(engine.rollout)
     if order.name == "retry":
         await declare_again(engine.backend)

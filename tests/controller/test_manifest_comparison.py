@@ -419,7 +419,8 @@ async def test_without_the_controller_default_approvals_refuse_another_attempt_b
     await job.releases("v1")
     job.strategy["autoPromotionEnabled"] = False
     job.spec["template"] = pods("v2")
-    await job.deploy(check=lambda _: False)
+    await job.deploy()
+    await command("abort shop", 0)
     job.add(ROLLOUT_POLICY, "defaults", defaultFor="namespace", approvals=[{"gate": "qa"}])
     await job.world.api.create(ROLLOUT_POLICY, job.world.namespace, job.objects.pop())
     for text in ("retry shop", "promote shop --full", "undo shop --to-revision 2"):
