@@ -35,7 +35,7 @@ async def print_hook_logs(handle: RolloutHandle, name: str, screen: Screen | Non
     """
     stored = await handle.stored()
     hooks = hooks_in(stored.record)
-    if not hooks:
+    if stored.record is None or not hooks:
         earlier = _retirement_log(handle, stored.record)
         raise CommandError(f"no hook has run in the latest release attempt of {handle.name}{earlier}")
     selected = [hook for hook in hooks.values() if name in (ALL_HOOKS, hook.name, hook_name(hook.name))]
@@ -47,7 +47,7 @@ async def print_hook_logs(handle: RolloutHandle, name: str, screen: Screen | Non
     for hook in selected:
         is_webhook = hook.name in webhooks
         output = _output(hook.outcome, is_webhook=is_webhook) if hook.outcome is not None else ""
-        location = "" if is_webhook else handle.hook_log_location(hook.key)
+        location = "" if is_webhook else handle.hook_log_location(hook.key, stored.record.incarnation)
         if screen is not None and screen.output is not OutputFormat.TEXT:
             state = "running" if hook.outcome is None else _state(hook)
             run = {"hook": hook.name, "revision": hook.key.revision, "attempt": hook.key.attempt}

@@ -360,10 +360,11 @@ class ClusterRollout(RolloutHandle):
         if not self.is_controlled and (problems := await bypassed_approvals(api, rollout, (), lambda _: None)):
             raise CommandError(f"cannot release {rollout.name}, so nothing was changed: {problems[0]}")
 
-    def hook_log_location(self, key: Key) -> str:
+    def hook_log_location(self, key: Key, incarnation: str = "") -> str:
         """Return the kubectl command that prints the logs of the hook's Job pods, as long as they exist."""
         hook = re.sub(r"[^A-Za-z0-9_.-]+", "-", key.run.rpartition("/")[2])[:63].strip("-_.")  # As in `job_object`.
         labels = f"bluegreen.dev/revision={key.revision},bluegreen.dev/hook={hook}"
+        labels += f",bluegreen.dev/incarnation={incarnation}" if incarnation else ""
         return f"kubectl logs -n {self.namespace} --tail=-1 -l {labels}"
 
     async def exists(self) -> bool:

@@ -167,7 +167,7 @@ class LocalRollout(RolloutHandle):
         async for line in local.read_lines(self._place, revisions, lines=lines, since=since, follow=follow):
             yield PrintedLine(line.log.revision, f"replica {line.log.number}", line.at, line.text)
 
-    def hook_log_location(self, key: Key) -> str:
+    def hook_log_location(self, key: Key, incarnation: str = "") -> str:
         """Return the path of a command hook's log file, or "" if the hook wrote nothing or the file was removed."""
         name = re.sub(r"[^A-Za-z0-9]+", "-", key.run)[:60]  # As `CommandHooks` names the directory of a run.
         pattern = f"{key.attempt}-{name}-{key.number}-{'[0-9a-f]' * 20}/output.log"

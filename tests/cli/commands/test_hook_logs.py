@@ -43,7 +43,8 @@ def test_the_output_of_command_hooks(cli: Cli, manifest: Manifest) -> None:
     assert unknown.stderr.endswith("choose from: beforePreview/migrate, beforePreview/seed\n")
 
 
-async def test_jobs_and_webhooks_on_a_cluster(capsys: pytest.CaptureFixture[str]) -> None:
+@pytest.mark.parametrize(("incarnation", "label"), [("", ""), ("7", ",bluegreen.dev/incarnation=7")])
+async def test_jobs_and_webhooks_on_a_cluster(capsys: pytest.CaptureFixture[str], incarnation: str, label: str) -> None:
     now = datetime.now(UTC)
     revision = RevisionId("abc")
     job, webhook, running = (Key(revision, 1, f"beforePreview/{name}") for name in ("migrate", "notify", "seed"))
@@ -51,7 +52,14 @@ async def test_jobs_and_webhooks_on_a_cluster(capsys: pytest.CaptureFixture[str]
         Outcome(job, now, now, value={"job": "shop-migrate", "output": "3 tables"}),
         Outcome(webhook, now, now, value={"ok": True}),
     )
-    record = Record(Progressing(revision, now), current=revision, attempt=1, outcomes=outcomes, asked=(running,))
+    record = Record(
+        Progressing(revision, now),
+        current=revision,
+        attempt=1,
+        outcomes=outcomes,
+        asked=(running,),
+        incarnation=incarnation,
+    )
     policy = RolloutPolicy(hooks=(Hook("notify", HookPoint.BEFORE_PREVIEW, "webhook"),))
 
     class Handle(ClusterRollout):
@@ -65,10 +73,10 @@ async def test_jobs_and_webhooks_on_a_cluster(capsys: pytest.CaptureFixture[str]
     selector = "bluegreen.dev/revision=abc,bluegreen.dev/hook="
     assert output.err.splitlines() == [
         "Hook beforePreview/migrate succeeded",
-        f"{kubectl}{selector}migrate",
+        f"{kubectl}{selector}migrate{label}",
         "Hook beforePreview/notify succeeded",
         "Hook beforePreview/seed has not finished",
-        f"{kubectl}{selector}seed",
+        f"{kubectl}{selector}seed{label}",
     ]
     created = job_object({"spec": {"template": {"spec": {}}}}, "job", {"revision": "abc", "hook": "migrate"}, {})
     labels = {f"{name}={value}" for name, value in created["spec"]["template"]["metadata"]["labels"].items()}
