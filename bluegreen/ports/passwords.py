@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import html
 import json
 import re
 from contextlib import suppress
@@ -21,9 +22,10 @@ _FIELD: Final = rf"""(?ix) (?<![\w-]) (?= [\w-]++ (?<! type | file | path | name
     (?: {SECRET_NAME} | [\w-]* (?: auth | pass | pw ) ) ["']? [ \t]*+ [:=] [ \t]*+ """
 _PASSWORDS: Final = (
     re.compile(r"://[^\s/:@]*+:([^\s/]+)@"),
-    re.compile(rf"(?ix) < {SECRET_NAME} > ([^<]++) </"),
+    re.compile(rf"(?ix) < {SECRET_NAME} > (?: <!\[CDATA\[ (.{{1,1000}}?) ]]> | ([^<]++) ) </"),
+    re.compile(rf"""(?ix) " {SECRET_NAME} " \s++ value = " ([^"]++) " """),  # as in <add key="Token" value="..."/>
     re.compile(r"(?mx) ^ [^\s:]++ : (?: \d++ | \* ) : [^\s:]++ : [^\s:]++ : (.++)"),  # a line of .pgpass
-    re.compile(r"(?x) \b login \s++ \S++ \s++ password \s++ (\S++)"),  # an entry of .netrc
+    re.compile(r'(?x) \b login \s++ \S++ \s++ password \s++ (?: " ([^"]++) " | (\S++) )'),  # an entry of .netrc
     re.compile(_FIELD + r"""(?: " ((?: [^"\\\n] | \\. )*) " | ' ((?: [^'\n] | '' )*) ' | ([^\s{\[] .*) )"""),
     # The format is unknown, so an unquoted value may also end before a comment or the next field of its line.
     re.compile(_FIELD + r"""([^\s{\["'] (?: [^\s,;&}"'] | [ ] (?! [ \#] | \w++ = ) )*)"""),
@@ -35,8 +37,10 @@ _SETTINGS: Final = frozenset({"password", "required", "optional", "enabled", "di
 def passwords_in(secret: str) -> set[str]:
     """Return the passwords of URLs, and the values of fields that are named like secrets, also without escapes."""
     written = {text for pattern in _PASSWORDS for match in pattern.finditer(secret) for text in match.groups("")}
-    passwords = written | {text.replace("''", "'") for text in written}
+    passwords = set(written)
     for text in written:
+        passwords |= {text.replace("''", "'"), re.sub(r"\\(.)", r"\1", text)}
         with suppress(ValueError):
+            passwords.add(html.unescape(text))
             passwords.add(json.loads(f'"{text}"').encode().decode())  # half of a surrogate pair cannot be encoded
     return {text for text in map(str.strip, passwords) if len(text) >= SECRET_MIN and text.lower() not in _SETTINGS}
