@@ -15,11 +15,13 @@ from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.retirement_notices import hook_notices
 from bluegreen.core.gate_names import AFTER_GATE_PREFIX, APPROVAL_GATE_PREFIX, UNFIT_GATE, WINDOW_GATE
 from bluegreen.core.gates import PROMOTION
-from bluegreen.core.python_gates import STAND_IN_NAMES
+from bluegreen.core.hook_runs import due_abort_gates
+from bluegreen.core.python_gates import STAND_IN_NAMES, MissingGate
 from bluegreen.core.record import Degraded, Paused, PauseReason, Reason, Record, WaiverKind
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.engine.job.end_condition import Ending
 from bluegreen.errors import BluegreenError, driver_words
+from bluegreen.ports import Stored
 from bluegreen.views.rollout import RevisionView, RolloutView, summary, unstarted_notice
 from bluegreen.views.text import PENDING_PROMOTION, format_duration, format_time
 
@@ -52,6 +54,9 @@ async def print_next_steps(
         case Exit.PAUSED | Exit.OK if view.waits_for_operator or view.gate == WINDOW_GATE:
             print_how_to_continue(common, screen, handle.name, view)
         case code if code in _STOPPED_EARLY:
+            if gate := await _missing_abort_gate(handle, view):
+                approve = f"bluegreen approve {shlex.quote(handle.name)} --gate {shlex.quote(gate)}{common.flags}"
+                advice = f"To continue, run the program that has gate {gate}, or: {approve}"
             _print_stopped(screen, ending, advice)
             if view.gate == WINDOW_GATE:
                 print_how_to_continue(common, screen, handle.name, view)
@@ -73,12 +78,25 @@ async def _print_hook_notices(
 ) -> None:
     if not view.message or view.current != view.stable:  # a hook that is due or has failed is named in the message
         return
+    stored = await _stored(handle)
+    if stored and stored.rollout and stored.record:
+        for notice in hook_notices(common, handle.name, stored.rollout, stored.record, driver):
+            screen.echo(notice)
+
+
+async def _missing_abort_gate(handle: RolloutHandle, view: RolloutView) -> str:
+    """Return the on-abort gate that delays the next attempt, and whose code `serve` would lack too, or ""."""
+    stored = await _stored(handle) if view.phase == Degraded.__name__ else None
+    if not (stored and stored.rollout and stored.record and (stored.record.queued or stored.record.request)):
+        return ""
+    return next((gate for gate in due_abort_gates(stored.record) if MissingGate(gate) in stored.rollout.gates), "")
+
+
+async def _stored(handle: RolloutHandle) -> Stored | None:
     with suppress(BluegreenError, TimeoutError):  # the result of the release is already known
         async with asyncio.timeout(READ_S):
-            stored = await handle.stored()
-        if stored.rollout and stored.record:
-            for notice in hook_notices(common, handle.name, stored.rollout, stored.record, driver):
-                screen.echo(notice)
+            return await handle.stored()
+    return None
 
 
 def _print_skipped(screen: Screen, view: RolloutView) -> None:
