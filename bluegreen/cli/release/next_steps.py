@@ -56,7 +56,7 @@ async def print_next_steps(
         case code if code in _STOPPED_EARLY:
             if gate := await _missing_abort_gate(handle, view):
                 approve = f"bluegreen approve {shlex.quote(handle.name)} --gate {shlex.quote(gate)}{common.flags}"
-                advice = f"To continue, run the program that has gate {gate}, or: {approve}"
+                advice = f"To continue, stop any serve and run the program that has gate {gate}, or: {approve}"
             _print_stopped(screen, ending, advice)
             if view.gate == WINDOW_GATE:
                 print_how_to_continue(common, screen, handle.name, view)
