@@ -54,7 +54,8 @@ async def send_command(
 async def save_command(handle: RolloutHandle, engine: Engine, order: OperatorCommand) -> None:
     """Save a command in the record. Its attempt is checked on the same version of the record that it changes."""
     record = await record_of(handle) if order.name in ("retry", "promote-full") else None
-    if record and is_given_up(record) and not record.is_return and record.current != record.stable:
+    is_rollback = record is not None and (record.is_return or record.current == record.stable)
+    if record and is_given_up(record) and not is_rollback:
         await handle.check_approvals(engine.rollout)
     if order.name == "retry":
         await declare_again(engine.backend)

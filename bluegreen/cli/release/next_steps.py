@@ -87,9 +87,10 @@ async def _print_hook_notices(
 async def _missing_abort_gate(handle: RolloutHandle, view: RolloutView) -> str:
     """Return the on-abort gate that delays the next attempt, and whose code `serve` would lack too, or ""."""
     stored = await _stored(handle) if view.phase == Degraded.__name__ else None
-    if not (stored and stored.rollout and stored.record and (stored.record.queued or stored.record.request)):
+    if not (stored and stored.rollout and stored.record):
         return ""
-    return next((gate for gate in due_abort_gates(stored.record) if MissingGate(gate) in stored.rollout.gates), "")
+    awaited = due_abort_gates(stored.record) if stored.record.queued or stored.record.request else []
+    return next((gate for gate in awaited if MissingGate(gate) in stored.rollout.gates), "")
 
 
 async def _stored(handle: RolloutHandle) -> Stored | None:
