@@ -152,7 +152,7 @@ async def test_a_replica_whose_probe_redirects_to_an_error_is_not_ready(
 ) -> None:
     rollout = make_rollout(container={"command": [sys.executable, "-S", "-c", REDIRECTS_TO_AN_ERROR]})
     async with supervising(rollout, state_dir):
-        await until(lambda: rows(state_dir)[0].reason.endswith("/healthz/, which returned HTTP 500"))
+        await until(lambda: rows(state_dir)[0].reason.endswith("another path, which returned HTTP 500"))
 
 
 async def test_a_revision_from_an_earlier_version_keeps_its_probes(
