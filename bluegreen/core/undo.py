@@ -29,6 +29,14 @@ def is_return(record: Record, workloads: WorkloadsState) -> bool:
     return _predates_record(record, workloads)
 
 
+def is_exempt(record: Record, workloads: WorkloadsState) -> bool:
+    """Return True if a client must not refuse the declared revision for a calendar or an approval that it lacks.
+
+    That covers scaling, every return, and a revision that was stable and has not failed or been undone since.
+    """
+    return workloads.template in (record.stable, *record.proven) or is_return(record, workloads)
+
+
 def _predates_record(record: Record, workloads: WorkloadsState) -> bool:
     """Return True if the declared revision is older than the one that was adopted, so it may have been stable."""
     numbers = {state.id: state.ordinal for state in workloads.revisions}

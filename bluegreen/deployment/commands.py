@@ -6,7 +6,9 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from bluegreen.core.record import Record, is_given_up
+from bluegreen.core.snapshot import WorkloadsState
 from bluegreen.core.spec import RevisionId
+from bluegreen.core.undo import is_exempt
 from bluegreen.deployment.operator_command import CommandName, OperatorCommand
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.deployment.unstarted import must_have_started
@@ -54,8 +56,7 @@ async def send_command(
 async def save_command(handle: RolloutHandle, engine: Engine, order: OperatorCommand) -> None:
     """Save a command in the record. Its attempt is checked on the same version of the record that it changes."""
     record = await record_of(handle) if order.name in ("retry", "promote-full") else None
-    is_rollback = record is not None and (record.is_return or record.current == record.stable)
-    if record and is_given_up(record) and not is_rollback:
+    if record and is_given_up(record) and not is_exempt(record, WorkloadsState(order.revision)):
         await handle.check_approvals(engine.rollout)
     if order.name == "retry":
         await declare_again(engine.backend)

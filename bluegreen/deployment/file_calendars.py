@@ -14,13 +14,10 @@ from typing import Final
 from attrs import evolve, frozen
 
 from bluegreen.core.restrictions.windows import WindowGate, closure, search_opening
-from bluegreen.core.snapshot import WorkloadsState
 from bluegreen.core.spec import Rollout
 from bluegreen.core.spec.windows import Calendar
-from bluegreen.core.undo import is_return
 from bluegreen.deployment.stores.base import ManifestObject, RolloutHandle, RolloutStore
 from bluegreen.deployment.stores.calendars import hold_line
-from bluegreen.engine.declaration import revision_to_apply
 from bluegreen.engine.observation import call_timeout_s
 from bluegreen.errors import CommandError, PermanentBackendError, SpecError
 from bluegreen.ports import Backend
@@ -80,7 +77,7 @@ async def check_calendars(
     due = now + timedelta(seconds=rollout.progress_deadline_seconds + rollout.strategy.auto_promotion_seconds)
     remedy = f"install it with {'bluegreen freeze -f FILE' if store.backend == 'local' else 'kubectl apply'}"
     try:
-        if await _is_exempt(store, handle, rollout):
+        if await store.is_exempt(handle, rollout):
             return ()  # first, because a rollback must not depend on reading the calendars
         installed, _ = await calendars.all(namespace)
         in_force = [entry.calendar for entry in installed]
@@ -114,18 +111,3 @@ def _first_closed(calendar: Calendar, now: datetime) -> datetime | None:
             return moment
         moment = min(WindowGate(calendar.windows).next_changes(moment), default=None)
     return None
-
-
-async def _is_exempt(store: RolloutStore, handle: RolloutHandle, rollout: Rollout) -> bool:
-    """Return True if the release is a return, or if its revision is one that no installed calendar would hold."""
-    if await store.is_return_under_argo(rollout):
-        return True
-    handle = await store.controlled(f"{rollout.namespace}/{rollout.name}") or handle
-    if not await handle.exists():
-        return False
-    stored = await handle.stored()
-    async with handle.connect(rollout) as backend:
-        revision = await revision_to_apply(backend, rollout, stored)
-    if (record := stored.record) is None:
-        return False
-    return revision in (record.stable, *record.proven) or is_return(record, WorkloadsState(revision))

@@ -18,7 +18,16 @@ from bluegreen.core.record import Record, has_ended, has_failed, is_given_up
 from bluegreen.core.retirement import unfit_reason
 from bluegreen.core.snapshot import WorkloadsState
 from bluegreen.core.spec import JSON, RevisionId, Rollout
-from bluegreen.core.undo import UndoChoice, choose_undo, described, is_return, refusal, rolled_back, was_undone
+from bluegreen.core.undo import (
+    UndoChoice,
+    choose_undo,
+    described,
+    is_exempt,
+    is_return,
+    refusal,
+    rolled_back,
+    was_undone,
+)
 from bluegreen.deployment.commands import record_of, send_command
 from bluegreen.deployment.operator_command import user
 from bluegreen.deployment.stores.base import RolloutHandle
@@ -78,8 +87,7 @@ async def plan_undo(
     choice = choose_undo(record, source.workloads, to_revision)
     target = choice.revision.id
     undone = rolled_back(source.rollout, choice.revision, record, source.workloads, force=force)
-    was_stable = target in (record.stable, *record.stable_order)
-    if to_revision is not None and not (was_stable or is_return(record, evolve(source.workloads, template=target))):
+    if to_revision is not None and not is_exempt(record, evolve(source.workloads, template=target)):
         await handle.check_approvals(undone)  # this is a release, not a rollback
     now = Clock().now()
     is_retry = target == record.current and has_failed(record)

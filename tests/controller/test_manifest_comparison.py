@@ -410,6 +410,8 @@ async def test_without_the_controller_default_approvals_and_a_restart_are_refuse
     assert "approvals" in await asyncio.to_thread(bluegreen, cluster.kubeconfig, namespace, *words, code=2)
     job.spec["template"] = pods("v1")
     await job.releases("v1")
+    words = ("undo", "shop", "--to-revision", "2")
+    assert "approvals" in await asyncio.to_thread(bluegreen, cluster.kubeconfig, namespace, *words, code=2)
 
 
 async def test_without_the_controller_default_approvals_refuse_another_attempt_but_no_rollback(job, cluster):

@@ -15,7 +15,7 @@ from bluegreen.core.history import note_declaration
 from bluegreen.core.record import HISTORY_LIMIT, Reason, WaiverKind, waiver_kind
 from bluegreen.core.record.stable_order import stable_before
 from bluegreen.core.spec import OnFailure
-from bluegreen.core.undo import outcome
+from bluegreen.core.undo import is_exempt, outcome
 from bluegreen.errors import CommandError, IllegalCommand
 from bluegreen.views.rollout import view_of
 from tests.support.worlds import V1, V2, V3, V4, Does, Play, Says, at_once, healthy, hooking, released, rev
@@ -157,6 +157,21 @@ def test_undo_does_not_choose_another_revision_when_the_right_one_is_deleted():
 def test_a_revert_to_a_deleted_revision_is_a_return():
     play = after("v2", "v1", revision_history_limit=0)
     assert (play.live(), play.memory.is_return) == ({"edge": V1}, True)
+
+
+@pytest.mark.parametrize(
+    ("images", "fields", "exempt"),
+    [
+        pytest.param((), {}, {V1}, id="scaling"),
+        pytest.param(("v2",), {"revision_history_limit": 0}, {V1, V2}, id="a return to a deleted revision"),
+        pytest.param(("v2",), {"gates": (V2_FAILS,)}, {V1}, id="v2 failed"),
+        pytest.param(("v2", "v3", "v1"), {}, {V1, V2}, id="v3 was undone, and v2 was not"),
+    ],
+)
+def test_the_revisions_that_a_client_must_not_refuse(images, fields, exempt):
+    play = after(*images, **fields)
+    declared = (evolve(workloads(play), template=revision) for revision in (V1, V2, V3, V4))
+    assert {state.template for state in declared if is_exempt(play.memory, state)} == exempt
 
 
 def test_deleted_revisions_are_forgotten_in_the_end():

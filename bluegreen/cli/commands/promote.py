@@ -63,8 +63,9 @@ async def promote(
 
     Example: bluegreen promote shop
     """
+    handle = await find_any(common, name)
     order = partial(OperatorCommand, "promote-full" if full else "promote")
-    return await _act(common, screen, name, revision, order, "Promotion requested", Goal(Until(until)), timeout_s)
+    return await _act(common, screen, handle, revision, order, "Promotion requested", Goal(Until(until)), timeout_s)
 
 
 @click.command("approve")
@@ -96,14 +97,15 @@ async def approve(
 
     Example: bluegreen approve shop --gate prePromotionAnalysis
     """
-    record = await record_of(await find_any(common, name))
+    handle = await find_any(common, name)
+    record = await record_of(handle)
     follows_next = is_holding_gate(gate, record)  # a newer revision may be waiting for the gate
     if follows_next and record and not revision:
         revision = record.current
     order = partial(OperatorCommand, "reject" if reject else "approve", gate=gate, reason=why)
     goal = Goal(Until(until))
     return await _act(
-        common, screen, name, revision, order, f"Gate {gate} approved", goal, timeout_s, follows_next=follows_next
+        common, screen, handle, revision, order, f"Gate {gate} approved", goal, timeout_s, follows_next=follows_next
     )
 
 
@@ -127,8 +129,9 @@ async def abort(
 
     Example: bluegreen abort shop --why "errors at the checkout"
     """
+    handle = await find_any(common, name)
     order = partial(OperatorCommand, "abort", reason=why)
-    return await _act(common, screen, name, revision, order, "Abort requested", Goal(rollback=True), timeout_s)
+    return await _act(common, screen, handle, revision, order, "Abort requested", Goal(rollback=True), timeout_s)
 
 
 @click.command("retry")
@@ -146,10 +149,11 @@ async def retry(
 
     Example: bluegreen retry shop
     """
-    record = await record_of(await find_any(common, name))
+    handle = await find_any(common, name)
+    record = await record_of(handle)
     goal = Goal(Until.RETIRED if record and failed_hook(record) else Until(until), is_retry=True)
     order = partial(OperatorCommand, "retry")
-    return await _act(common, screen, name, revision, order, "Retry requested", goal, timeout_s)
+    return await _act(common, screen, handle, revision, order, "Retry requested", goal, timeout_s)
 
 
 @click.command("pause")
@@ -214,7 +218,7 @@ async def _set_paused(
 async def _act(
     common: CommonOptions,
     screen: Screen,
-    name: str | None,
+    handle: RolloutHandle,
     revision: str | None,
     order_for: Callable[[RevisionId], OperatorCommand],
     confirmation: str,
@@ -228,7 +232,6 @@ async def _act(
     `order_for` returns the command for `revision`, or for the revision being released if that is None.
     `confirmation` is printed once the command is saved. With `follows_next`, the declared revision is followed.
     """
-    handle = await find_any(common, name)
     target = await _revision_id(handle, revision) if revision else None
     order: OperatorCommand | None = None
 

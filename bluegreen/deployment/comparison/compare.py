@@ -43,7 +43,7 @@ async def compare(
             problems = await revisions.record_problems()
             problems += await revisions.restart_problems(template) if template else []
         bypassed = await bypassed_approvals(api, rollout, objects, report)
-        if bypassed and not (template and await revisions.stable_with(template)):  # scaling needs no approval
+        if bypassed and not (template and await revisions.is_exempt(template)):
             problems += bypassed
     if template:
         problems += await lost_ports(api, effective, template, revisions, warn)

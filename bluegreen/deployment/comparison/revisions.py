@@ -19,7 +19,7 @@ from bluegreen.backends.kubernetes.workloads.template_match import TemplateMatch
 from bluegreen.core.record import Record
 from bluegreen.core.snapshot import RevisionState, WorkloadsState
 from bluegreen.core.spec import Rollout
-from bluegreen.core.undo import is_return
+from bluegreen.core.undo import is_exempt, is_return
 from bluegreen.ports import Stored
 
 
@@ -60,7 +60,7 @@ class Revisions:
             if revision.marked_stable and revision.replicas and revision.id not in known
         ]
 
-    async def stable_with(self, template: Object) -> Object | None:
+    async def _stable_with(self, template: Object) -> Object | None:
         """Return the stable ReplicaSet of a rollout without the controller, if it has this pod template."""
         record = await self._record()
         for revision in await self._own():
@@ -72,7 +72,7 @@ class Revisions:
     async def restart_problems(self, template: Object) -> list[str]:
         """Describe a new `restartAt` for pods that this release would keep. Only a controller restarts them."""
         due = self.rollout.restart_at
-        if due is None or (stable := await self.stable_with(template)) is None:
+        if due is None or (stable := await self._stable_with(template)) is None:
             return []
         stored = (await self._stored()).rollout
         created = datetime.fromisoformat(stable["metadata"]["creationTimestamp"])
@@ -85,23 +85,28 @@ class Revisions:
         record = await self._record()
         known = list[ReplicaSetRevision]()
         with suppress(Forbidden):  # the template alone gives the revision's ID, unless that was adopted
-            if record is None:
-                return self.body is not None and await self._is_return_under_argo(self.body, template)
-            known = await self._own()
-        states = tuple(
-            RevisionState(other.id, other.ordinal, other.replicas, available=0, version="") for other in known
-        )
-        revision = TemplateMatch(template, known).revision(record)
-        return record is not None and is_return(record, WorkloadsState(revision, states))
+            if record is not None:
+                known = await self._own()
+            elif self.body is not None:
+                status = RolloutStatus.of(self.body)
+                return bool(await self._once_stable_under_argo(status, template) - {status.current})
+        return record is not None and is_return(record, _declaring(template, known, record))
 
-    async def _is_return_under_argo(self, body: Object, template: Object) -> bool:
-        """Argo does not record which revisions were stable, so any from before the stable one counts."""
-        status = RolloutStatus.of(body)
+    async def is_exempt(self, template: Object) -> bool:
+        """Apply `core.undo.is_exempt` to this pod template. Raises `Forbidden` if the revisions may not be listed."""
+        if (record := await self._record()) is not None:
+            return is_exempt(record, _declaring(template, await self._own(), record))
+        if self.body is not None:
+            return bool(await self._once_stable_under_argo(RolloutStatus.of(self.body), template))
+        return await self._stable_with(template) is not None
+
+    async def _once_stable_under_argo(self, status: RolloutStatus, template: Object) -> set[str]:
+        """Return this template's revisions up to the stable one. Argo does not record which of them were stable."""
         listed = await self._replica_sets(HASH_LABEL)
         own = read_revisions(obj for obj in listed if (controller_of(obj) or {}).get("uid") == status.uid)
         stable = next((revision.number for revision in own if revision.id == status.stable), 0)
-        earlier = (revision for revision in own if revision.number <= stable and revision.id != status.current)
-        return any(template_digest(revision.template) == template_digest(template) for revision in earlier)
+        earlier = (revision for revision in own if revision.number <= stable)
+        return {revision.id for revision in earlier if template_digest(revision.template) == template_digest(template)}
 
     async def _record(self) -> Record | None:
         if self.body is not None:
@@ -124,3 +129,9 @@ class Revisions:
         if labels not in self._listed:
             self._listed[labels], _ = await self.connection.api.list(REPLICA_SET, self.rollout.namespace, labels=labels)
         return self._listed[labels]
+
+
+def _declaring(template: Object, known: list[ReplicaSetRevision], record: Record) -> WorkloadsState:
+    """Return the workloads as the engine would see them once `template` is declared, without their availability."""
+    states = tuple(RevisionState(other.id, other.ordinal, other.replicas, available=0, version="") for other in known)
+    return WorkloadsState(TemplateMatch(template, known).revision(record), states)

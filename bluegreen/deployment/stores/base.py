@@ -11,9 +11,11 @@ from typing import TYPE_CHECKING, Any, Protocol, TypeAlias
 
 from attrs import frozen
 
-from bluegreen.core.snapshot import Key
+from bluegreen.core.snapshot import Key, WorkloadsState
 from bluegreen.core.spec import RevisionId, Rollout
+from bluegreen.core.undo import is_exempt
 from bluegreen.deployment.stores.calendars import CalendarStore
+from bluegreen.engine.declaration import revision_to_apply
 from bluegreen.errors import CommandError
 from bluegreen.ports import Backend, Stored
 
@@ -178,9 +180,13 @@ class RolloutStore(Protocol):
         """
         return
 
-    async def is_return_under_argo(self, rollout: Rollout) -> bool:
-        """Return True if Argo's controller, which keeps no record, runs the rollout, and `rollout` is a return."""
-        return False
+    async def is_exempt(self, handle: RolloutHandle, rollout: Rollout) -> bool:
+        """Apply `core.undo.is_exempt` to the revision of `rollout`. Raises `BackendError` if that is unknown."""
+        stored = await handle.stored() if await handle.exists() else None
+        if stored is None or stored.record is None:
+            return False
+        async with handle.connect(rollout) as backend:
+            return is_exempt(stored.record, WorkloadsState(await revision_to_apply(backend, rollout, stored)))
 
     async def create_missing(
         self, objects: Iterable[ManifestObject], rollout: Rollout, report: Callable[[str], None]

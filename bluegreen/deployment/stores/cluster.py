@@ -50,7 +50,7 @@ from bluegreen.deployment.stores.observe import read_state
 from bluegreen.deployment.stores.secrets import check_secrets, required_secrets, secrets_in, warn_about_notify_secrets
 from bluegreen.engine.job.job import JobOptions
 from bluegreen.engine.job.state import RolloutState
-from bluegreen.errors import BackendError, CommandError, SpecError
+from bluegreen.errors import BackendError, CommandError, PermanentBackendError, SpecError
 from bluegreen.manifests import Check, CheckAround
 from bluegreen.ports import Backend, Records, Stored
 from bluegreen.views.rollout import CONTROLLER
@@ -131,18 +131,19 @@ class ClusterRolloutStore(RolloutStore):
         return ClusterRollout(self, rollout.name, rollout.namespace)
 
     async def compare(self, objects: Iterable[ManifestObject], rollout: Rollout, report: Callable[[str], None]) -> None:
-        opened = await self.connection()
-        _, body = await self._rollout_object(rollout.namespace, rollout.name)
-        await compare(opened.api, rollout, list(objects), Revisions(opened, rollout, body), report)
+        await compare((await self.connection()).api, rollout, list(objects), await self._revisions(rollout), report)
 
-    async def is_return_under_argo(self, rollout: Rollout) -> bool:
+    async def is_exempt(self, handle: RolloutHandle, rollout: Rollout) -> bool:
+        revisions = await self._revisions(rollout)
+        template = await released_template(revisions.connection.api, rollout, (), revisions, lambda _: None)
+        if template is None:
+            remedy = "check that it exists, and that this account may get it"
+            raise PermanentBackendError(f"cannot read the workloadRef of {rollout.name}", remedy=remedy)
+        return await revisions.is_exempt(template)
+
+    async def _revisions(self, rollout: Rollout) -> Revisions:
         _, body = await self._rollout_object(rollout.namespace, rollout.name)
-        if body is None or has_controller(body):
-            return False
-        opened = await self.connection()
-        revisions = Revisions(opened, rollout, body)
-        template = await released_template(opened.api, rollout, (), revisions, lambda _: None)  # `compare` warns
-        return template is not None and await revisions.is_return(template)
+        return Revisions(await self.connection(), rollout, body)
 
     async def create_missing(
         self, objects: Iterable[ManifestObject], rollout: Rollout, report: Callable[[str], None]

@@ -80,6 +80,9 @@ async def test_a_lost_port_is_refused_and_a_return_is_not(world, cluster, tmp_pa
     assert "ReleaseCalendar" in await job.refusal()
     job.spec["template"] = pods("v1")
     await job.releases("v1")
+    del job.policy["after"]
+    job.spec["replicas"] = 2
+    await job.releases("v1")  # the freeze does not refuse scaling
 
 
 @pytest.mark.nightly
