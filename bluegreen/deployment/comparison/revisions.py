@@ -9,7 +9,7 @@ from attrs import define, field
 
 from bluegreen.backends.kubernetes import ConfigMapRecords, Connection
 from bluegreen.backends.kubernetes.client.errors import Forbidden
-from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, REPLICA_SET, ROLLOUT_LABEL, Object
+from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, REPLICA_SET, ROLLOUT_LABEL, Object, annotations_of
 from bluegreen.backends.kubernetes.configmap_records import record_name
 from bluegreen.backends.kubernetes.owners import controller_of
 from bluegreen.backends.kubernetes.rollout_client import RolloutStatus, is_written_by_argo, record_in, template_digest
@@ -21,6 +21,8 @@ from bluegreen.core.snapshot import RevisionState, WorkloadsState
 from bluegreen.core.spec import Rollout
 from bluegreen.core.undo import is_exempt, is_return
 from bluegreen.ports import Stored
+
+_EARLIER_NUMBERS = "rollout.argoproj.io/revision-history"
 
 
 @define
@@ -80,6 +82,10 @@ class Revisions:
             return []
         return ["spec.restartAt needs the controller. Remove it, and change an annotation of the pod template instead"]
 
+    async def is_new(self) -> bool:
+        """Return True if the rollout has no Rollout object, no record and no revision."""
+        return self.body is None and await self._record() is None and not await self._own()
+
     async def is_return(self, template: Object) -> bool:
         """Return True if declaring this pod template is known to be a return."""
         record = await self._record()
@@ -89,7 +95,8 @@ class Revisions:
                 known = await self._own()
             elif self.body is not None:
                 status = RolloutStatus.of(self.body)
-                return bool(await self._once_stable_under_argo(status, template) - {status.current})
+                unchanged = {status.stable} if status.current == status.stable else set()
+                return bool(await self._once_stable_under_argo(status, template) - unchanged)
         return record is not None and is_return(record, _declaring(template, known, record))
 
     async def is_exempt(self, template: Object) -> bool:
@@ -104,8 +111,8 @@ class Revisions:
         """Return this template's revisions up to the stable one. Argo does not record which of them were stable."""
         listed = await self._replica_sets(HASH_LABEL)
         own = read_revisions(obj for obj in listed if (controller_of(obj) or {}).get("uid") == status.uid)
-        stable = next((revision.number for revision in own if revision.id == status.stable), 0)
-        earlier = (revision for revision in own if revision.number <= stable)
+        stable = next((_first_number(revision) for revision in own if revision.id == status.stable), 0)
+        earlier = (revision for revision in own if _first_number(revision) <= stable)
         return {revision.id for revision in earlier if template_digest(revision.template) == template_digest(template)}
 
     async def _record(self) -> Record | None:
@@ -129,6 +136,12 @@ class Revisions:
         if labels not in self._listed:
             self._listed[labels], _ = await self.connection.api.list(REPLICA_SET, self.rollout.namespace, labels=labels)
         return self._listed[labels]
+
+
+def _first_number(revision: ReplicaSetRevision) -> int:
+    """Return the number that a revision was created with. Argo renumbers it as soon as it is declared again."""
+    earlier = annotations_of(revision.body).get(_EARLIER_NUMBERS, "").split(",")
+    return min((int(number) for number in earlier if number.isdecimal()), default=revision.number)
 
 
 def _declaring(template: Object, known: list[ReplicaSetRevision], record: Record) -> WorkloadsState:

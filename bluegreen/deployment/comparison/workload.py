@@ -44,7 +44,8 @@ async def released_template(
     if declared and template_digest(without_added_metadata(declared)) != template_digest(live):
         difference = "has another pod template in the cluster than in the manifest"
         if not await _was_applied(without_added_metadata(declared), workload, revisions):
-            raise CommandError(f"{refusal} {difference}. Run kubectl apply first, or leave it out of the manifest")
+            remedy = "Run kubectl apply on the whole manifest first, or leave the workload out of it"
+            raise CommandError(f"{refusal} {difference}. {remedy}")
         warn(f"{ref.kind} {ref.name} {difference}. The one in the cluster is released")
     return live
 

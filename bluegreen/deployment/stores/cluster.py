@@ -135,6 +135,8 @@ class ClusterRolloutStore(RolloutStore):
 
     async def is_exempt(self, handle: RolloutHandle, rollout: Rollout) -> bool:
         revisions = await self._revisions(rollout)
+        if await revisions.is_new():
+            return False
         template = await released_template(revisions.connection.api, rollout, (), revisions, lambda _: None)
         if template is None:
             remedy = "check that it exists, and that this account may get it"

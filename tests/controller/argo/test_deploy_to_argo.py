@@ -86,6 +86,26 @@ async def test_a_lost_port_is_refused_and_a_return_is_not(world, cluster, tmp_pa
 
 
 @pytest.mark.nightly
+async def test_a_freeze_in_the_files_is_not_misled_by_argos_renumbering(world, cluster, tmp_path):
+    job = Pipeline(world, cluster, tmp_path)
+    await job.apply()
+    await job.releases("v1")
+    job.spec["template"] = pods("v2")
+    await job.releases("v2")
+    job.objects.append(freeze_object(world.namespace, "sale", None))
+    job.spec["template"] = pods("v1")
+    job.strategy["autoPromotionEnabled"] = False
+    await job.deploy()
+    await job.shop.becomes("Paused")
+    job.strategy["autoPromotionEnabled"] = True
+    await job.releases("v1")  # v1 has the highest number now, and this is still a rollback
+    job.spec["template"] = pods("v2")
+    refusal = await job.refusal()
+    assert "ReleaseCalendar" in refusal
+    assert "abort" in refusal
+
+
+@pytest.mark.nightly
 async def test_a_sidecar_that_argo_wrote_back_can_be_removed(world, cluster, tmp_path):
     job = Pipeline(world, cluster, tmp_path)
     job.spec["template"]["spec"]["containers"].append({"name": "proxy", "image": "proxy"})
