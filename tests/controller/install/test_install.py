@@ -301,6 +301,7 @@ def test_each_of_several_controllers_comes_and_goes_by_itself(kubectl: Kubectl, 
     assert "(NotFound)" in kubectl.tried("-nbluegreen", "get", "service", ARGO_SERVICE).stderr
 
 
+@pytest.mark.recent  # 1.22 has no OpenAPI v3
 def test_kubectl_explains_the_fields_of_a_policy(kubectl: Kubectl) -> None:
     def explained(field: str) -> str:
         return " ".join(kubectl.tried("explain", f"rolloutpolicy.spec.{field}").stdout.split())
@@ -309,7 +310,7 @@ def test_kubectl_explains_the_fields_of_a_policy(kubectl: Kubectl) -> None:
     assert "The time limit for the hook" in explained("hooks.beforePreview.deadlineSeconds")
 
 
-@pytest.mark.parametrize("verb", ["create", "apply --server-side"])
+@pytest.mark.parametrize("verb", ["create", pytest.param("apply --server-side", marks=pytest.mark.recent)])
 def test_a_described_field_keeps_any_value_for_the_controller_to_report(kubectl: Kubectl, verb: str) -> None:
     spec = {
         "rolloutRef": {"name": 1, "unknown": "kept"},

@@ -85,6 +85,7 @@ async def test_a_job_is_judged_as_argo_judges_it(
     assert words in why
 
 
+@pytest.mark.recent  # the Job controller of 1.22.4 sometimes misses a deadline
 async def test_the_result_has_the_exit_code_and_a_failed_job_fails(api: Api, caches: Informers, namespace: str) -> None:
     queries = (
         job("true"),
@@ -100,6 +101,7 @@ async def test_the_result_has_the_exit_code_and_a_failed_job_fails(api: Api, cac
     assert judged(results[3], "true")[0] is AnalysisPhase.FAILED
 
 
+@pytest.mark.recent  # the Job controller of 1.22.4 sometimes misses a deadline
 async def test_a_job_that_runs_into_its_deadline_fails_and_keeps_its_log(
     api: Api, caches: Informers, namespace: str
 ) -> None:
