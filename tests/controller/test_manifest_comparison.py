@@ -23,6 +23,7 @@ from bluegreen.backends.kubernetes.rbac_manifest import RIGHTS, rules_of
 from bluegreen.backends.kubernetes.rollout_client import RolloutClient
 from bluegreen.core.spec.policy_version import POLICY_VERSION
 from bluegreen.deployment.manifest import read_manifest
+from bluegreen.deployment.stores.calendars import freeze_object
 from bluegreen.deployment.stores.cluster import ClusterRolloutStore
 from bluegreen.errors import CommandError, SpecError
 from bluegreen.manifests import load_path
@@ -438,3 +439,13 @@ async def test_files_whose_policy_versions_differ_are_not_handed_to_the_controll
     with pytest.raises(SpecError, match=POLICY_VERSION):
         await idle.deploy(timeout_s=5)
     assert POLICY_VERSION not in (await idle.shop.get())["metadata"]["annotations"]
+
+
+@pytest.mark.parametrize("is_applied", [False, True])
+async def test_a_freeze_in_the_files_refuses_a_first_release_whose_workload_is_missing(idle, is_applied):
+    del idle.spec["template"]
+    idle.spec |= {"replicas": 1, "workloadRef": {"apiVersion": "apps/v1", "kind": "Deployment", "name": "shop"}}
+    if is_applied:
+        await idle.apply()
+    idle.objects.append(freeze_object(idle.world.namespace, "sale", None))
+    assert "ReleaseCalendar" in await idle.refusal()

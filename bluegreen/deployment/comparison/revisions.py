@@ -14,7 +14,7 @@ from bluegreen.backends.kubernetes.configmap_records import record_name
 from bluegreen.backends.kubernetes.owners import controller_of
 from bluegreen.backends.kubernetes.rollout_client import RolloutStatus, is_written_by_argo, record_in, template_digest
 from bluegreen.backends.kubernetes.routers.service_selector import selector_of
-from bluegreen.backends.kubernetes.workloads.revisions import ReplicaSetRevision, read_revisions
+from bluegreen.backends.kubernetes.workloads.revisions import ORDINAL, ReplicaSetRevision, read_revisions
 from bluegreen.backends.kubernetes.workloads.template_match import TemplateMatch
 from bluegreen.core.record import Record
 from bluegreen.core.snapshot import RevisionState, WorkloadsState
@@ -83,8 +83,10 @@ class Revisions:
         return ["spec.restartAt needs the controller. Remove it, and change an annotation of the pod template instead"]
 
     async def is_new(self) -> bool:
-        """Return True if the rollout has no Rollout object, no record and no revision."""
-        return self.body is None and await self._record() is None and not await self._own()
+        """Return True if the rollout is known to have no revision to return to."""
+        if self.body is not None:
+            return not RolloutStatus.of(self.body).stable
+        return await self._record() is None and not await self._own()
 
     async def is_return(self, template: Object) -> bool:
         """Return True if declaring this pod template is known to be a return."""
@@ -140,7 +142,9 @@ class Revisions:
 
 def _first_number(revision: ReplicaSetRevision) -> int:
     """Return the number that a revision was created with. Argo renumbers it as soon as it is declared again."""
-    earlier = annotations_of(revision.body).get(_EARLIER_NUMBERS, "").split(",")
+    annotations = annotations_of(revision.body)
+    earlier = annotations.get(_EARLIER_NUMBERS, "").split(",")
+    earlier.append(annotations.get(ORDINAL, ""))  # bluegreen may have renumbered it before Argo took over
     return min((int(number) for number in earlier if number.isdecimal()), default=revision.number)
 
 
