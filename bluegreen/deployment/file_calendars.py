@@ -28,7 +28,8 @@ _ONLY_IN_FILES: Final = (
     "or they promote at once"
 )
 _MAY_BE_RUNNING: Final = (
-    ". If another tool has applied this pod template, the controller is already releasing it: abort that release"
+    ". If another tool has applied this pod template, the controller may already be releasing it. To stop that, use "
+    "bluegreen abort {name} with this job's cluster options, or Argo's plugin under Argo's controller"
 )
 _CHANGES_MAX: Final = 100
 """The number of starts and ends of windows that the search for a closure follows."""
@@ -97,7 +98,8 @@ async def check_calendars(
             problem = hold_line(entry) or f"promotion would be held from {closes:%Y-%m-%d %H:%M} UTC"
             problem += f", but this version of ReleaseCalendar {entry.calendar.name} is not installed"
             if labels is not None and closes <= max(due, opens) and not closure(in_force, closes):
-                caveat = _MAY_BE_RUNNING if await store.controlled(f"{namespace}/{rollout.name}") else ""
+                name = f"{namespace}/{rollout.name}"
+                caveat = _MAY_BE_RUNNING.format(name=name) if await store.controlled(name) else ""
                 raise CommandError(f"{problem}; nothing was applied: {remedy}, or leave it out of the files{caveat}")
             effect = "it holds nothing" if labels is None else "a controller or another command ignores it"
             report(f"warning: {problem}, so {effect}: {remedy}")
