@@ -44,8 +44,8 @@ async def released_template(
     if declared and template_digest(without_added_metadata(declared)) != template_digest(live):
         difference = "has another pod template in the cluster than in the manifest"
         if not await _was_applied(without_added_metadata(declared), workload, revisions):
-            remedy = "Run kubectl apply on any calendars and policies and then on it, or leave it out of the manifest"
-            raise CommandError(f"{refusal} {difference}. {remedy}")
+            remedy = f"Use kubectl apply on any calendars and policies first, then on the {ref.kind}"
+            raise CommandError(f"{refusal} {difference}. {remedy}. Or leave the {ref.kind} out of the manifest")
         warn(f"{ref.kind} {ref.name} {difference}. The one in the cluster is released")
     return live
 
