@@ -15,7 +15,6 @@ from bluegreen.core.snapshot import Key, WorkloadsState
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.core.undo import is_exempt
 from bluegreen.deployment.stores.calendars import CalendarStore
-from bluegreen.engine.declaration import revision_to_apply
 from bluegreen.errors import CommandError
 from bluegreen.ports import Backend, Stored
 
@@ -182,6 +181,8 @@ class RolloutStore(Protocol):
 
     async def is_exempt(self, handle: RolloutHandle, rollout: Rollout) -> bool:
         """Apply `core.undo.is_exempt` to the revision of `rollout`. Raises `BackendError` if that is unknown."""
+        from bluegreen.engine.declaration import revision_to_apply  # commands that only read load no engine
+
         stored = await handle.stored() if await handle.exists() else None
         if stored is None or stored.record is None:
             return False
