@@ -13,6 +13,13 @@ UNKNOWN_REPLICAS_NOTE: Final = "the live replicas are not in the stored state"
 """Part of a router's `note` while its active route reaches running replicas that the workloads do not report."""
 PROXY_STOPPED_ERROR: Final = "the proxy in {folder} is not running"
 """The error of the local backend's router while its proxy is stopped."""
+MISSING_SERVICE_ERROR: Final = "the {slot} Service {name} does not exist"
+"""Part of the `service` router's error if its active Service is missing, and of its `note` for the preview Service."""
+
+
+def missing_services(text: str) -> list[str]:
+    """Return the parts of a router's error or note that report a missing Service."""
+    return re.findall(MISSING_SERVICE_ERROR.format(slot=r"\w+", name=r"\S+"), text)
 
 
 def is_proxy_stopped(error: str) -> bool:

@@ -230,6 +230,8 @@ class Driver:
         saved_at_s = self.clock.uptime_s()
         self.tasks.acknowledge(observation.snapshot.outcomes)
         needs_new_step = not confirmed or await self._actor.carry_out(observation.rollout, decision.actions, saved_at_s)
+        if self.backend._restore is not None:  # after the actions, so that it delays no rollback
+            needs_new_step |= await self.backend._restore(observation.rollout, decision.record, observation.snapshot)
         step = Step(observation, decision, 0.0 if needs_new_step else self._actor.again_in_s(), contended)
         return await self._completed(number, step)
 

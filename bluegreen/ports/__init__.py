@@ -33,6 +33,7 @@ from bluegreen.core.snapshot import (
     RouterState,
     Shown,
     Slot,
+    Snapshot,
     Target,
     WorkloadsState,
 )
@@ -282,6 +283,10 @@ class Backend:
         default=None, kw_only=True, repr=False, alias="_dependencies"
     )
     """Returns the state of each rollout that `after` names. While it raises, no `after` gate passes."""
+    _restore: Callable[[Rollout, Record, Snapshot], Awaitable[bool]] | None = field(
+        default=None, kw_only=True, repr=False, alias="_restore"
+    )
+    """Creates again what `prepare` created and another client deleted. It returns True if it created anything."""
 
     def __attrs_post_init__(self) -> None:
         given: object = self.routers

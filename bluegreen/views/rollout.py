@@ -17,6 +17,7 @@ from bluegreen.core.outages import (
     UNKNOWN_REPLICAS_NOTE,
     is_proxy_stopped,
     lost_revision_text,
+    missing_services,
     reason_text,
     unknown_live_revision,
     unknown_replicas_text,
@@ -276,7 +277,8 @@ def _observed_phase(rollout: Rollout, record: Record | None, snapshot: Snapshot)
 
     This is normally the phase in the record. If the record says Healthy, but the snapshot shows too few available
     replicas or a failed observation, the phase is shown as Progressing or Unknown instead. It is shown as Degraded
-    while live traffic is routed to a deleted revision that cannot be recreated.
+    while live traffic is routed to a deleted revision that cannot be recreated, and instead of Healthy while an active
+    Service does not exist.
     """
     if record is None:
         return "Unknown", "no state has been saved for this rollout yet"
@@ -290,6 +292,11 @@ def _observed_phase(rollout: Rollout, record: Record | None, snapshot: Snapshot)
         is_known = lost in phase.message
     message = "; ".join(filter(None, (phase.message, "" if is_known else shortfall)))
     message = message and with_unready_reasons(message, record, snapshot)
+    missing = [error for error in _errors(snapshot) if missing_services(error)]
+    if missing and isinstance(phase, Healthy):
+        return Degraded.__name__, "; ".join(filter(None, (*missing, shortfall)))
+    missing += [text for layer in snapshot.layers for text in missing_services(_layer(layer).note)]
+    message = "; ".join(filter(None, (message, *(text for text in missing if text not in message))))
     if lost:
         return Degraded.__name__, message
     match standing_of(record, serving_in(rollout, record, snapshot)):
@@ -463,6 +470,7 @@ def outage(view: RolloutView) -> str:
     if not view.wanted or (live is None and view.stable is None):
         return ""
     causes = ["its proxy is not running" for layer in view.layers if is_proxy_stopped(layer.error)]
+    causes += [text for layer in view.layers for text in missing_services(layer.error)]
     if view.stable is not None:
         causes += [f"router {layer.name} routes to no revision" for layer in view.layers if layer.active == NO_TARGET]
     if has_unknown_replicas(view):

@@ -49,6 +49,7 @@ from bluegreen.backends.kubernetes.client.api import connect as connect_api
 from bluegreen.backends.kubernetes.client.errors import Forbidden, NotFound
 from bluegreen.backends.kubernetes.client.kinds import CONFIG_MAP, JOB, REPLICA_SET, ROLLOUT_LABEL, SERVICE
 from bluegreen.backends.kubernetes.configmap_records import ConfigMapRecords, all_records, record_name
+from bluegreen.backends.kubernetes.deleted_services import save_copies
 from bluegreen.backends.kubernetes.dependencies import ClusterDependencies
 from bluegreen.backends.kubernetes.hand_back import hand_back
 from bluegreen.backends.kubernetes.jobs import JobMetric, Jobs
@@ -202,6 +203,7 @@ async def backend_for(
             measuring = connect_metrics(rollout, replicas, services={}, own=own)
             providers = declarations.providers = await stack.enter_async_context(measuring)
         backend = Backend(workloads, routers, records, providers, runner, secrets, prepare=declarations.prepare)
+        backend = evolve(backend, _restore=declarations.restore)
         after = DependencyReader(ClusterDependencies(api, caches).read)
         yield evolve(backend, lease=lease, _calendars=ClusterCalendars(api, warns=drive), _dependencies=after)
 
@@ -220,6 +222,8 @@ async def delete(opened: Connection, rollout: str, namespace: str) -> None:
     A `workloadRef` Deployment that is still paused is resumed, and keeps any traffic that it has. The record is deleted
     last, so an interrupted call can be repeated.
     """
+    with suppress(Forbidden):
+        await save_copies(opened.api, namespace, rollout, {})  # no engine may recreate a Service from now on
     for kind in (REPLICA_SET, SERVICE, JOB, CONFIG_MAP):
         with suppress(Forbidden):  # an account that cannot list a kind has not created any of it
             objects, _ = await opened.api.list(kind, namespace, labels=f"{ROLLOUT_LABEL}={rollout}")

@@ -11,6 +11,7 @@ from attrs import evolve
 from bluegreen.backends.kubernetes.cache.informer import Informers
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.kinds import Object
+from bluegreen.backends.kubernetes.deleted_services import ServiceCopies
 from bluegreen.backends.kubernetes.preflight import errors_of
 from bluegreen.backends.kubernetes.routers.factory import routers_of
 from bluegreen.backends.kubernetes.routers.marks import Marker, UnusableService, rollout_kind
@@ -19,7 +20,8 @@ from bluegreen.backends.kubernetes.service_claims import check_claims, replace_a
 from bluegreen.backends.kubernetes.services import cluster_urls, create_missing, reachable_urls, service_names
 from bluegreen.backends.kubernetes.workloads.replicasets import ReplicaSets
 from bluegreen.backends.router_plugins import close_all
-from bluegreen.core.snapshot import WorkloadsState
+from bluegreen.core.record import Record
+from bluegreen.core.snapshot import Snapshot, WorkloadsState
 from bluegreen.core.spec import Rollout
 from bluegreen.errors import BackendError, Problem, SpecError
 from bluegreen.ports import Records, Router, Secrets
@@ -69,6 +71,7 @@ class Declarations:
         self.marker = Marker(rollout_kind(owner or {}), only_reads=not drives)
         self._may_have_argo_marks = drives and self.marker.kind is None
         self._urls: dict[str, str | None] = {}
+        self._copies = ServiceCopies(api, records, owner)
 
     def workloads(self, caches: Informers) -> FollowedReplicaSets:
         """Return the backend's ReplicaSets, which pass each rollout that they observe to `follow`."""
@@ -93,6 +96,12 @@ class Declarations:
             await check_claims(self._api, rollout, self.marker)
         await create_missing(self._api, rollout, self._records, self._owner)
         self._urls = {}  # a recreated Service has another address
+
+    async def restore(self, rollout: Rollout, record: Record, snapshot: Snapshot) -> bool:
+        """Recreate the deleted Services that bluegreen created, and return True if there were any."""
+        if created := self._drives and await self._copies.restore(rollout, record, snapshot):
+            self._urls = {}
+        return created
 
     async def follow(self, rollout: Rollout) -> None:
         """Give the rollout's Services to the routers, and their addresses to the metric providers.

@@ -9,9 +9,15 @@ from typing import Any
 
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import AlreadyExists, Forbidden, NotFound
-from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, SERVICE, Object, labels_of
+from bluegreen.backends.kubernetes.client.kinds import CONFIG_MAP, HASH_LABEL, SERVICE, Object, labels_of
+from bluegreen.backends.kubernetes.configmap_records import record_name
+from bluegreen.backends.kubernetes.name_check import active_services
 from bluegreen.backends.kubernetes.owners import controller_of, discard, is_left_over, is_namesake, owned_by
 from bluegreen.backends.kubernetes.routers.marks import NO_MARK
+from bluegreen.backends.kubernetes.routers.revision_services import switched_services
+from bluegreen.backends.kubernetes.routers.service_selector import NO_PODS
+from bluegreen.core.preview import must_be_closed
+from bluegreen.core.record import Promoting, Record, has_failed, is_frozen
 from bluegreen.core.spec import Rollout, Service
 from bluegreen.errors import BackendError
 from bluegreen.ports import Records
@@ -47,19 +53,38 @@ async def _is_missing(api: Api, namespace: str, name: str, owner: Object | None)
 
 
 async def create_service(api: Api, rollout: Rollout, service: Service, records: Records, owner: Object | None) -> None:
-    """Create one of the rollout's Services. A recreated active Service selects only the stable revision."""
+    """Create one of the rollout's Services. Without `owner`, it gets the owner of the rollout's record."""
     metadata, spec = declared_fields(service)
     if not spec.get("ports") and spec.get("clusterIP") != "None":
         return  # Kubernetes rejects a Service without ports, so this entry refers to one that is created separately
     selector = dict(service.selector or labels_of(rollout.template))
-    if service.name == rollout.strategy.active_service:
-        record = (await records.load()).record
-        if record is not None and record.stable is not None:  # otherwise an untested preview would get live traffic
-            selector[HASH_LABEL] = record.stable
+    record = (await records.load()).record
+    selector |= revision_selector(rollout, service.name, record)
+    if owner is None and record is not None:
+        with suppress(Forbidden, NotFound):
+            reference = controller_of(await api.get(CONFIG_MAP, rollout.namespace, record_name(rollout.name)))
+            owner = reference and {**reference, "metadata": reference}
     body = {"metadata": {**metadata, **owned_by(owner)}, "spec": {**spec, "selector": selector}}
     with suppress(AlreadyExists):
         await api.create(SERVICE, rollout.namespace, body)
         log.info("created Service %s/%s", rollout.namespace, service.name)
+
+
+def revision_selector(rollout: Rollout, name: str, record: Record | None) -> dict[str, str]:
+    """Return the revision label for the selector of a new Service, without which it would reach every revision.
+
+    The result is empty before the first release, and for a Service that no `service` router switches.
+    """
+    if record is None or not (record.current or record.stable) or name not in switched_services(rollout):
+        return {}
+    if name in active_services(rollout):
+        is_promoted = isinstance(record.phase, Promoting) or is_frozen(record)
+        revision = record.current if is_promoted and record.may_show == (record.current,) else record.stable
+    elif must_be_closed(rollout, record):
+        revision = None
+    else:
+        revision = record.stable if has_failed(record) else record.current
+    return {HASH_LABEL: revision or NO_PODS}
 
 
 def declared_fields(service: Service) -> tuple[dict[str, Any], dict[str, Any]]:

@@ -32,8 +32,9 @@ from bluegreen.backends.kubernetes.name_check import active_services, check_name
 from bluegreen.backends.kubernetes.preflight import object_warnings
 from bluegreen.backends.kubernetes.rollout_client import RolloutClient, has_controller
 from bluegreen.backends.kubernetes.routers.marks import WITHOUT_CONTROLLER
+from bluegreen.backends.kubernetes.routers.revision_services import switched_services
 from bluegreen.backends.kubernetes.service_claims import check_claims
-from bluegreen.backends.kubernetes.services import creatable_fields, create_service, service_names
+from bluegreen.backends.kubernetes.services import creatable_fields, create_service, revision_selector, service_names
 from bluegreen.backends.kubernetes.workloads.pod_logs import read_log, shown_containers
 from bluegreen.backends.kubernetes.workloads.workload_ref import KINDS
 from bluegreen.core.snapshot import Key
@@ -166,12 +167,15 @@ class ClusterRolloutStore(RolloutStore):
                 try:
                     await api.get(SERVICE, rollout.namespace, name)
                 except NotFound:
-                    stable = await self._controller_stable(rollout) if name == rollout.strategy.active_service else ""
+                    stable = await self._controller_stable(rollout) if name in switched_services(rollout) else ""
                     with suppress(AlreadyExists):  # Another job has just created it.
                         if name in linked and not stable:
                             await create_service(api, rollout, linked[name], records, None)
                         else:
-                            await api.create(SERVICE, rollout.namespace, _new_service(document, rollout, stable))
+                            label = {HASH_LABEL: stable} if stable else {}
+                            with suppress(Forbidden):  # a pipeline for the controller needs no ConfigMaps
+                                label = label or revision_selector(rollout, name, (await records.load()).record)
+                            await api.create(SERVICE, rollout.namespace, _new_service(document, rollout, label))
                         report(f"Created Service {name}")
         with suppress(Forbidden):  # a pipeline that hands releases to the controller needs no ConfigMaps
             if stored := (await records.load()).rollout:  # an abort would fail once a misspelled name is stored
@@ -258,14 +262,14 @@ class ClusterRolloutStore(RolloutStore):
         return evolve(rollout, namespace=await self.namespace()) if rollout.namespace == DEFAULT else rollout
 
 
-def _new_service(declared: ManifestObject, rollout: Rollout, stable: str) -> Object:
+def _new_service(declared: ManifestObject, rollout: Rollout, label: dict[str, str]) -> Object:
     """Return the Service to create. If the manifest was exported from a cluster, drop the server-assigned fields.
 
-    If `stable` is a revision, the Service selects only its pods, so that an unchecked preview gets no live traffic.
+    `label` restricts the selector to one revision, so that an unchecked preview gets no live traffic.
     """
     metadata, spec = creatable_fields(declared)
-    if stable:
-        spec = {**spec, "selector": {**(spec.get("selector") or labels_of(rollout.template)), HASH_LABEL: stable}}
+    if label:
+        spec = {**spec, "selector": {**(spec.get("selector") or labels_of(rollout.template)), **label}}
     return {
         "apiVersion": "v1",
         "kind": "Service",

@@ -36,6 +36,7 @@ from bluegreen.backends.kubernetes.routers.service_selector import (
 from bluegreen.backends.kubernetes.workloads.restore_evidence import SERVICE_UID
 from bluegreen.backends.last_observed import LastObserved
 from bluegreen.backends.router_context import RouterContext
+from bluegreen.core.outages import MISSING_SERVICE_ERROR
 from bluegreen.core.snapshot import NOTHING, Foreign, Nothing, RouterState, Shown, Slot, Target
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.errors import BackendError, Conflict, Problem, SpecError
@@ -187,7 +188,7 @@ class ServiceRouter:
         except NotFound as error:
             services, self._versions[name] = await self._api.list(SERVICE, namespace, fields=f"metadata.name={name}")
             if not services:
-                message = f"the {slot} Service {namespace}/{name} does not exist"
+                message = MISSING_SERVICE_ERROR.format(slot=slot, name=f"{namespace}/{name}")
                 raise Missing(f"{message}: create it; bluegreen will set its selector") from error
             service = services[0]
         self._versions[name] = service["metadata"]["resourceVersion"]
