@@ -8,6 +8,7 @@ from collections.abc import Mapping
 from itertools import chain, islice
 from typing import Final
 
+from bluegreen.core.python_values import builtin_scalar, type_name
 from bluegreen.core.repeats import map_repeats
 from bluegreen.core.spec import JSON
 
@@ -39,6 +40,7 @@ def encoded(value: object, *, any_size: bool = False) -> JSON:
 def _encoded(value: object, depth: int) -> JSON:
     if depth > _DEPTH_MAX:
         raise ValueError(f"the value is nested deeper than {_DEPTH_MAX} levels")
+    value = builtin_scalar(value)
     if isinstance(value, float) and not math.isfinite(value):
         return {_FLOAT: word_of(value)}
     if value is None or isinstance(value, str | bool | int | float):
@@ -49,7 +51,7 @@ def _encoded(value: object, depth: int) -> JSON:
         if not all(isinstance(key, str) for key in value):
             raise ValueError("the value has a key that is not a string")
         return {key: _encoded(item, depth + 1) for key, item in value.items()}
-    raise ValueError(f"the value contains a {type(value).__name__}, which is not a JSON type")
+    raise ValueError(f"the value contains a {type_name(value)}, which is not a JSON type")
 
 
 def _size(value: JSON, encoder: json.JSONEncoder, strings: dict[str, int]) -> int:

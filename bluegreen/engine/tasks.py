@@ -15,6 +15,7 @@ from attrs import evolve
 from bluegreen.core.actions import AwaitHook, CallGate, Cancel, Measure, RunHook, task_label
 from bluegreen.core.json_values import encoded, truncated
 from bluegreen.core.placeholders import filled, secret_refs, unfilled
+from bluegreen.core.python_values import is_boolean, type_name
 from bluegreen.core.snapshot import ActionFailure, Key, Outcome
 from bluegreen.core.spec import JSON
 from bluegreen.core.units import backoff_s
@@ -325,10 +326,10 @@ def _other_half(key: Key) -> Key | None:
 async def _call_gate(task: CallGate) -> bool:
     """Call a gate's function. Raises `PermanentBackendError` unless it returns a bool: exit code 1 must not pass."""
     result = await call_function(task.key.run, task.function, task.argument)
-    if not isinstance(result, bool):
-        message = f"the function {task.key.run} returned a value of type {type(result).__name__}"
+    if not is_boolean(result):
+        message = f"the function {task.key.run} returned a value of type {type_name(result)}"
         raise PermanentBackendError(message, remedy="return True or False")
-    return result
+    return bool(result)
 
 
 async def answer_of(provider: MetricProvider, query: Mapping[str, JSON], timeout_s: float) -> JSON | NoData | Reading:

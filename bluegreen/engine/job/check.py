@@ -16,6 +16,7 @@ from attrs import evolve
 
 from bluegreen.core import commands
 from bluegreen.core.check_gate import CheckGate
+from bluegreen.core.python_values import is_boolean, type_name
 from bluegreen.core.record import Degraded, Paused, Progressing, Record, has_ended
 from bluegreen.core.spec import RevisionId
 
@@ -56,8 +57,8 @@ async def run_check(check: Check, revision: RevisionId) -> tuple[str, Exception 
         wrapped = RuntimeError(f"{why} instead of returning True or False")
         wrapped.__cause__ = error
         return why, wrapped
-    if not isinstance(result, bool):
-        why = f"the preview check returned {type(result).__name__} instead of True or False"
+    if not is_boolean(result):
+        why = f"the preview check returned {type_name(result)} instead of True or False"
         return why, TypeError(f"{why}; to use an exit code, return `code == 0`")
     return "" if result else "the preview check failed", None
 

@@ -6,7 +6,9 @@ import math
 from enum import StrEnum
 from typing import Final, TypeAlias
 
-from attrs import frozen
+from attrs import field, frozen
+
+from bluegreen.core.python_values import builtin_scalar
 
 
 class Silence(StrEnum):
@@ -34,7 +36,7 @@ class Piece:
     """
 
     from_s: float
-    says: Reading
+    says: Reading = field(converter=builtin_scalar)
     per_s: float = 0.0
 
 

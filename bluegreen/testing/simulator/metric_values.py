@@ -14,6 +14,7 @@ from typing import Final, Literal, TypeAlias, get_args
 
 from attrs import field, frozen
 
+from bluegreen.core.python_values import builtin_scalar
 from bluegreen.testing.simulator.metric_series import Silence
 
 Value: TypeAlias = "float | str | Sequence[Value] | Mapping[str, Value] | Noise | Errors | StepChange | Recorded"
@@ -38,10 +39,10 @@ class Noise:
     `at_most` is replaced by the nearer bound.
     """
 
-    mean: float
-    deviation: float
-    at_least: float = 0.0
-    at_most: float = math.inf
+    mean: float = field(converter=builtin_scalar)
+    deviation: float = field(converter=builtin_scalar)
+    at_least: float = field(default=0.0, converter=builtin_scalar)
+    at_most: float = field(default=math.inf, converter=builtin_scalar)
 
     def __attrs_post_init__(self) -> None:
         _require(self, 0 <= self.deviation < math.inf, "deviation must be a finite number of 0 or more")
@@ -65,11 +66,11 @@ class Errors:
       0.7, about one measurement in eleven has more than twice the rate.
     """
 
-    rate: float
-    requests_per_s: float
+    rate: float = field(converter=builtin_scalar)
+    requests_per_s: float = field(converter=builtin_scalar)
     unit: ErrorUnit | None = None
-    window_s: float | None = None
-    burstiness: float = 0.0
+    window_s: float | None = field(default=None, converter=builtin_scalar)
+    burstiness: float = field(default=0.0, converter=builtin_scalar)
 
     def __attrs_post_init__(self) -> None:
         units = get_args(ErrorUnit)
@@ -86,7 +87,7 @@ class StepChange:
 
     before: Value
     after: Value
-    at_s: float
+    at_s: float = field(converter=builtin_scalar)
 
     def __attrs_post_init__(self) -> None:
         _require(self, 0 <= self.at_s < math.inf, "at_s must be a finite number of 0 or more")
@@ -112,7 +113,7 @@ class Recorded:
     """
 
     samples: tuple[tuple[float, float], ...] = field(converter=_samples_of, repr=_brief_samples)
-    skip_s: float = 0.0
+    skip_s: float = field(default=0.0, converter=builtin_scalar)
     _valid_s: float = field(init=False, repr=False, eq=False)
 
     @_valid_s.default

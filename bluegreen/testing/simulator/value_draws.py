@@ -16,6 +16,7 @@ from attrs import evolve, frozen
 from bluegreen.core.analysis.job_results import JOB
 from bluegreen.core.analysis.measurement import Judged, judge, numbers
 from bluegreen.core.json_values import encoded
+from bluegreen.core.python_values import builtin_scalar
 from bluegreen.core.runs import AnalysisPhase
 from bluegreen.core.spec import JSON, Direction, Metric, Rollout
 from bluegreen.core.spec.analysis import ignores_revision
@@ -87,6 +88,7 @@ class _ValueDraw:
 
     def result(self, value: object, path: str = "") -> JSON:
         """Return plain data for `value`. `path` is the field that it stands for, or "" for the whole result."""
+        value = builtin_scalar(value)
         match value:
             case Silence():
                 raise _Missing(value)
