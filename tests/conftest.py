@@ -134,6 +134,8 @@ def pytest_sessionfinish() -> None:
 def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestReport, pytest.TestReport]:
     """In continuous integration a test with a real server that skips has failed: the server has to be there."""
     report = yield
+    if item.config.get_verbosity() < 1:  # the built-in adapters lack abilities on purpose, so only -v lists the rules
+        vars(report).pop("bluegreen_untested", None)
     skipped = report.skipped and not hasattr(report, "wasxfail")
     if skipped and item.get_closest_marker("real") and IN_CI:
         why = report.longrepr[2] if isinstance(report.longrepr, tuple) else str(report.longrepr)

@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import os
+import re
 import subprocess
 import sys
 import tomllib
 from pathlib import Path
 
 import pytest
+
+from tests.support.manual import DOCS, code_blocks
 
 pytestmark = pytest.mark.property
 
@@ -141,3 +144,33 @@ def test_it_may_be_named_although_it_is_found_and_can_be_left_out(tmp_path: Path
         done = ran(tmp_path / folder, USED, "-p", option)
         assert done.returncode == failed, done.stdout + done.stderr
         assert ("fixture 'virtual_time' not found" in done.stdout) == bool(failed)
+
+
+ALL_RULES = """
+import asyncio
+from test_records import SHOP, fresh, records
+
+def test_all():
+    assert asyncio.run(records.check_all(records.RecordsCase(fresh, (SHOP, SHOP.with_image("v2"))))) is None
+"""
+
+
+@pytest.mark.real
+@pytest.mark.sampled("2")
+@pytest.mark.parametrize("workers", ["0", "2"])
+def test_the_rules_that_tested_nothing_are_listed_for_every_suite(tmp_path: Path, workers: str) -> None:
+    files = [f"test_{suite}.py" for suite in ("router", "workloads", "records", "hooks", "metrics")]
+    for file, code in zip(files, code_blocks(DOCS / "reference/conformance.md", "python"), strict=True):
+        (tmp_path / file).write_text(code.replace('empty={"item": "socks"},', ""))
+    rules = "test_all or BackendErrors or crash or later or NoData or wins"
+    done = ran(tmp_path, ALL_RULES, "-n", workers, "-W", "error", "-p", "no:logging", "-k", rules, *files)
+    assert done.returncode == 0, done.stdout
+    assert re.findall(r"^test_(\w+)\.py::.*\[(\w+).*\]: needs (.*)", done.stdout, re.M) == [
+        ("hooks", "a", "HooksStage.passing"),
+        ("hooks", "after", "HooksStage.reopened"),
+        ("it", "a", "RecordsStage.from_the_future"),
+        ("it", "what", "RecordsStage.damaged"),
+        ("metrics", "nothing", "MetricsCase.empty"),
+        ("router", "errors", "RouterStage.cut"),
+        ("workloads", "errors", "WorkloadsStage.cut"),
+    ]

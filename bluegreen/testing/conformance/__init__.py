@@ -21,8 +21,8 @@ tests one rule, and raises `ConformanceError` if the adapter violates it. `check
     async def test_conformance(rule: str) -> None:
         await router.check(rule, router.RouterCase(make=fresh, targets=(FIRST, SECOND, THIRD)))
 
-Leave an optional field of the test environment as None if your system does not support it. Rules that need the field
-then pass without checking anything.
+Leave an optional field of the test environment as None if your system does not support it. The pytest plugin lists
+the rules that had nothing to test.
 
 See `calls` (how rules call an adapter and check the result) and `cancellation` (cancelling a call at each await and
 checking for leaks). Within a suite, read its `harness` module (setup and helpers) before its rules.

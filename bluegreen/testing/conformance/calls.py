@@ -17,6 +17,7 @@ from bluegreen.core.spec import JSON
 from bluegreen.errors import BackendError, Conflict, PermanentBackendError
 from bluegreen.ports.abilities import is_watched
 from bluegreen.ports.masking import redacted
+from bluegreen.testing.conformance.untested import note_untested, running
 
 T = TypeVar("T")
 C = TypeVar("C", bound="Case")
@@ -68,7 +69,8 @@ def suite(
     async def check(rule: str, case: C) -> None:
         """Run the conformance test named `rule` in a fresh environment. Raise `ConformanceError` if it fails."""
         async with case.make() as stage:
-            await rules[rule](harness(stage, case))
+            with running(rule):
+                await rules[rule](harness(stage, case))
 
     async def check_all(case: C) -> None:
         """Run every conformance test of the suite. Raise `ConformanceError` for the first test that fails."""
@@ -218,6 +220,7 @@ async def no_change_is_missed(
     Raises `ConformanceError` if `changed()` does not return in time. An adapter without that method passes.
     """
     if not is_watched(adapter):
+        note_untested("an adapter with changed()")
         return
     for what, change in changes:
         await observe()

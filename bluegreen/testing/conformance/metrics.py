@@ -30,6 +30,7 @@ from bluegreen.testing.conformance.cancellation import (
     cancelled_at,
 )
 from bluegreen.testing.conformance.query_mutations import broken_queries, with_placeholders
+from bluegreen.testing.conformance.untested import note_untested, running
 
 CONCURRENCY: Final = 50
 """The number of measurements that run at once in the test that concurrent queries get their own results."""
@@ -76,7 +77,8 @@ class MetricsCase:
 
 async def check(rule: str, case: MetricsCase) -> None:
     """Run the conformance test named `rule`, a key of `RULES`. Raise `ConformanceError` if the provider fails it."""
-    await RULES[rule](case)
+    with running(rule):
+        await RULES[rule](case)
 
 
 async def check_all(case: MetricsCase) -> None:
@@ -94,6 +96,7 @@ async def _results_are_storable(case: MetricsCase) -> None:
 
 async def _empty_result_is_no_data(case: MetricsCase) -> None:
     if case.empty is None:
+        note_untested("MetricsCase.empty")
         return
     async with _OpenProvider(case) as provider:
         answer = await provider.answer(case.empty)
@@ -157,12 +160,16 @@ async def _errors_are_descriptive(case: MetricsCase) -> None:
     async with _OpenProvider(case) as provider:
         for description, query in case.failing.items():
             await must_fail_cleanly(provider.measure(query), description, case.secret)
-        for query in broken_queries(case.query):
-            if provider.problems(query):
-                await must_fail_cleanly(provider.measure(query), f"query {query!r:.200}, which check() rejects", "")
+        rejected = [query for query in broken_queries(case.query) if provider.problems(query)]
+        if not case.failing and not rejected:
+            note_untested("MetricsCase.failing")
+        for query in rejected:
+            await must_fail_cleanly(provider.measure(query), f"query {query!r:.200}, which check() rejects", "")
 
 
 async def _errors_are_transient_or_permanent(case: MetricsCase) -> None:
+    if not case.permanent and not case.passing:
+        note_untested("MetricsCase.permanent or MetricsCase.passing")
     async with _OpenProvider(case) as provider:
         for description in sorted(case.permanent | case.passing):
             error = await must_fail_cleanly(provider.measure(case.failing[description]), description, case.secret)
@@ -175,6 +182,8 @@ async def _errors_are_transient_or_permanent(case: MetricsCase) -> None:
 
 async def _check_never_raises(case: MetricsCase) -> None:
     async with _OpenProvider(case) as provider:
+        if provider.check is None:
+            note_untested("a provider with check()")
         valid = [case.query, case.numbered(1), *([case.empty] if case.empty is not None else [])]
         for query in (*valid, *(variant for original in valid for variant in with_placeholders(original))):
             problems = provider.problems(query)
@@ -203,7 +212,7 @@ class _OpenProvider:
     def __init__(self, case: MetricsCase) -> None:
         self._calls = Calls(case.limit_s)
         self._provider: Any = case.make()
-        self._plugin = case.plugin
+        self.check = check_of(type(self._provider) if case.plugin else self._provider)
 
     async def __aenter__(self) -> _OpenProvider:
         return self
@@ -231,11 +240,10 @@ class _OpenProvider:
 
         If the provider is a plugin, `check` is called on its class rather than on the instance.
         """
-        check = check_of(type(self._provider) if self._plugin else self._provider)
-        if check is None:
+        if self.check is None:
             return []
         try:
-            problems = list(check(query))
+            problems = list(self.check(query))
         except Exception as error:
             raise ConformanceError(f"check() raised {error!r} for {query!r:.200}") from error
         right = all(isinstance(problem, Problem) for problem in problems)

@@ -23,6 +23,7 @@ from bluegreen.errors import RecordConflict, RecordDamaged, RecordFromTheFuture
 from bluegreen.ports import Records, Stored
 from bluegreen.testing.conformance.calls import Calls, must, no_change_is_missed, suite
 from bluegreen.testing.conformance.cancellation import cancelled_everywhere, repeated
+from bluegreen.testing.conformance.untested import note_untested
 
 _CREATED_AT = datetime(2026, 1, 2, 3, 4, 5, 678901, tzinfo=UTC)
 
@@ -170,6 +171,7 @@ async def _old_versions_are_refused(harness: _RecordsHarness) -> None:
 
 async def _one_of_two_wins(harness: _RecordsHarness) -> None:
     if (another := harness.stage.another) is None:
+        note_untested("RecordsStage.another")
         return
     for number in range(0, 10, 2):
         await harness.load(another)
@@ -186,6 +188,7 @@ async def _one_of_two_wins(harness: _RecordsHarness) -> None:
 async def _saves_are_atomic(harness: _RecordsHarness) -> None:
     reader = harness.stage.another or harness.adapter
     if not harness.case.keeps_rollouts:
+        note_untested("a store that keeps rollouts")
         return
     await harness.save(0)
     saving = asyncio.ensure_future(_save_many(harness))
@@ -208,6 +211,7 @@ async def _save_many(harness: _RecordsHarness) -> None:
 
 async def _saves_are_durable(harness: _RecordsHarness) -> None:
     if (reopened := harness.stage.reopened) is None:
+        note_untested("RecordsStage.reopened")
         return
     await harness.save(1)
     version = (await harness.load()).version
@@ -249,6 +253,7 @@ async def _changes_are_noticed(harness: _RecordsHarness) -> None:
     writer = harness.stage.another
     numbers = iter(range(1, 1000))
     if writer is None:
+        note_untested("RecordsStage.another")
         return  # An adapter need not signal its own saves.
     await harness.save(0)
 
@@ -260,6 +265,7 @@ async def _changes_are_noticed(harness: _RecordsHarness) -> None:
 
 async def _errors_are_descriptive(harness: _RecordsHarness) -> None:
     if (cut := harness.stage.cut) is None:
+        note_untested("RecordsStage.cut")
         return
     version = await harness.save(1)
     async with cut():
@@ -271,6 +277,8 @@ async def _errors_are_descriptive(harness: _RecordsHarness) -> None:
 
 async def _damage_is_reported(harness: _RecordsHarness) -> None:
     await harness.save(1)
+    if not harness.stage.damaged:
+        note_untested("RecordsStage.damaged")
     for description, damage in harness.stage.damaged.items():
         await damage()
         await _load_must_raise(harness, description, RecordDamaged)
@@ -278,6 +286,7 @@ async def _damage_is_reported(harness: _RecordsHarness) -> None:
 
 async def _newer_schema_is_rejected(harness: _RecordsHarness) -> None:
     if (from_the_future := harness.stage.from_the_future) is None:
+        note_untested("RecordsStage.from_the_future")
         return
     await harness.save(1)
     await from_the_future()

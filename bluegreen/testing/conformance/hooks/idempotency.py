@@ -13,6 +13,7 @@ from bluegreen.core.snapshot import Outcome
 from bluegreen.testing.conformance.calls import must
 from bluegreen.testing.conformance.cancellation import cancelled_everywhere
 from bluegreen.testing.conformance.hooks.harness import HooksHarness, key, result_of
+from bluegreen.testing.conformance.untested import note_untested
 
 CONCURRENCY = 5
 """The number of concurrent calls that start the same hook with the same idempotency key."""
@@ -62,6 +63,7 @@ async def concurrent_starts_run_once(harness: HooksHarness) -> None:
     Both adapters must see its result.
     """
     if (another := harness.stage.another) is None:
+        note_untested("HooksStage.another")
         return
     for number in range(3):
         step_key = key("both", number)
@@ -79,6 +81,7 @@ async def a_crash_loses_no_step(harness: HooksHarness) -> None:
     The new adapter must find the earlier run, whether that has finished or is still running.
     """
     if (reopened := harness.stage.reopened) is None:
+        note_untested("HooksStage.reopened")
         return
     step_key = key("crash")
     running = key("endless")

@@ -8,6 +8,7 @@ from bluegreen.core.snapshot import Outcome
 from bluegreen.errors import PermanentBackendError
 from bluegreen.testing.conformance.calls import must, must_be_descriptive, must_be_storable
 from bluegreen.testing.conformance.hooks.harness import HooksHarness, key
+from bluegreen.testing.conformance.untested import note_untested
 
 
 async def success_has_a_value(harness: HooksHarness) -> None:
@@ -27,6 +28,8 @@ async def success_has_a_value(harness: HooksHarness) -> None:
 
 async def failure_has_a_message(harness: HooksHarness) -> None:
     """Check that a hook which ran and failed has a descriptive error message and is not marked for retry."""
+    if not harness.stage.failing:
+        note_untested("HooksStage.failing")
     for number, (description, hook) in enumerate(harness.stage.failing.items()):
         await harness.start(key("fails", number), hook)
         outcome = await harness.outcome(key("fails", number))
@@ -43,6 +46,8 @@ async def transient_failures_are_retryable(harness: HooksHarness) -> None:
 
     Either `start` raises a transient error, or `poll` returns a result with an error and `retry=True`.
     """
+    if not harness.stage.passing:
+        note_untested("HooksStage.passing")
     for number, (description, hook) in enumerate(harness.stage.passing.items()):
         failed = await harness.calls.or_failed(harness.adapter.start(key("later", number), hook), description)
         if failed is not None:
@@ -55,6 +60,8 @@ async def transient_failures_are_retryable(harness: HooksHarness) -> None:
 
 async def invalid_hooks_are_rejected(harness: HooksHarness) -> None:
     """Check that `start` rejects an invalid hook with a permanent error, because retrying cannot fix it."""
+    if not harness.stage.wrong:
+        note_untested("HooksStage.wrong")
     for number, (description, hook) in enumerate(harness.stage.wrong.items()):
         what = f"start of an invalid hook ({description})"
         await harness.calls.refused(harness.adapter.start(key("wrong", number), hook), what, PermanentBackendError)

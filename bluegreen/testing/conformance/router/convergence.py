@@ -11,6 +11,7 @@ from bluegreen.core.snapshot import NOTHING, Slot, Target
 from bluegreen.testing.conformance.calls import ConformanceError, Step, must, no_change_is_missed
 from bluegreen.testing.conformance.cancellation import cancelled_everywhere, repeated
 from bluegreen.testing.conformance.router.harness import RouterHarness, must_route_to, other_slot, revision_at
+from bluegreen.testing.conformance.untested import note_untested
 
 
 async def prepare_moves_nothing(harness: RouterHarness) -> None:
@@ -38,6 +39,7 @@ async def only_these_are_prepared(harness: RouterHarness) -> None:
     """
     await harness.begin()
     if (await harness.observe()).prepared is None:
+        note_untested("a router that reports prepared")
         return
     a, b, c = harness.targets
     moved = evolve(a, addresses=b.addresses)
@@ -53,6 +55,7 @@ async def routed_revisions_stay_prepared(harness: RouterHarness) -> None:
     """
     slots = await harness.begin()
     if (await harness.observe()).prepared is None:
+        note_untested("a router that reports prepared")
         return
     a, b, c = harness.targets
     await harness.point(slots[-1], harness.b)
@@ -100,6 +103,7 @@ async def preview_can_route_to_nothing(harness: RouterHarness) -> None:
     router without a preview route is not tested.
     """
     if Slot.PREVIEW not in await harness.begin():
+        note_untested("a router with a preview route")
         return
     version = (await harness.observe()).token(Slot.PREVIEW)
     refused = ""
@@ -129,6 +133,7 @@ async def preview_can_route_to_nothing(harness: RouterHarness) -> None:
 async def requests_in_flight_are_reported(harness: RouterHarness) -> None:
     """Check that the router reports `drained` only once the previously active revision has no requests in flight."""
     if (busy := harness.stage.busy) is None:
+        note_untested("RouterStage.busy")
         return
 
     async def drained() -> bool:
@@ -219,6 +224,7 @@ async def outages_raise_transient_errors(harness: RouterHarness) -> None:
     In particular, the adapter must not mistake the outage for an empty route or for a concurrent edit (`Conflict`).
     """
     if (cut := harness.stage.cut) is None:
+        note_untested("RouterStage.cut")
         return
     await harness.begin()
     before = await harness.observe()

@@ -14,6 +14,7 @@ from bluegreen.core.spec import RevisionId
 from bluegreen.errors import BackendError
 from bluegreen.testing.conformance.calls import POLL_INTERVAL_S, ConformanceError, must
 from bluegreen.testing.conformance.router.harness import RouterHarness
+from bluegreen.testing.conformance.untested import note_untested
 
 Responses: TypeAlias = Mapping[str, tuple[str | None, object]]
 
@@ -25,6 +26,7 @@ async def configuration_is_preserved(harness: RouterHarness) -> None:
     `RouterStage.unsupported` in place it must refuse a new revision, but it must still roll back.
     """
     if harness.stage.requests is None:
+        note_untested("RouterStage.requests")
         return
     if harness.stage.unsupported is not None:
         async with harness.stage.unsupported() as setting:
@@ -66,7 +68,11 @@ async def all_traffic_moves(harness: RouterHarness) -> None:
 
     The router may refuse the takeover instead, before its first write.
     """
-    if harness.stage.requests is None or await _is_refused(harness, harness.targets[:2]):
+    if harness.stage.requests is None:
+        note_untested("RouterStage.requests")
+        return
+    if await _is_refused(harness, harness.targets[:2]):
+        note_untested("a gateway that the router does not refuse")
         return
     for revision, when in ((harness.a, "the takeover"), (harness.b, "a release"), (harness.a, "a rollback")):
         await _switch(harness, revision, None, when)

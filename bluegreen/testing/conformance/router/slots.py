@@ -6,6 +6,7 @@ from bluegreen.core.snapshot import RouterState, Slot
 from bluegreen.core.spec import RevisionId
 from bluegreen.testing.conformance.calls import must
 from bluegreen.testing.conformance.router.harness import RouterHarness, must_route_to, other_slot, revision_at
+from bluegreen.testing.conformance.untested import note_untested
 
 
 async def observe_changes_nothing(harness: RouterHarness) -> None:
@@ -92,6 +93,7 @@ async def edits_are_seen(harness: RouterHarness) -> None:
     Writes that pass a concurrency token (like resourceVersion) from before that change must then be rejected.
     """
     if (edit := harness.stage.point_elsewhere) is None:
+        note_untested("RouterStage.point_elsewhere")
         return
     for slot in await harness.begin():
         version = (await harness.observe()).token(slot)
@@ -105,6 +107,7 @@ async def edits_are_seen(harness: RouterHarness) -> None:
 async def one_of_two_wins(harness: RouterHarness) -> None:
     """Check that exactly one of two concurrent changes to a route succeeds if both pass the same concurrency token."""
     if (another := harness.stage.another) is None:
+        note_untested("RouterStage.another")
         return
     for slot in await harness.begin():
         for _ in range(5):
@@ -127,6 +130,7 @@ async def previews_have_their_own_version(harness: RouterHarness) -> None:
     slots = await harness.begin()
     before = await harness.observe()
     if before.preview_version is None or Slot.PREVIEW not in slots:
+        note_untested("a router that reports preview_version")
         return
     after = await harness.point(Slot.ACTIVE, harness.b)
     shared = (

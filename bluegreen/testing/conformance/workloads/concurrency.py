@@ -8,6 +8,7 @@ from typing import Any
 from bluegreen.core.snapshot import RevisionState
 from bluegreen.testing.conformance.calls import Step, must, no_change_is_missed
 from bluegreen.testing.conformance.cancellation import cancelled_everywhere, repeated
+from bluegreen.testing.conformance.untested import note_untested
 from bluegreen.testing.conformance.workloads.harness import WorkloadsHarness, must_have_replicas
 
 
@@ -97,6 +98,7 @@ async def one_of_two_wins(harness: WorkloadsHarness) -> None:
     The token works like resourceVersion.
     """
     if (another := harness.stage.another) is None:
+        note_untested("WorkloadsStage.another")
         return
     for _ in range(5):
         revision = await harness.ensure(harness.a, 3)
@@ -191,6 +193,7 @@ async def outages_raise_transient_errors(harness: WorkloadsHarness) -> None:
     The adapter must not return an empty list of revisions or raise `Conflict` instead.
     """
     if (cut := harness.stage.cut) is None:
+        note_untested("WorkloadsStage.cut")
         return
     revision = await harness.ensure(harness.a, 1)
     async with cut():
