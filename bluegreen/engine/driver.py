@@ -284,6 +284,8 @@ class Driver:
                 retries = retries + 1 if step.again_s == 0.0 or step.contended else 0
                 watching = step.saw_all and retries < 2  # or two competing engines would wake each other for ever
                 wait_s = self._wait_s(step)
+                if not watching:  # no change would end the wait, not even a deleted Service
+                    wait_s = min(wait_s, POLL_BUSY_S)
             except RecordConflict:
                 retries = retries + 1
                 wait_s = 0.0
