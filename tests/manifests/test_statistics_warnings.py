@@ -43,7 +43,7 @@ def test_a_sequential_test_is_read_from_the_policy_and_replaces_the_default_cond
         ({"acceptableRate": "1%"}, 30, "acceptableRate", "write a fraction"),
         ({"unacceptableRate": 5}, 30, "unacceptableRate", "less than 1"),
         ({"unacceptableRate": None}, 30, "unacceptableRate", "needs the error rate to detect"),
-        ({}, 3, "count", "can never pass with a count of 3"),
+        ({}, 3, "count", "with a count of 3"),
     ],
 )
 def test_a_mistake_in_a_sequential_test_is_reported_at_its_field(rates, count, field, message):

@@ -56,8 +56,7 @@ class Cusum:
     def weigh(self, counts: Counts) -> tuple[float, float]:
         """Return the weight and the step of a measurement that has at least one request."""
         weight = min(1.0, self.cap / counts.requests)
-        step = weight * (counts.errors * self.per_error + (counts.requests - counts.errors) * self.per_success)
-        return weight, step
+        return weight, weight * self._log_ratio(counts.errors, counts.requests)
 
     def added(self, before: SequentialScore | None, counts: Counts) -> SequentialScore:
         """Return the score after one more measurement, which must have at least one request."""
@@ -75,12 +74,20 @@ class Cusum:
         """Return True if the score is high enough to fail the metric."""
         return score.score >= self.limit
 
+    def passes(self, score: SequentialScore) -> bool:
+        """Return True if a metric that has not failed by its last measurement rules out the unacceptable rate.
+
+        Fewer requests suffice if few of them failed. A build with the unacceptable rate and independent errors reaches
+        such totals with a probability of at most `exp(-limit)`.
+        """
+        return self.has_enough_requests(score) or self._log_ratio(score.errors, score.requests) <= -self.limit
+
     def has_enough_requests(self, score: SequentialScore) -> bool:
         """Return True if the requests so far would have revealed the unacceptable rate with a probability of 95%."""
         return self._detects(score.weighted_requests, score.squared_weights)
 
     def requests_needed(self, measurements: int) -> int | None:
-        """Return how many requests each of `measurements` measurements needs for the metric to pass.
+        """Return how many requests each of `measurements` measurements needs for `has_enough_requests`.
 
         Returns None if no number is enough, because there are too few measurements.
         """
@@ -92,6 +99,9 @@ class Cusum:
             return self._detects(measurements * weight * requests, measurements * weight * weight * requests)
 
         return 1 + bisect_left(range(1, 2**62), True, key=is_enough)
+
+    def _log_ratio(self, errors: float, requests: float) -> float:
+        return errors * self.per_error + (requests - errors) * self.per_success
 
     def _detects(self, weighted_requests: float, squared_weights: float) -> bool:
         return weighted_requests * self.mean - _Z_95 * math.sqrt(squared_weights * self.variance) >= self.limit

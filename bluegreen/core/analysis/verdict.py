@@ -174,11 +174,11 @@ def _final_verdict(metric: Metric, result: MetricResult) -> MetricResult:
 
 
 def _sequential_verdict(metric: Metric, test: SequentialTest, result: MetricResult) -> MetricResult:
-    """Return the verdict of a sequential test that never reached its limit. It passes only with enough requests."""
+    """Return the verdict of a sequential test that never reached its limit. It passes only with enough evidence."""
     cusum = Cusum.of(test, metric.wanted)
     score = result.sequential or SequentialScore()
     totals = f"metric {metric.name}: {score.errors:.6g} errors in {score.requests:.10g} requests"
-    if cusum.has_enough_requests(score):
+    if cusum.passes(score):
         return _finished(result, AnalysisPhase.SUCCESSFUL, f"{totals} pass the sequential test")
     each = cusum.requests_needed(metric.wanted)
     needed = f"{each} requests in each of its {metric.wanted}" if each else f"more than {MEASUREMENTS_TO_FAIL}"

@@ -9,7 +9,7 @@ from bluegreen.core.spec.analysis import Metric, SequentialTest
 from bluegreen.errors import Problem
 
 COUNT_MIN: Final = 4
-"""With fewer measurements, no number of requests is enough to pass. See `core/analysis/sequential.py`."""
+"""With fewer measurements, no number of requests reliably fails a bad build. See `core/analysis/sequential.py`."""
 _KEY: Final = "sequentialTest"
 NAMED_VALUES: Final = {"prometheus": "queries", "scrape": "series"}
 """For each provider that returns a map of the user's own names, the field of the query that holds those names."""
@@ -40,7 +40,7 @@ def _rate_problems(test: SequentialTest) -> Iterator[Problem]:
 
 def _schedule_problems(metric: Metric) -> Iterator[Problem]:
     if metric.wanted < COUNT_MIN:
-        message = f"a sequential test can never pass with a count of {metric.wanted}"
+        message = f"a sequential test cannot reliably fail a bad build with a count of {metric.wanted}"
         yield Problem(("count",), message, f"set count to {COUNT_MIN} or more, for example count: 30")
     if metric.consecutive_success_limit:
         message = "a sequential test takes all its measurements, because a build may turn bad late"

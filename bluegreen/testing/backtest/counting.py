@@ -45,6 +45,8 @@ class _Tally:
     consecutive_error: int = 0
     errors_lasted: int = 0
     score: float = 0.0
+    failed_requests: float = 0.0
+    requests: float = 0.0
     weighted_requests: float = 0.0
     squared_weights: float = 0.0
     preview: Sequence[float] = ()
@@ -141,6 +143,8 @@ class MetricReplay:
             scores = stretch.scores
             if tally.count < self._wanted or scores.failure(begin, tally.score) == end:
                 tally.score = scores.at(begin, end, tally.score)
+            tally.failed_requests += scores.errors[end] - scores.errors[begin]
+            tally.requests += scores.requests[end] - scores.requests[begin]
             tally.weighted_requests += scores.weighted_requests[end] - scores.weighted_requests[begin]
             tally.squared_weights += scores.squared_weights[end] - scores.squared_weights[begin]
         if self._metric.comparison is not None:
@@ -154,8 +158,10 @@ class MetricReplay:
         score = None
         statistics: Hashable = None
         if self._cusum is not None:
-            score = SequentialScore(tally.score, 0.0, 0.0, tally.weighted_requests, tally.squared_weights)
-            statistics = (self._cusum.fails(score), self._cusum.has_enough_requests(score))
+            score = SequentialScore(
+                tally.score, tally.failed_requests, tally.requests, tally.weighted_requests, tally.squared_weights
+            )
+            statistics = (self._cusum.fails(score), self._cusum.passes(score))
         elif metric.comparison is not None and tally.count >= self._wanted:
             statistics = _comparison_key(tally.preview, tally.active, metric.comparison)
         counters = (tally.count, tally.successful, tally.failed, tally.inconclusive, tally.samples, tally.passed)

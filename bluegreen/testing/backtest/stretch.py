@@ -61,6 +61,8 @@ class Scores:
         self._limit = cusum.limit * (1 - _ROUNDING)
         self._steps = list[float]()
         self._sums = [0.0]
+        self.errors = [0.0]
+        self.requests = [0.0]
         self.weighted_requests = [0.0]
         self.squared_weights = [0.0]
         for entry in counts:
@@ -68,6 +70,8 @@ class Scores:
             weight, step = cusum.weigh(entry) if entry else (1.0, 0.0)
             self._steps.append(step)
             self._sums.append(self._sums[-1] + step)
+            self.errors.append(self.errors[-1] + (entry.errors if entry else 0.0))
+            self.requests.append(self.requests[-1] + requests)
             self.weighted_requests.append(self.weighted_requests[-1] + weight * requests)
             self.squared_weights.append(self.squared_weights[-1] + weight * weight * requests)
         self._failures = self._first_failures()

@@ -4,6 +4,8 @@ import math
 
 import pytest
 from attrs import evolve
+from hypothesis import example, given
+from hypothesis import strategies as st
 
 from bluegreen.codec import dump_record, load_record
 from bluegreen.core.analysis import definition_of
@@ -60,21 +62,49 @@ def test_a_build_that_turns_bad_in_the_last_measurement_fails_whatever_the_failu
 
 
 def test_too_few_requests_are_inconclusive_and_the_message_has_the_number_that_is_enough():
-    result = result_of(ERRORS, *[seen(0, 14)] * 30)
+    result = result_of(ERRORS, *[seen(0.25, 14)] * 30)
     assert result.phase is AnalysisPhase.INCONCLUSIVE
     assert result.message == (
-        "metric errors: 0 errors in 420 requests are too few to rule out an error rate of 5%: "
+        "metric errors: 7.5 errors in 420 requests are too few to rule out an error rate of 5%: "
         "the sequential test needs 18 requests in each of its 30 measurements"
     )
-    assert phase_of(ERRORS, *[seen(0, 17)] * 30) is AnalysisPhase.INCONCLUSIVE
-    assert phase_of(ERRORS, *[seen(0, 18)] * 30) is AnalysisPhase.SUCCESSFUL
+    assert phase_of(ERRORS, *[seen(0.4, 17)] * 30) is AnalysisPhase.INCONCLUSIVE
+    assert phase_of(ERRORS, *[seen(0.4, 18)] * 30) is AnalysisPhase.SUCCESSFUL
 
 
-def test_the_smallest_valid_count_is_the_smallest_that_can_pass():
-    too_small = result_of(evolve(ERRORS, count=COUNT_MIN - 1), *[seen(0, 1e15)] * 3)
+@pytest.mark.parametrize(
+    ("errors", "requests", "passes"),
+    [(0, 400, True), (0, 195, True), (0, 194, False), (5, 400, True), (6, 400, False)],
+)
+def test_few_requests_pass_if_their_totals_rule_out_the_unacceptable_rate(errors, requests, passes):
+    measurements = [seen(errors / 30, requests / 30)] * 30
+    assert phase_of(ERRORS, *measurements[:29]) is AnalysisPhase.RUNNING
+    assert phase_of(ERRORS, *measurements) is (AnalysisPhase.SUCCESSFUL if passes else AnalysisPhase.INCONCLUSIVE)
+
+
+@pytest.mark.property
+@given(st.lists(st.tuples(st.sampled_from([0, 0, 0, 1, 3, 9]), st.integers(9, 120)), min_size=4, max_size=12))
+@example([(0, 100)] * 4)
+@example([(0, 100_000)] * 3 + [(9, 9)])
+def test_the_totals_change_only_an_inconclusive_verdict(counts):
+    metric = evolve(ERRORS, count=len(counts))
+    measurements = [seen(*pair) for pair in counts]
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(Cusum, "passes", Cusum.has_enough_requests)
+        without_totals = result_of(metric, *measurements)
+    likelihood_ratio = math.prod(5**errors * (95 / 99) ** (requests - errors) for errors, requests in counts)
+    result = result_of(metric, *measurements)
+    if without_totals.phase is AnalysisPhase.INCONCLUSIVE and likelihood_ratio <= 0.01 / len(counts):
+        assert (result.phase, result.taken) == (AnalysisPhase.SUCCESSFUL, len(counts))
+    else:
+        assert result == without_totals
+
+
+def test_the_smallest_valid_count_is_the_smallest_that_can_have_enough_requests():
+    too_small = result_of(evolve(ERRORS, count=COUNT_MIN - 1), *[seen(3e13, 1e15)] * 3)
     assert too_small.phase is AnalysisPhase.INCONCLUSIVE
     assert too_small.message.endswith("needs more than 3 measurements")
-    assert phase_of(evolve(ERRORS, count=COUNT_MIN), *[seen(0, 1e5)] * 4) is AnalysisPhase.SUCCESSFUL
+    assert phase_of(evolve(ERRORS, count=COUNT_MIN), *[seen(3e3, 1e5)] * 4) is AnalysisPhase.SUCCESSFUL
 
 
 @pytest.mark.parametrize("empty", [seen(0, 0), seen([], []), seen(None, None), seen([0], []), Seen([], no_data=True)])
@@ -176,7 +206,7 @@ def test_extreme_valid_rates_give_a_verdict(rates):
         ({"sequential_test": SequentialTest(0.01, 5)}, ("sequentialTest", "unacceptableRate"), "less than 1"),
         ({"sequential_test": SequentialTest(0.01, 0.05, math.nan)}, ("sequentialTest", "falseAlarmRate"), "less than"),
         ({"sequential_test": SequentialTest(0.99, 0.95)}, ("sequentialTest", "unacceptableRate"), "acceptableRate"),
-        ({"count": 3}, ("count",), "can never pass with a count of 3"),
+        ({"count": 3}, ("count",), "with a count of 3"),
         ({"consecutive_success_limit": 5}, ("consecutiveSuccessLimit",), "takes all its measurements"),
         ({"comparison": Comparison()}, ("sequentialTest",), "judges one revision"),
         ({"provider": "job"}, ("sequentialTest",), "does not return counts"),

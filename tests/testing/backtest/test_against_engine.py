@@ -7,6 +7,8 @@ from datetime import UTC, datetime
 
 import pytest
 from attrs import evolve, frozen
+from hypothesis import example, given
+from hypothesis import strategies as st
 
 from bluegreen.core.analysis import RunContext, advance
 from bluegreen.core.json_values import encoded
@@ -183,6 +185,21 @@ def test_a_score_that_reaches_its_limit_exactly_is_rounded_as_in_the_engine(requ
 
     delays = {(time - start) / 1e6 for start, time in zip(replay.starts, endings.times, strict=True)}
     assert delays == {engine_run({"m0": case}, START, 0)[1] - START}
+
+
+@pytest.mark.property
+@given(st.lists(st.tuples(st.sampled_from([0, 0, 0, 0.5, 2, math.nan]), st.integers(0, 90)), min_size=10, max_size=18))
+@example([(0, 50)] * 6 + [(2, 50)] * 6)
+def test_a_sequential_test_with_few_requests_ends_as_in_the_engine(counts):
+    times = range(START, START + 30 * len(counts), 30)
+    metric = Metric("m0", "prometheus", {}, count=5, interval_seconds=30, sequential_test=SequentialTest(0.01, 0.05))
+    errors, requests = (dict(zip(times, map(float, column), strict=True)) for column in zip(*counts, strict=True))
+    case = Case(metric, {"errors": [errors], "requests": [requests]}, 30)
+    replay = AnalysisReplay("post", [recording_of(case)], None, None, [])
+
+    endings = replay.endings("m0", None, ProgressReporter(None, 1))
+
+    assert list(endings.phases) == [engine_run({"m0": case}, start / 1e6, 0)[0] for start in replay.starts]
 
 
 @pytest.mark.nightly
