@@ -55,6 +55,7 @@ class Errors:
     """Requests that each fail with the probability `rate`. `Errors(0.05, 3)` is 5% errors at 3 requests per second.
 
     Each measurement counts the requests of its own window, so its error ratio varies more when there are few requests.
+    Requests arrive independently, so their number has a Poisson distribution. Only `load` sends them at a fixed rate.
     A ratio of no requests is NaN.
 
     - `unit`: the unit of the query's result: `error ratio`, `error percent`, `success ratio`, `success percent`, or
@@ -160,12 +161,30 @@ def recorded_at(recorded: Recorded, age_s: float) -> float | Silence:
     return value if now_s - at_s <= recorded._valid_s else Silence.NO_DATA
 
 
-def drawn_counts(errors: Errors, window_s: float, random: Random) -> tuple[int, int]:
+def drawn_counts(errors: Errors, window_s: float, random: Random, *, fixed_rate: bool) -> tuple[int, int]:
     """Return the numbers of errors and of requests in one measurement that covers `window_s` seconds."""
-    requests = math.floor(round(errors.requests_per_s * window_s, 6) + random.random())
+    mean = errors.requests_per_s * window_s
+    requests = math.floor(round(mean, 6) + random.random()) if fixed_rate else _poisson(mean, random)
     sigma = errors.burstiness
     rate = min(1.0, errors.rate * random.lognormvariate(-sigma * sigma / 2, sigma))
     return _binomial(requests, rate, random), requests
+
+
+def _poisson(mean: float, random: Random) -> int:
+    """Draw from the Poisson distribution, in a few steps for any `mean`.
+
+    The result is the number of arrivals until the time `mean`, at one arrival per unit of time. The time of the n-th
+    arrival has a gamma distribution, so one draw skips nearly all of them.
+    """
+    arrivals = 0
+    remaining = mean
+    while True:
+        batch = max(1, math.floor(remaining - 2 * math.sqrt(remaining)))
+        duration = random.gammavariate(batch, 1.0)
+        if duration > remaining:  # the batch's other arrivals are spread uniformly over its duration
+            return arrivals + _binomial(batch - 1, remaining / duration, random)
+        arrivals += batch
+        remaining -= duration
 
 
 def _binomial(trials: int, probability: float, random: Random) -> int:

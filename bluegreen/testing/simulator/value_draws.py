@@ -136,8 +136,11 @@ class _ValueDraw:
         unit = value.unit or counts.get(path) or self._default_unit()
         if self.checks:
             _check_request_rate(self.metric, value)
+        window_s = value.window_s or _window_s(self.metric)
+        # A trial gets the mean, so that a window that happens to be empty does not make a valid value look invalid.
+        fixed_rate = self.checks or self.metric.provider == "load"
         # The seed leaves out the path, so that the fields of one result describe the same requests.
-        errors, requests = drawn_counts(value, value.window_s or _window_s(self.metric), Random(self.seed))
+        errors, requests = drawn_counts(value, window_s, Random(self.seed), fixed_rate=fixed_rate)
         if unit in ("errors", "requests"):
             return errors if unit == "errors" else requests
         if not requests and self.metric.provider == "load":

@@ -22,7 +22,7 @@ from bluegreen.testing.simulator import (
     simulate,
 )
 from tests.support.worlds import Says
-from tests.testing.simulator.policies import error_metric, shop
+from tests.testing.simulator.policies import error_metric, poisson, shop
 
 GOOD = Build("v2", values={"errors": Errors(0.01, 3)})
 SHORT = error_metric(count=4)
@@ -60,9 +60,15 @@ def test_a_rollout_without_metrics_is_rejected():
         outcome_rates(shop(), GOOD)
 
 
+def test_a_quiet_service_is_seldom_promoted_because_some_window_has_no_requests():
+    build = Build("v2", values={"errors": Errors(0.0, requests_per_s=0.1)})
+    result = outcome_rates(shop(error_metric(failure_limit=0)), build, runs=200)
+    assert result.promoted == pytest.approx((1 - poisson(0, 2)) ** 30, abs=0.025)
+
+
 @pytest.mark.nightly
 def test_fewer_than_2_percent_of_good_builds_are_rolled_back_only_with_the_right_threshold():
-    tail = sum(math.comb(60, errors) * 0.01**errors * 0.99 ** (60 - errors) for errors in range(3, 61))
+    tail = sum(poisson(bad, 0.6) * poisson(good, 59.4) for bad in range(1, 20) for good in range(19 * bad + 1))
     exact = 1 - (1 - tail) ** 30 - 30 * tail * (1 - tail) ** 29
     too_low = outcome_rates(shop(error_metric("result[0] < 0.05")), GOOD, runs=300)
     assert too_low.rolled_back == pytest.approx(exact, abs=3 * math.sqrt(exact * (1 - exact) / 300))

@@ -27,7 +27,7 @@ from bluegreen.testing.simulator import (
 )
 from bluegreen.testing.simulator.value_draws import measured
 from bluegreen.testing.simulator.value_syntax import parse_values
-from tests.testing.simulator.policies import error_metric, shop
+from tests.testing.simulator.policies import error_metric, poisson, shop
 
 ERRORS = error_metric(count=4)
 SEQUENTIAL = evolve(ERRORS, success_condition="", sequential_test=SequentialTest(0.01, 0.05))
@@ -118,12 +118,28 @@ def test_the_same_seed_gives_the_same_trace_and_another_seed_another():
     assert len({entry.value[0] for entry in first.measured}) == 4
 
 
-@pytest.mark.parametrize("requests_per_s", [0.5, 3, 50_000])
+@pytest.mark.parametrize("requests_per_s", [1, 3, 50_000])
 def test_errors_are_binomial_over_the_requests_of_one_interval(requests_per_s):
     ratios = [ratio for (ratio,) in draws(Errors(0.05, requests_per_s), count=1000)]
     deviation = math.sqrt(0.05 * 0.95 / (20 * requests_per_s))
     assert statistics.mean(ratios) == pytest.approx(0.05, abs=4 * deviation / math.sqrt(1000))
     assert statistics.stdev(ratios) == pytest.approx(deviation, rel=0.12)
+
+
+@pytest.mark.parametrize("mean", [0, 0.002, 2, 9.5, 60, 5000, 1e9, 1e15])
+def test_the_number_of_requests_has_a_poisson_distribution(mean):
+    counts = [count for (count,) in draws(Errors(0, mean / 1e6, "requests", window_s=1e6), count=2000)]
+    for deviations in (-2, -1, 0, 1, 2):
+        bound = math.floor(mean + deviations * math.sqrt(mean))
+        share = statistics.NormalDist().cdf(deviations)
+        if mean <= 5000:
+            share = sum(poisson(count, mean) for count in range(bound + 1)) if mean else 1
+        tolerance = 4 * math.sqrt(share * (1 - share) / 2000)
+        assert sum(count <= bound for count in counts) / 2000 == pytest.approx(share, abs=tolerance)
+
+
+def test_a_load_test_sends_the_same_number_of_requests_each_time():
+    assert {result["count"] for result in draws(Errors(0.1, 3), LOAD, 20)} == {360}
 
 
 def test_bursts_keep_the_mean_and_widen_the_spread():
@@ -134,7 +150,7 @@ def test_bursts_keep_the_mean_and_widen_the_spread():
 
 def test_a_window_without_requests_has_no_ratio():
     ratios = [ratio for (ratio,) in draws(Errors(0, 0.01), count=500)]
-    assert sum(map(math.isnan, ratios)) == pytest.approx(400, abs=35)
+    assert sum(map(math.isnan, ratios)) == pytest.approx(500 * math.exp(-0.2), abs=35)
 
 
 def test_noise_stays_within_its_bounds_and_fields_are_independent():
@@ -162,14 +178,19 @@ def test_noise_stays_within_its_bounds_and_fields_are_independent():
         (LOAD, {"success": Silence.NO_DATA}, Silence.NO_DATA),
     ],
 )
-def test_a_value_becomes_what_the_query_returns(metric, value, result):
+def test_a_value_becomes_what_the_query_returns(metric, value, result, monkeypatch):
+    monkeypatch.setattr("bluegreen.testing.simulator.metric_values._poisson", lambda mean, _: round(mean))
     assert measured(metric, value, 0, "seed") == result
 
 
 def test_the_fields_of_one_result_describe_the_same_requests():
-    value = {"failed": Errors(0.5, 3, "errors"), "ok": Errors(0.5, 3, "success ratio")}
+    value = {
+        "failed": Errors(0.5, 3, "errors"),
+        "ok": Errors(0.5, 3, "success ratio"),
+        "all": Errors(0.5, 3, "requests"),
+    }
     for result in draws(value, reading("result.failed < result.ok"), 20):
-        assert result["ok"] == pytest.approx(1 - result["failed"] / 60)
+        assert result["ok"] == pytest.approx(1 - result["failed"] / result["all"])
 
 
 @pytest.mark.parametrize(("rate", "phase"), [(0.005, Healthy), (0.2, Degraded)])
