@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from itertools import pairwise
 from typing import Any, Final, TypeAlias, TypeVar
 
 import attrs
@@ -39,21 +40,42 @@ def seconds(most_s: float, least_s: float = 0.0) -> st.SearchStrategy[float]:
 
     About half of the values are round numbers such as 30 or 600, and values shrink to round numbers.
     """
-    return _moments(sorted({least_s, most_s, *(time_s for time_s in ROUND_S if least_s < time_s < most_s)}))
+    return _moments(_spans(least_s, most_s))
+
+
+def onsets(most_s: float, least_s: float = 0.0) -> st.SearchStrategy[float]:
+    """Like `seconds`, for the time at which a build turns bad. Over half of the values are late in the range.
+
+    A late failure is the one that an analysis misses. Most round times are early, so a short search with `seconds`
+    often tries none.
+    """
+    spans = _spans(least_s, most_s)
+    first_s = spans[0][0]
+    last_s = spans[-1][1]
+    later_spans = [span for span in spans if span[1] > last_s / 5]
+    spans = sorted(spans + 2 * later_spans)
+    last_quarter = (last_s - (last_s - first_s) / 4, last_s)
+    return _moments(spans + [last_quarter] * len(spans))
+
+
+def _spans(least_s: float, most_s: float) -> list[tuple[float, float]]:
+    """Split a range at the round times, into pairs of a start and an end. The first pair is the lower bound alone."""
+    round_s = sorted({least_s, most_s, *(time_s for time_s in ROUND_S if least_s < time_s < most_s)})
+    return list(pairwise([round_s[0], *round_s]))
 
 
 @st.composite
-def _moments(draw: st.DrawFn, round_s: Sequence[float]) -> float:
+def _moments(draw: st.DrawFn, spans: Sequence[tuple[float, float]]) -> float:
     """Draw a time in seconds, in such a way that Hypothesis shrinks it to a round value.
 
-    The time is one of the sorted values in `round_s`, sometimes minus a random offset. Shrinking removes the offset, so
+    The time is the end of one of the sorted `spans`, sometimes minus a random offset. Shrinking removes the offset, so
     587.3 becomes 600. Shrinking therefore makes the time later, and a test that fails only for late times keeps
     failing.
     """
-    index = draw(st.integers(0, len(round_s) - 1))
-    tenths = round((round_s[index] - round_s[index - 1]) * 10) if index else 0
+    start_s, end_s = spans[draw(st.integers(0, len(spans) - 1))]
+    tenths = round((end_s - start_s) * 10)
     offset = draw(st.integers(0, 2 * tenths - 1)) if tenths else 0
-    return round(round_s[index] - offset / 10, 3) if offset < tenths else round_s[index]
+    return round(end_s - offset / 10, 3) if offset < tenths else end_s
 
 
 def pinned(pins: Pins, **drawn: st.SearchStrategy[Any]) -> dict[str, st.SearchStrategy[Any]]:

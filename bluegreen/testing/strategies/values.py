@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from bluegreen.backends.memory import NEVER
 from bluegreen.testing.simulator.metric_values import Errors, ErrorUnit, Noise, Recorded, StepChange, Value
 from bluegreen.testing.simulator.world_spec import Build
-from bluegreen.testing.strategies.common import as_strategy, first, seconds
+from bluegreen.testing.strategies.common import as_strategy, first, onsets
 
 _RECORDED_S = 86_400.0
 """The seconds between the samples that extend a drawn recording."""
@@ -26,7 +26,7 @@ def values_between(low: float, high: float, *, within_s: float = 60.0) -> st.Sea
     number = _numbers(low, high)
     noise = st.builds(Noise, number, _numbers(0.0, high - low), st.just(low), st.just(high))
     recorded = st.builds(_recording, st.lists(number, min_size=1, max_size=20), first(30.0, 5.0, 60.0))
-    return st.one_of(number, st.builds(StepChange, number, number, seconds(within_s)), noise, recorded)
+    return st.one_of(number, st.builds(StepChange, number, number, onsets(within_s)), noise, recorded)
 
 
 def errors_between(
@@ -57,9 +57,15 @@ def builds_with(
         raise ValueError('give `good` or `bad` values by metric name, as in bad={"errors": values_between(0.05, 1)}')
     if good and bad and (missing := sorted(bad.keys() - good.keys())):
         raise ValueError(f"`good` has no values for {', '.join(missing)}, which a build needs until it turns faulty")
-    onset_s = st.none() | seconds(within_s) if good and bad else st.none()
+    onset_s = _optional_onsets(onsets(within_s)) if good and bad else st.none()
     drawn = st.tuples(_drawn(good or {}), _drawn(bad or {}), onset_s, first(1.0, 0.0, 5.0, 20.0))
     return drawn.flatmap(lambda parts: _build(*parts))
+
+
+@st.composite
+def _optional_onsets(draw: st.DrawFn, times_s: st.SearchStrategy[float]) -> float | None:
+    """Draw one of `times_s`, or in one of six cases None, which stands for a build that is faulty from the start."""
+    return draw(times_s) if draw(st.integers(0, 5)) else None
 
 
 def _build(

@@ -12,7 +12,7 @@ from bluegreen.backends.memory import NEVER
 from bluegreen.core.spec import HookPoint, Rollout
 from bluegreen.testing.simulator.metric_series import BAD, Piece, Series, Silence, flapping, ramp, spike, steady, step
 from bluegreen.testing.simulator.world_spec import Build, LayerBehaviour, ScheduledRelease, SimulatedWorld
-from bluegreen.testing.strategies.common import as_strategy, first, seconds
+from bluegreen.testing.strategies.common import as_strategy, first, onsets, seconds
 
 NAMES: Final = ("next", "later", "latest")
 """The names of the application versions that a simulation releases, in order. The initial one is named `stable`."""
@@ -49,7 +49,7 @@ def series(within_s: float = 60.0) -> st.SearchStrategy[Series]:
 
     Steps, ramps and spikes start within `within_s` seconds.
     """
-    at_s = seconds(within_s)
+    at_s = onsets(within_s)
     duration_s = seconds(max(within_s, 10.0), 10.0)
     values: st.SearchStrategy[Any] = first(BAD, 0.5, *Silence)
     return st.one_of(
@@ -90,9 +90,9 @@ def _fields_by_kind(within_s: float) -> Mapping[str, Mapping[str, st.SearchStrat
 
     The failures start within `within_s` seconds.
     """
-    at_s = seconds(within_s)
+    at_s = onsets(within_s)
     ramps = st.builds(ramp, first(0.0, 10.0), seconds(max(within_s, 10.0), 10.0))
-    gaps = st.builds(_silent_then_bad, first(*Silence), seconds(within_s, 1.0))
+    gaps = st.builds(_silent_then_bad, first(*Silence), onsets(within_s, 1.0))
     return {
         "bad from the start": {"metrics": st.just(steady(BAD))},
         "bad after a while": {"metrics": st.builds(step, at_s)},
@@ -103,10 +103,10 @@ def _fields_by_kind(within_s: float) -> Mapping[str, Mapping[str, st.SearchStrat
         # Draw from two equal values. Hypothesis would consider a kind with fewer draws simpler than the first kind.
         "never ready": {"ready_after_s": first(NEVER, NEVER)},
         "cannot start": {"ready_after_s": first(NEVER, NEVER), "gives_up_after_s": seconds(within_s, 1.0)},
-        "crash loop": {"dies_after_s": seconds(within_s, 1.0)},
+        "crash loop": {"dies_after_s": onsets(within_s, 1.0)},
         "hooks fail": {"hooks_fail": st.just(True)},
         "passing": {"live_metrics": st.builds(spike, at_s, seconds(max(within_s, 10.0), 10.0))},
-        "restarting": {"dies_after_s": seconds(within_s, 1.0), "restarts": st.just(True)},
+        "restarting": {"dies_after_s": onsets(within_s, 1.0), "restarts": st.just(True)},
     }
 
 

@@ -5,13 +5,14 @@ from __future__ import annotations
 from datetime import timedelta
 
 import pytest
-from hypothesis import Phase, given, settings
+from hypothesis import Phase, find, given, settings
+from hypothesis import seed as with_seed
 from hypothesis import strategies as st
 
 from bluegreen.backends.memory import NEVER
 from bluegreen.testing.simulator import Build, simulate
 from bluegreen.testing.simulator.value_draws import measured
-from bluegreen.testing.strategies import builds_with, errors_between, values_between, worlds
+from bluegreen.testing.strategies import bad_builds, builds_with, errors_between, values_between, worlds
 from tests.testing.simulator.policies import error_metric, shop
 
 pytestmark = pytest.mark.property
@@ -64,6 +65,46 @@ def test_a_counterexample_is_printed_as_a_call_of_build():
     printed = "".join(caught.value.__notes__)
     assert "Build(" in printed
     assert "values={'errors': 0.5}" in printed
+
+
+def onsets_within(within_s):
+    builds = builds_with(good={"e": values_between(0, 0.02)}, bad={"e": values_between(0.05, 1)}, within_s=within_s)
+    return builds.map(lambda build: build.bad_after_s)
+
+
+ONSETS = {
+    "values": (onsets_within(300), 200),
+    "an hour": (onsets_within(3600), 2400),
+    "levels": (bad_builds(kinds=["bad when live"], within_s=300).map(lambda build: build.live_metrics.bad_from_s), 200),
+    "crashes": (bad_builds(kinds=["crash loop"], within_s=300).map(lambda build: build.dies_after_s), 200),
+}
+
+
+@pytest.mark.sampled("values", "levels")
+@pytest.mark.parametrize("name", ONSETS)
+def test_nearly_every_short_search_tries_a_late_failure_and_an_earlier_one(name):
+    strategy, late_s = ONSETS[name]
+
+    def search(seed):
+        drawn = []
+
+        @with_seed(seed)
+        @settings(max_examples=20, database=None, deadline=None, phases=[Phase.generate])
+        @given(strategy)
+        def collect(onset_s):
+            drawn.append(onset_s)
+
+        collect()
+        return drawn
+
+    searches = [search(seed) for seed in range(40)]
+    assert sum(max(drawn) > late_s for drawn in searches) >= 38
+    assert sum(any(0 < onset_s <= late_s for onset_s in drawn) for drawn in searches) >= 34
+
+
+def test_a_late_failure_shrinks_to_the_earliest_round_time_that_fails():
+    options = settings(database=None, derandomize=True, phases=[Phase.generate, Phase.shrink])
+    assert find(onsets_within(300), lambda onset_s: onset_s > 100, settings=options) == 120
 
 
 def check_three_minutes(condition):
