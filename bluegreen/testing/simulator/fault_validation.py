@@ -1,17 +1,20 @@
-"""Validates the faults of a simulation before it runs, so that a misspelled name cannot silently disable one."""
+"""Validates the faults and names of a simulation before it runs, so that a typo cannot silently disable anything."""
 
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from difflib import get_close_matches
 from typing import Any, Final
 
 import attrs
 
+from bluegreen.core.gate_names import UNFIT_GATE
+from bluegreen.core.gate_order import gates_of, window_name
+from bluegreen.core.gates import PROMOTION, Stage
 from bluegreen.core.spec import Rollout
 from bluegreen.errors import BluegreenError
-from bluegreen.testing.simulator.faults import Faults, Happening, LoseRecord, Quota, SlowWrites
+from bluegreen.testing.simulator.faults import Faults, Happening, LoseRecord, Quota, SlowWrites, Twin
 from bluegreen.testing.simulator.world_spec import SimulatedWorld
 
 EVENTS: Final = (
@@ -41,6 +44,8 @@ class MisfitFaults(BluegreenError, ValueError):
 def validate_faults(faults: Faults, rollout: Rollout, world: SimulatedWorld) -> None:
     """Raise `MisfitFaults` if a fault could never occur, for example because it names a router that does not exist."""
     known = _known_names(rollout, world)
+    # `fault_plans` draws the faults of engine B independently of the `Twin` that starts it.
+    known["engine"] = sorted({"A", "B", *(fault.who for fault in faults.happenings if isinstance(fault, Twin))})
     problems = [
         f"{fault}: {problem}"
         for fault in faults.happenings
@@ -48,6 +53,29 @@ def validate_faults(faults: Faults, rollout: Rollout, world: SimulatedWorld) -> 
     ]
     if problems:
         raise MisfitFaults("\n".join(problems))
+
+
+def validate_names(rollout: Rollout, world: SimulatedWorld) -> None:
+    """Raise `ValueError` if the world or one of its builds names a router, metric or hook that the rollout lacks."""
+    known = {
+        "router": [router.name for router in rollout.policy.routers],
+        "metric": [metric.name for metric in rollout.strategy.metrics],
+        "hook": [hook.name for hook in rollout.policy.hooks],
+    }
+    given: list[tuple[str, str, Iterable[str]]] = [
+        ("SimulatedWorld.layers", "router", world.layers),
+        ("SimulatedWorld.samples", "metric", world.samples),
+        ("SimulatedWorld.measures", "metric", world.measures),
+    ]
+    for build in (world.stable, *(release.build for release in world.releases)):
+        failing: object = build.hooks_fail  # `("migrate")` without a comma is a string, and works too
+        if isinstance(failing, Iterable) and failing:
+            hooks = [failing] if isinstance(failing, str) else failing
+            given.append((f"build {build.name}, hooks_fail", "hook", hooks))
+    for place, kind, names in given:
+        for name in names:
+            if name not in known[kind]:
+                raise ValueError(f"{place}: {_unknown(kind, name, known[kind])}")
 
 
 def _known_names(rollout: Rollout, world: SimulatedWorld) -> dict[str, list[str]]:
@@ -59,7 +87,10 @@ def _known_names(rollout: Rollout, world: SimulatedWorld) -> dict[str, list[str]
     providers = {metric.provider for metric in rollout.strategy.metrics}
     calls += [f"metrics {name} measure" for name in sorted(providers or {"any"})]
     builds = [build.name for build in (world.stable, *(release.build for release in world.releases))]
+    gates = {gate.name for stage in Stage for gate in gates_of(rollout, stage)}
+    gates |= {rule.gate for rule in rollout.policy.approvals}
     return {
+        "gate": sorted({*gates, PROMOTION, UNFIT_GATE, window_name(rollout)}),
         "layer": [*layers, "first", "last"],
         "part": parts,
         "call": calls,
@@ -83,12 +114,14 @@ def _problems(fault: Happening, known: Mapping[str, list[str]]) -> Iterator[str]
     for name in ("before", "after", "call"):
         if values.get(name) and not any(values[name] in call for call in known["call"]):
             yield _unknown("call", values[name], known["call"])
+    if values.get("who") and values["who"] not in known["engine"]:
+        yield _unknown("engine", values["who"], known["engine"])
     if values.get("on") and values["on"] not in EVENTS:
         yield _unknown("event", values["on"], EVENTS)
     if "at" in values and values["at"] not in (*_TARGETS, *known["build"]):
         yield _unknown("build", values["at"], [*_TARGETS, *known["build"]])
     if "what" in values and "who" not in values:
-        yield from _command_problems(values["what"], known["build"])
+        yield from _command_problems(values["what"], known["build"], known["gate"])
 
 
 def _backend_problems(fault: Happening) -> Iterator[str]:
@@ -100,7 +133,7 @@ def _backend_problems(fault: Happening) -> Iterator[str]:
         yield _unknown("destination", fault.routes, _LOST_ROUTES)
 
 
-def _command_problems(command: str, builds: list[str]) -> Iterator[str]:
+def _command_problems(command: str, builds: list[str], gates: list[str]) -> Iterator[str]:
     verb, _, argument = command.partition(" ")
     if verb not in VERBS:
         yield _unknown("command", verb, VERBS)
@@ -108,9 +141,15 @@ def _command_problems(command: str, builds: list[str]) -> Iterator[str]:
         yield f"the command scale needs a number of replicas, got {argument!r}"
     elif verb == "apply" and argument not in builds:
         yield _unknown("build", argument, builds)
+    elif verb == "approve" and argument not in gates:
+        yield _unknown("gate", argument, gates)
+    elif verb not in ("scale", "approve") and argument not in ("", *builds):
+        yield f"the command {verb} cannot use {argument!r}; write only the command, one of: {', '.join(VERBS)}"
 
 
 def _unknown(kind: str, name: str, known: Any) -> str:
     matches = get_close_matches(name, known, 1, 0.5)
     hint = f"did you mean {matches[0]!r}?" if matches else f"choose from: {', '.join(known)}"
+    if not known:
+        hint = f"the rollout has no {kind}s"
     return f"unknown {'router' if kind == 'layer' else kind} {name!r}; {hint}"

@@ -15,7 +15,7 @@ from bluegreen.core.spec import Analysis, Metric, Rollout
 from bluegreen.testing import virtual_time
 from bluegreen.testing.simulator.engine_process import START, simulated_clock
 from bluegreen.testing.simulator.fault_injection import FaultInjector
-from bluegreen.testing.simulator.fault_validation import validate_faults
+from bluegreen.testing.simulator.fault_validation import validate_faults, validate_names
 from bluegreen.testing.simulator.faults import NO_FAULTS, Crash, Faults, Happening, LoseRecord, waits_for_call
 from bluegreen.testing.simulator.harness import Harness
 from bluegreen.testing.simulator.simulated_providers import SimulatedProviders, partial_levels, with_simulated_queries
@@ -46,7 +46,7 @@ def simulate(
 
     Raises `MisfitFaults` if one of the `faults` could never occur, for example because it names an unknown router.
     Raises `NotHealthy` if the rollout's own template does not become Healthy.
-    Raises `ValueError` if a build's values do not fit the rollout's metrics, for example because of an unknown name.
+    Raises `ValueError` if `world` names an unknown metric, hook or router, or has values that a metric cannot read.
     """
     if isinstance(world, Build):
         raise TypeError("simulate needs a SimulatedWorld; write simulate(rollout, SimulatedWorld.of(rollout, build))")
@@ -58,6 +58,7 @@ def simulate_with_providers(
 ) -> tuple[Trace, SimulatedProviders]:
     """Run `simulate`, and also return its providers, which know when each build became available and live."""
     validate_faults(faults, rollout, spec)
+    validate_names(rollout, spec)
     validate_values(rollout, spec)
 
     async def main() -> tuple[Trace, SimulatedProviders]:

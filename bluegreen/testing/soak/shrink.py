@@ -9,6 +9,7 @@ from attrs import evolve
 
 from bluegreen.engine.driver import POLL_SETTLED_S
 from bluegreen.testing.simulator import Faults
+from bluegreen.testing.simulator.fault_validation import MisfitFaults, validate_faults
 from bluegreen.testing.soak.scenario import SoakFailure, SoakScenario, play_and_check
 
 TRIES_MAX: Final = 200
@@ -24,6 +25,10 @@ def shrink(scenario: SoakScenario, found: SoakFailure) -> tuple[SoakScenario, So
     candidates = _smaller(scenario)
     tries = 0
     while (candidate := next(candidates, None)) is not None and tries < TRIES_MAX:
+        try:
+            validate_faults(candidate.faults, candidate.rollout, candidate.world)
+        except MisfitFaults:  # a fault names the removed part, and that error would pass for the engine's exception
+            continue
         tries += 1
         failure = play_and_check(candidate)[1]
         if failure is not None and failure.invariant == found.invariant:

@@ -6,20 +6,24 @@ from datetime import timedelta
 
 import pytest
 
+from bluegreen.core.spec import Hook, HookPoint
 from bluegreen.testing.simulator import (
     Ask,
     Build,
     Crash,
     Faults,
     Happening,
+    LayerBehaviour,
     MisfitFaults,
     Partition,
     PodsFail,
     PointElsewhere,
     Refuse,
+    SampleResults,
     SimulatedWorld,
     Slow,
     Stall,
+    Twin,
     simulate,
     steady,
     step,
@@ -100,6 +104,12 @@ MISFITS: list[tuple[Happening, str]] = [
     (Ask(0, "aprove x"), "unknown command 'aprove'; did you mean 'approve'?"),
     (Ask(0, "scale x"), "scale needs a number of replicas, got 'x'"),
     (Ask(0, "apply v9"), "unknown build 'v9'"),
+    (Ask(0, "approve promotoin"), "unknown gate 'promotoin'; did you mean 'promotion'?"),
+    (Ask(0, "approve"), "unknown gate ''"),
+    (Ask(0, "promote --full"), "promote-full"),
+    (Ask(0, "undo v9"), "'v9'"),
+    (Crash(0, who="a"), "unknown engine 'a'"),
+    (Partition(0, "records", who="C"), "unknown engine 'C'"),
 ]
 
 
@@ -113,3 +123,24 @@ def test_a_fault_that_could_never_happen_is_named(wrong: Happening, said: str) -
 
 def test_layers_and_builds_have_names_that_fit_any_rollout() -> None:
     played(PointElsewhere(40, "last", "stable"), PodsFail(40, "next"), Slow(0, "first"), Ask(60, "apply later"))
+
+
+def test_a_fault_can_name_the_engine_of_a_twin() -> None:
+    assert played(Twin(0, who="C"), Crash(5, who="C")).promotions
+
+
+@pytest.mark.parametrize(
+    ("hooks_fail", "world", "message"),
+    [
+        (("migrate", "migrat"), {}, "v2, hooks_fail: unknown hook 'migrat'; did you mean 'migrate'"),
+        ("typo", {}, "unknown hook 'typo'"),
+        (False, {"stable": Build("stable", hooks_fail=("typo",))}, "stable, hooks_fail: unknown hook 'typo'"),
+        (False, {"layers": {"typo": LayerBehaviour()}}, "layers: unknown router 'typo'"),
+        (False, {"measures": {"typo": 5}}, "measures: unknown metric 'typo'; the rollout has no metrics"),
+        (False, {"samples": {"typo": SampleResults(0)}}, "samples: unknown metric 'typo'"),
+    ],
+)
+def test_a_name_that_the_rollout_lacks_is_rejected(hooks_fail, world, message) -> None:
+    shop = rollout(hooks=(Hook("migrate", HookPoint.BEFORE_PREVIEW, "command", {"argv": ["migrate"]}),))
+    with pytest.raises(ValueError, match=message):
+        simulate(shop, SimulatedWorld.of(shop, Build("v2", hooks_fail=hooks_fail), **world))
