@@ -5,13 +5,13 @@ from __future__ import annotations
 from attrs import evolve, frozen
 
 from bluegreen.core.analysis.job_results import JOB
-from bluegreen.core.gates import ManualGate
+from bluegreen.core.gates import ClockGate, ManualGate
 from bluegreen.core.spec import Metric, OnNoData, Rollout
 from bluegreen.core.spec.check import POST_ANALYSIS, PRE_ANALYSIS
 from bluegreen.metrics.fields import Fields
 from bluegreen.metrics.load.plan import LoadPlan, plan_of
 from bluegreen.testing.simulator import sample_results_of
-from bluegreen.testing.simulator.simulation import PATIENCE_S, long_enough_s
+from bluegreen.testing.simulator.simulation import LONGEST_S, PATIENCE_S, long_enough_s
 from bluegreen.testing.verification.assumptions import Assumptions
 
 LOAD = "load"
@@ -161,6 +161,7 @@ def horizon_s(rollout: Rollout, assumptions: Assumptions, *, deadlines: bool = F
     capped = evolve(rollout, progress_deadline_seconds=deadline_s, policy=evolve(rollout.policy, hooks=hooks))
     waiting_s = 2 * assumptions.ready_s + (promotes_after_s(assumptions) if needs_operator(rollout) else 0.0)
     waiting_s += len(rollout.policy.approvals) * promotes_after_s(assumptions)
+    waiting_s += min(sum(gate.seconds for gate in rollout.gates if isinstance(gate, ClockGate)), LONGEST_S)
     if deadlines or too_slow(rollout, assumptions):
         return long_enough_s(capped) + waiting_s
     layers_s = rollout.policy.layer_deadline_seconds * (1 + len(rollout.policy.routers))

@@ -49,6 +49,8 @@ DEAD_S = 600.0
 """How long the new revision's replicas stay down in the scenarios where they all crash, in seconds."""
 CRASH_LOOP = "restarts-in-a-loop"
 """The name of the scenario in which the new revision's replicas crash, and are restarted, over and over."""
+ONE_METRIC_BAD = "turns-bad-in-"
+"""The start of the name of a scenario in which one metric of the live revision turns bad. The metric's name follows."""
 CRASHES_AFTER_S = 12.0
 """How long each replica is available between two crashes in that scenario, in seconds."""
 SILENCES = (
@@ -111,6 +113,19 @@ class FirstFamily(_Family):
         # Without a post-promotion analysis, it makes no difference when the build turns bad.
         bad_after_s = BAD_AFTER_S if self.rollout.strategy.post_promotion_analysis else ()
         yield from map(self.bad_live, sorted({self.assumptions.detect_s, *bad_after_s}))
+        yield from self._one_metric_bad()
+
+    def _one_metric_bad(self) -> Iterator[Scenario]:
+        """Yield scenarios in which one post-promotion metric turns bad alone, since a fast metric hides a slow one."""
+        metrics = declaration.declared_metrics(self.rollout)
+        deciding = [declared for declared in metrics if declared.where == POST_ANALYSIS and not declared.metric.dry_run]
+        if len(deciding) < 2:
+            return
+        for declared in deciding:
+            name = declared.metric.name
+            scenario = self.bad_live(self.assumptions.detect_s, story=f"only metric {name} shows it")
+            others = frozenset(other.key for other in metrics if other.key != declared.key)
+            yield evolve(scenario, name=f"{ONE_METRIC_BAD}{name}", spared=others)
 
     def _measured(self) -> Iterator[Scenario]:
         """Yield the scenarios that apply only if the rollout has metrics, such as missing data or bad metric values."""

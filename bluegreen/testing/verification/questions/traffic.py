@@ -9,9 +9,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from bluegreen.core.retirement import declared_hooks
+from bluegreen.core.spec import HookPoint
 from bluegreen.core.spec.check import POST_ANALYSIS
 from bluegreen.testing.simulator import Ask
-from bluegreen.testing.verification.families import CRASH_LOOP
+from bluegreen.testing.verification.families import CRASH_LOOP, ONE_METRIC_BAD
 from bluegreen.testing.verification.phrases import FOREVER, listed, span, with_verb
 from bluegreen.testing.verification.report import (
     FROM_MANIFEST,
@@ -28,6 +29,10 @@ ROLLBACK = AnswerBuilder("How long does the way back take?")
 RETAINED = AnswerBuilder("Is what the way back needs retained?")
 ROUTERS = AnswerBuilder("How long can layers differ?")
 
+_SLOW_S = 300.0
+"""Seconds for which a bad revision may be live without a warning, unless the user assumes `tolerate`."""
+_SLOW_HOOK_S = 600.0
+"""The same for the deadline of a hook. It equals the default deadline, which would otherwise always give a warning."""
 _REPLAY = "run the replay command below to see the cause"
 _KEEP_LONGER = "raise scaleDownDelaySeconds, for example to 600, and do not set scaleDownDelayRevisionLimit to 0"
 
@@ -62,7 +67,9 @@ def check_bad_build_duration(evidence: Evidence) -> Iterator[Answer]:
             message += f" if something else fails at the same time, and for {span(baseline.outcome.live_s)} otherwise"
         yield BAD_BUILD.fine(f"{message}.", worst, describe_evidence(family))
         yield from _late_failures(evidence)
-    yield from _longer_than_tolerated(evidence, worst, family)
+    too_long = list(_longer_than_tolerated(evidence, worst, family))
+    yield from too_long or _slow_detection(evidence)
+    yield from _slow_hooks(evidence)
     yield from _dying_builds(evidence)
     yield from _crash_loop(evidence)
 
@@ -83,11 +90,51 @@ def _longer_than_tolerated(evidence: Evidence, worst: ScenarioResult, family: li
     )
     after = [assumed.declared for assumed in evidence.deciding if assumed.declared.where == POST_ANALYSIS]
     lower = " or a lower failureLimit" if any(declared.uses_failure_limit for declared in after) else ""
-    change = f"make postPromotionAnalysis fail sooner with a shorter interval{lower}"
+    delay = "initialDelay or " if any(declared.metric.initial_delay_seconds for declared in after) else ""
+    change = f"make postPromotionAnalysis fail sooner with a shorter {delay}interval{lower}"
     if worst.outcome.keeps_traffic:
         change = "make postPromotionAnalysis detect the problem" if after else "add a postPromotionAnalysis"
     remedy = f"{change}, or raise the limit with --assume tolerate=TIME"
     yield BAD_BUILD.fault("live-too-long", message, remedy, worst, describe_evidence(family))
+
+
+def _slow_detection(evidence: Evidence) -> Iterator[Answer]:
+    """Yield a finding if a bad revision is rolled back only after a long time, although nothing else has failed.
+
+    The time is simulated, so it includes every cause: delays, intervals, limits, and the gates before the analysis.
+    """
+    assumed = evidence.assumptions
+    detected = rolled_back(evidence)
+    for result in evidence.starting_with(ONE_METRIC_BAD):
+        if not result.outcome.keeps_traffic:
+            detected.append((assumed.detect_s, result))
+    if not detected:
+        return
+    after_s, slowest = max(detected, key=lambda pair: pair[1].outcome.live_s - pair[0])
+    bad_s = slowest.outcome.live_s - after_s
+    message = (
+        f"A revision is live for {span(slowest.outcome.live_s)} before its rollback if it {slowest.scenario.story}."
+    )
+    remedy = (
+        "make postPromotionAnalysis fail sooner (initialDelay, interval, failureLimit, the count of a comparison, "
+        "or a wait before the analysis), or accept this time with --assume tolerate=TIME"
+    )
+    if bad_s > (_SLOW_S if assumed.tolerate_s is None else assumed.tolerate_s):
+        finding = BAD_BUILD.warning if assumed.tolerate_s is None else BAD_BUILD.fault
+        yield finding("live-too-long", message, remedy, slowest, describe_evidence([result for _, result in detected]))
+
+
+def _slow_hooks(evidence: Evidence) -> Iterator[Answer]:
+    """Warn of each `afterPromotion` hook whose deadline was raised. Simulated hooks are fast, and hide that wait."""
+    accepted_s = max(_SLOW_HOOK_S, evidence.assumptions.tolerate_s or 0.0)
+    for hook in evidence.rollout.policy.hooks:
+        if hook.point is HookPoint.AFTER_PROMOTION and hook.deadline_seconds > accepted_s:
+            message = (
+                f"A bad revision can be live for {span(hook.deadline_seconds)} without a verdict, because hook "
+                f"{hook.name} may run that long after the traffic switch, and later gates wait for it."
+            )
+            remedy = "lower the hook's deadlineSeconds, or accept this time with --assume tolerate=TIME"
+            yield BAD_BUILD.warning("live-too-long", message, remedy, rests_on=FROM_MANIFEST)
 
 
 def _detection_time(evidence: Evidence) -> str:
