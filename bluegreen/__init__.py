@@ -25,9 +25,11 @@ if TYPE_CHECKING:
     from bluegreen.core.gates import Gate
     from bluegreen.core.record import Degraded, Healthy, Paused, Phase, Progressing, Promoting, Record
     from bluegreen.core.snapshot import RouterState, Slot, Snapshot, Target
-    from bluegreen.core.spec import RevisionId, Rollout
+    from bluegreen.core.spec import BlueGreen, RevisionId, Rollout
     from bluegreen.deployment.deploy import deploy, deploy_async
+    from bluegreen.deployment.engines.engines import Engines
     from bluegreen.engine import Engine, ReleaseReport, release
+    from bluegreen.errors import BluegreenError
     from bluegreen.manifests import load_all
     from bluegreen.manifests import load_path as load
     from bluegreen.ports import Backend, Records, Router, Workloads
@@ -37,9 +39,12 @@ if TYPE_CHECKING:
 
 __all__ = [
     "Backend",
+    "BlueGreen",
+    "BluegreenError",
     "Decision",
     "Degraded",
     "Engine",
+    "Engines",
     "Gate",
     "Healthy",
     "Paused",
@@ -75,7 +80,9 @@ _MODULES = {
     "ports": ("Backend", "Records", "Router", "Workloads"),
     "core.record": ("Degraded", "Healthy", "Paused", "Phase", "Progressing", "Promoting", "Record"),
     "core.snapshot": ("RouterState", "Slot", "Snapshot", "Target"),
-    "core.spec": ("RevisionId", "Rollout"),
+    "core.spec": ("BlueGreen", "RevisionId", "Rollout"),
+    "deployment.engines.engines": ("Engines",),
+    "errors": ("BluegreenError",),
     "views.rollout": ("RolloutView",),
 }
 _MODULE_OF = {name: module for module, names in _MODULES.items() for name in names}

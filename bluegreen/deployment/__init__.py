@@ -11,6 +11,7 @@ unstarted   refuses those commands while another revision is declared, but its r
 controlled  the same commands for a Rollout object, as requests to its controller
 undo        plans and sends a rollback on any backend
 dependents  finds the rollouts that a rollback or a deletion may break; `version_label` does so for a new image
+engines     the public `Engines`, which keeps an engine running for each object of an operator
 progress    where progress is shown
 stores      the rollouts in a state directory or a cluster; `stores.observe` reads one without changing it
 """

@@ -9,9 +9,9 @@
 - Measurements and hooks run as background tasks. Their results are kept until a saved record includes them.
 
 Modules: `engine` (the public `Engine`), `driver` (the loop), `observation`, `save_pace`, `act` and `waiting` (its
-stages), `draft` (decisions made from a cache), `tasks` and `secrets` (measurements and hooks), `events` (for
-observers), `clock`, `unexpected_errors` (bugs in adapters), `declaration` and `validation` (applying a rollout),
-`follow` (waiting for an outcome), and `release_job` and `job` (a complete release, for scripts).
+stages), `idleness` (when it may rest), `draft` (decisions made from a cache), `tasks` and `secrets` (measurements and
+hooks), `events` (for observers), `clock`, `unexpected_errors` (bugs in adapters), `declaration` and `validation`
+(applying a rollout), `follow` (waiting for an outcome), and `release_job` and `job` (a complete release, for scripts).
 """
 
 from __future__ import annotations

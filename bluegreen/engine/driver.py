@@ -31,12 +31,14 @@ from bluegreen.engine.events import (
     SnapshotTaken,
     Transition,
 )
+from bluegreen.engine.idleness import IDLE_RESYNC_S, Idleness
 from bluegreen.engine.observation import LOOK_TIMEOUT_S, Observation, WorldReader, awaits_calendars
 from bluegreen.engine.observers import EventDispatcher, LazyNotifier
 from bluegreen.engine.release_log import ReleaseLog
 from bluegreen.engine.save_pace import SavePace
 from bluegreen.engine.tasks import Tasks
 from bluegreen.engine.unexpected_errors import UnexpectedErrors
+from bluegreen.engine.validation import InitialCheck
 from bluegreen.engine.waiting import resync_s, wait_for_change
 from bluegreen.errors import RecordConflict, RecordError, SpecError, error_text
 from bluegreen.ports import Backend
@@ -159,8 +161,12 @@ class Driver:
         self.last: Step | None = None
         self.failure: Exception | None = None
         self.last_error = ""
-        self.rejected: tuple[Rollout, SpecError] | None = None
-        """The engine's initial rollout and its problems, if `apply` has rejected it. It must not be started."""
+        self.initial = InitialCheck(rollout, backend)
+        self.idleness = Idleness(backend)
+        self.decision_timeout_s: float | None = None
+        """The longest that `Engine.apply` waits for a decision, in seconds. Steps may keep failing for ever."""
+        self.is_discarded = False
+        """Whether `Engines` has stopped this engine for good, and closes its backend."""
         self.last_seen: LastSeen | None = None
         self.tasks = _ObservedTasks(backend, clock, self._task_finished)
         self.dispatcher = self.tasks.dispatcher = EventDispatcher(observers)
@@ -200,11 +206,10 @@ class Driver:
         self.begun += 1
         number = self.begun
         self._actor.collect()
-        observation = draft.look if draft else await self.reader.observe(self._actor.troubles())
+        observation = draft.look if draft else await self._observe()
         now = self.clock.now()
         before = observation.stored.record
-        if before is None and self.rejected and self.rejected[0] is observation.rollout:
-            raise SpecError(self.rejected[1].problems)
+        self.initial.require_valid(observation.rollout, observation.stored)  # `apply` may have rejected it meanwhile
         self.emit(SnapshotTaken(before, observation.snapshot, now, observation.rollout))
         decision = draft.decision if draft else decide(observation.rollout, before, observation.snapshot, now)
         if any(isinstance(action, Measure | RunHook) for action in decision.actions):
@@ -234,6 +239,13 @@ class Driver:
             needs_new_step |= await self.backend._restore(observation.rollout, decision.record, observation.snapshot)
         step = Step(observation, decision, 0.0 if needs_new_step else self._actor.again_in_s(), contended)
         return await self._completed(number, step)
+
+    async def _observe(self) -> Observation:
+        troubles = self._actor.troubles()
+        stored = await self.backend.records.load()
+        self.initial.check(stored, running=self.tasks.is_entered)
+        self.initial.require_valid(self.reader.rollout, stored)  # first, because an observation may adopt running pods
+        return await self.reader.observe_with(stored, troubles)
 
     async def _completed(self, number: int, step: Step) -> Step:
         async with self._stepped:
@@ -283,15 +295,18 @@ class Driver:
                 self.last_error = ""
                 retries = retries + 1 if step.again_s == 0.0 or step.contended else 0
                 watching = step.saw_all and retries < 2  # or two competing engines would wake each other for ever
+                self.idleness.update(step.look, step.decision, is_complete=watching and step.again_s is None)
                 wait_s = self._wait_s(step)
                 if not watching:  # no change would end the wait, not even a deleted Service
                     wait_s = min(wait_s, POLL_BUSY_S)
             except RecordConflict:
+                self.idleness.reset()
                 retries = retries + 1
                 wait_s = 0.0
                 if self._is_contended():
                     wait_s = POLL_BUSY_S
             except Exception as error:
+                self.idleness.reset()
                 self.last_error = error_text(error, LOOK_TIMEOUT_S)
                 self._unexpected.log("a reconcile step", error)
                 retries += 1
@@ -302,7 +317,7 @@ class Driver:
                 wait_s = max(wait_s, backoff_s(retries, 0.02, 1.0))
             self.emit(Resting(self.clock.now() + timedelta(seconds=wait_s)))
             if not self._stopping:
-                await wait_for_change(self.backend if watching else None, self.wake, wait_s)
+                await wait_for_change(self.idleness.watched() if watching else None, self.wake, wait_s, self.missed_s)
 
     def _is_contended(self) -> bool:
         """Record a save conflict. Return True if conflicts are so frequent that two engines must be competing."""
@@ -330,11 +345,11 @@ class Driver:
         self.wake.set()
 
     async def _note_failure(self, error: Exception) -> None:
-        """If `error` means that the stored record is unusable, pass it on to the coroutines waiting for a step.
+        """If `error` means that the record or the initial rollout is unusable, pass it on to the waiting coroutines.
 
         They would otherwise keep waiting for a problem that does not go away by itself.
         """
-        if isinstance(error, RecordError):
+        if isinstance(error, RecordError) or (isinstance(error, SpecError) and self.initial.rejected):
             async with self._stepped:
                 self.failure = error
                 self._stepped.notify_all()
@@ -344,6 +359,10 @@ class Driver:
         watched = watched or (step.settled and step.saw_all)
         idle = step.decision.wake_at is None and not step.decision.actions
         missed_s = self._resync_s if self._resync_s and idle else self.missed_s
+        if self.idleness.is_idle and self._all_watched:
+            missed_s = self._resync_s or IDLE_RESYNC_S
+        elif self.idleness.is_quiet and not self.idleness.is_idle:
+            missed_s = POLL_BUSY_S  # one more step confirms it
         return step.wait_s(self.clock.now(), watched=watched, missed_s=missed_s)
 
     # Waiting for a step.
@@ -371,6 +390,19 @@ class Driver:
         self.wake.set()
         while not self.ended and (self.done <= before or self.last is None or not seen(self.last)):
             await self.next()
+
+    def declared(self, rollout: Rollout) -> None:
+        """Note that this engine has stored `rollout`, so that the problems of its initial rollout no longer matter."""
+        self.reader.rollout = rollout
+        self.initial.rejected = None
+        if isinstance(self.failure, SpecError):
+            self.failure = None
+
+    async def decided(self) -> None:
+        """Wait until a step has decided on the rollout that is stored now, or `decision_timeout_s` is over."""
+        with suppress(TimeoutError):
+            async with asyncio.timeout(self.decision_timeout_s):
+                await self.included(lambda step: step.template is not None)
 
     # Reporting.
 

@@ -23,7 +23,7 @@ from bluegreen.engine.follow import EngineSource, follow
 from bluegreen.engine.status import StatusReader
 from bluegreen.engine.tasks import Tasks
 from bluegreen.engine.validation import must_have_gate, validate
-from bluegreen.errors import RolloutDegraded, SpecError, WaitTimedOut
+from bluegreen.errors import RolloutDegraded, SpecError, StaleCommand, WaitTimedOut
 from bluegreen.ports import Backend
 from bluegreen.views.rollout import RolloutView
 
@@ -48,6 +48,9 @@ class Engine:
     Commands such as `promote` also work if this engine is not reconciling. They are saved for the process that is.
 
     The `rollout` argument is used only while the backend has no stored rollout. Use `apply` to change the stored one.
+    If the first step finds the argument invalid, nothing starts until the next `apply`. `status` then shows the
+    problem, and `wait_for` raises `SpecError`.
+
     `observers` receive an event for every observation, decision, save, action and error. Progress is also logged to
     the logger `bluegreen.release`, at the level INFO.
     """
@@ -143,8 +146,14 @@ class Engine:
 
         Like `apply`, this returns the revision ID of the resulting pod template.
         """
-        declaration = await self._declare(lambda stored: commands.keep_pause(change(stored or self.rollout), None), by)
-        return declaration.revision
+
+        def changed(stored: Rollout | None) -> Rollout:
+            rollout = commands.keep_pause(change(stored or self.rollout), None)
+            if stored is None and self._driver.last is None and self._driver.initial.rejected:
+                validate(rollout, self.backend, running=self.tasks.is_entered)
+            return rollout
+
+        return (await self._declare(changed, by)).revision
 
     async def _apply(self, rollout: Rollout, by: str, *, hold: bool = False) -> Declaration:
         try:
@@ -153,7 +162,7 @@ class Engine:
                 await self.backend.prepare(rollout)
         except SpecError as error:
             if rollout == self.rollout:
-                self._driver.rejected = (self.rollout, error)
+                self._driver.initial.rejected = (self.rollout, error)
             raise
         return await self._declare(lambda stored: commands.keep_pause(rollout, stored), by, hold=hold, applied=True)
 
@@ -164,35 +173,41 @@ class Engine:
         phase = declaration.before.record.phase if declaration.before.record else None
         failed = isinstance(phase, Degraded) and phase.revision == declaration.revision
         self._failed_at = phase.since if failed and phase else None
-        self._driver.reader.rollout = self.rollout = declaration.rollout
+        self.rollout = declaration.rollout
+        self._driver.declared(declaration.rollout)
         if self._driver.is_running:
-            await self._driver.included(lambda step: step.template is not None)
+            await self._driver.decided()
         return declaration
 
-    async def promote(self, revision: RevisionId, *, by: str) -> None:
+    async def promote(self, revision: str | None, *, by: str) -> None:
         """End the pause before promotion. See `commands.promote`."""
-        await run_command(self._driver, lambda record, now: commands.promote(record, revision, by, now))
+        revision_id = _required(revision)
+        await run_command(self._driver, lambda record, now: commands.promote(record, revision_id, by, now))
 
-    async def promote_full(self, revision: RevisionId, *, by: str) -> None:
+    async def promote_full(self, revision: str | None, *, by: str) -> None:
         """Skip the gates of the current attempt, except approvals and windows. See `commands.promote_full`."""
-        await run_command(self._driver, lambda record, now: commands.promote_full(record, revision, by, now))
+        revision_id = _required(revision)
+        await run_command(self._driver, lambda record, now: commands.promote_full(record, revision_id, by, now))
 
-    async def approve(self, revision: RevisionId, *, gate: str, by: str, why: str = "") -> None:
+    async def approve(self, revision: str | None, *, gate: str, by: str, why: str = "") -> None:
         """Approve one gate. See `commands.approve`. Raises `IllegalCommand` if the rollout has no such gate."""
+        revision_id = _required(revision)
         stored = await self.backend.records.load()
         must_have_gate(stored.rollout or self.rollout, gate, stored.record)
         await run_command(
-            self._driver, lambda record, now: commands.approve(record, revision, by, now, gate=gate, why=why)
+            self._driver, lambda record, now: commands.approve(record, revision_id, by, now, gate=gate, why=why)
         )
 
-    async def abort(self, revision: RevisionId, *, by: str, why: str = "") -> None:
+    async def abort(self, revision: str | None, *, by: str, why: str = "") -> None:
         """Abort the release and roll traffic back. See `commands.abort`."""
-        await run_command(self._driver, lambda record, now: commands.abort(record, revision, by, now, why=why))
+        revision_id = _required(revision)
+        await run_command(self._driver, lambda record, now: commands.abort(record, revision_id, by, now, why=why))
 
-    async def retry(self, revision: RevisionId, *, by: str) -> None:
+    async def retry(self, revision: str | None, *, by: str) -> None:
         """Request a new attempt of a failed revision or `afterRetirement` hook. See `commands.retry`."""
+        revision_id = _required(revision)
         await declare_again(self.backend)
-        await run_command(self._driver, lambda record, now: commands.retry(record, revision, by, now))
+        await run_command(self._driver, lambda record, now: commands.retry(record, revision_id, by, now))
 
     # Waiting.
 
@@ -337,6 +352,13 @@ class Engine:
         state = await self.backend.workloads.observe(stored.rollout or self.rollout)
         self._revisions = state.revisions
         return stored.record, state.template
+
+
+def _required(revision: str | None) -> RevisionId:
+    """Return the revision that a command names. It may come from `RolloutView.current`, which can be None."""
+    if revision is None:
+        raise StaleCommand("the revision is None: no release had started when the status was read; read it again")
+    return RevisionId(revision)
 
 
 async def declare_again(backend: Backend) -> None:

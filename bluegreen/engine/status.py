@@ -10,7 +10,7 @@ from typing import Final
 
 from attrs import evolve
 
-from bluegreen.core.record import Phase
+from bluegreen.core.record import Degraded, Phase
 from bluegreen.core.snapshot import LayerSeen, Snapshot, Unobserved
 from bluegreen.engine.driver import POLL_BUSY_S, POLL_SETTLED_S, Driver, LastSeen
 from bluegreen.engine.observation import LOOK_TIMEOUT_S, WorldReader
@@ -20,6 +20,8 @@ from bluegreen.ports.abilities import SupervisedRecords, has_ability
 from bluegreen.views.rollout import RolloutView, view_of
 from bluegreen.views.text import format_duration
 
+INVALID_SPEC: Final = "InvalidSpec"
+"""The reason of a rollout that is not started because it is invalid, as in the status of a Rollout object."""
 CURRENT_FOR_S: Final = 1.0
 """Seconds for which a read counts as the present state, if no loop is running to keep it up to date."""
 
@@ -37,7 +39,16 @@ class StatusReader:
         """Load the record, observe the workloads and routers, and return the view. Errors from loading propagate."""
         driver = self._driver
         self._reader.rollout = driver.reader.rollout
-        observation = await self._reader.observe(driver.troubles() if self._driver.is_running else ())
+        done = driver.done
+        troubles = driver.troubles() if driver.is_running else ()
+        stored = await driver.backend.records.load()
+        if driver.is_running:  # the loop may not have begun its first step
+            driver.initial.check(stored, running=True)
+        if error := driver.initial.error(driver.reader.rollout, stored):
+            return evolve(self._unobserved(str(error)), phase=Degraded.__name__, reason=INVALID_SPEC)
+        observation = await self._reader.observe_with(stored, troubles)
+        if driver.idleness.is_quiet and driver.begun != done:
+            driver.wake.set()  # the adapters may take this read for that step's, and not report a change in between
         record = observation.stored.record
         if not self._driver.is_running:
             driver.saw(record, observation)
@@ -47,31 +58,45 @@ class StatusReader:
     async def watch(self) -> AsyncGenerator[RolloutView]:
         """Yield the view now, and then whenever it differs from the previous one in more than its time."""
         previous: RolloutView | None = None
-        while True:
+        while not self._driver.is_discarded:
             done = self._driver.done
             failed = False
             try:
-                view = await self.read()
+                view = await (self.read() if previous is None else self._read_again())
             except Exception as error:
                 if isinstance(error, RecordError) or is_permanent(error):
                     raise
                 self._unexpected.log("reading the status", error)
-                view = self._unknown(error)
+                view = self._unobserved(f"cannot load the record: {error_text(error, LOOK_TIMEOUT_S)}")
                 failed = True
             if previous is None or evolve(view, at=previous.at) != previous:
                 previous = view
                 yield view
             if self._driver.is_running and not failed:
-                await self._driver.stepped_after(done, POLL_SETTLED_S)
+                await self._wait_for_step(done)
             else:
                 # `Watched.changed` serves one waiter, which may be another engine on the same backend.
                 await asyncio.sleep(POLL_BUSY_S)
 
-    def _unknown(self, error: Exception) -> RolloutView:
-        """Return the view of a rollout whose record could not be loaded."""
+    async def _read_again(self) -> RolloutView:
+        """Return the next view for `watch`. The last step of an idle engine has already read all of it."""
+        driver = self._driver
+        if not driver.idleness.is_idle or (step := driver.last) is None:
+            return await self.read()
+        supervisor = await self._supervisor()
+        return view_of(step.look.rollout, step.decision.record, step.look.snapshot, driver.clock.now(), supervisor)
+
+    async def _wait_for_step(self, done: int) -> None:
+        """Wait for a step after number `done`. Unless the engine is idle, stop waiting in time to report a failure."""
+        driver = self._driver
+        await driver.stepped_after(done, POLL_SETTLED_S)
+        while driver.idleness.is_idle and driver.is_running and driver.begun == done:
+            await driver.stepped_after(done, POLL_SETTLED_S)
+
+    def _unobserved(self, message: str) -> RolloutView:
+        """Return the view of a rollout that could not be observed, for the reason in `message`."""
         driver = self._driver
         now = driver.clock.now()
-        message = f"cannot load the record: {error_text(error, LOOK_TIMEOUT_S)}"
         unread = Unobserved(now, message)
         layers = tuple(LayerSeen(router.name, unread) for router in driver.backend.routers)
         snapshot = Snapshot(unread, layers, driver.clock.started_at)

@@ -6,6 +6,7 @@ These checks are not in the constructor of `Rollout`, because a stored rollout m
 from __future__ import annotations
 
 import inspect
+import logging
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from difflib import get_close_matches
@@ -24,9 +25,11 @@ from bluegreen.core.spec.identity import unverifiable_approvals
 from bluegreen.engine.providers import FUNCTION, ProviderMissing, find_provider
 from bluegreen.errors import IllegalCommand, Problem, SpecError, StaleCommand, did_you_mean
 from bluegreen.plugins import METRICS, NoSuchPlugin, find, installed
-from bluegreen.ports import Backend
+from bluegreen.ports import Backend, Stored
 from bluegreen.ports.abilities import ListProvider, check_of, has_ability
 from bluegreen.ports.functions import FunctionProvider, is_callable_with_one_argument_or_none
+
+log = logging.getLogger("bluegreen")
 
 Path = tuple[str | int, ...]
 
@@ -56,6 +59,40 @@ def validate(rollout: Rollout, backend: Backend, *, running: bool) -> None:
             problems += _under(path, _metric_problems(metric, analysis, backend, running))
     if problems:
         raise SpecError(problems)
+
+
+class InitialCheck:
+    """Keeps an engine from starting the rollout that it was constructed with, if that rollout is invalid."""
+
+    def __init__(self, rollout: Rollout, backend: Backend) -> None:
+        self.rejected: tuple[Rollout, SpecError] | None = None
+        """The initial rollout and its problems, if `check` or `Engine.apply` has found any."""
+        self._unchecked: Rollout | None = rollout
+        self._backend = backend
+
+    def check(self, stored: Stored, *, running: bool) -> None:
+        """Validate the rollout once, unless something is stored. A rollout that has started must keep running."""
+        rollout = self._unchecked
+        if rollout is not None and stored.record is None and stored.rollout is None:
+            try:
+                validate(rollout, self._backend, running=running)
+                if self._backend._problems and (problems := self._backend._problems(rollout)):
+                    raise SpecError(list(problems))
+            except SpecError as error:
+                log.warning("%s is invalid, and is not started: %s", rollout.name, error)
+                self.rejected = (rollout, error)
+        self._unchecked = None
+
+    def error(self, rollout: Rollout, stored: Stored) -> SpecError | None:
+        """Return why `rollout`, which is in effect while none is stored, must not be started. Otherwise return None."""
+        if stored.record is None and self.rejected and self.rejected[0] is (stored.rollout or rollout):
+            return SpecError(self.rejected[1].problems)
+        return None
+
+    def require_valid(self, rollout: Rollout, stored: Stored) -> None:
+        """Raise the result of `error`, if there is one."""
+        if error := self.error(rollout, stored):
+            raise error
 
 
 def _under(path: Path, problems: Iterator[Problem]) -> list[Problem]:

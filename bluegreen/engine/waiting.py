@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import math
 
 from bluegreen.ports import Backend
 from bluegreen.ports.abilities import RarelyPolledRouter, has_ability, is_watched
@@ -14,13 +15,16 @@ def resync_s(backend: Backend) -> float | None:
     return min(intervals, default=0.0) or None
 
 
-async def wait_for_change(backend: Backend | None, wake: asyncio.Event, seconds: float) -> None:
+async def wait_for_change(
+    backend: Backend | None, wake: asyncio.Event, seconds: float, unwatched_s: float = math.inf
+) -> None:
     """Wait until `seconds` have elapsed, the event `wake` is set, or a component of `backend` reports a change.
 
     If `wake` ends the wait, it is cleared. If `wake` is already set, the call returns at once.
 
     A reported change may be a false alarm. Changes in a component that cannot be watched, or whose watch fails, are
-    noticed only after the timeout. If `backend` is None, nothing is watched.
+    noticed only after the timeout. Once a watch has failed, the wait lasts at most `unwatched_s` more seconds. If
+    `backend` is None, nothing is watched.
     """
 
     async def woken() -> None:
@@ -39,6 +43,7 @@ async def wait_for_change(backend: Backend | None, wake: asyncio.Event, seconds:
             done, pending = await asyncio.wait(pending, timeout=time_left, return_when=asyncio.FIRST_COMPLETED)
             if not done or any(task.exception() is None for task in done):
                 return
+            deadline = min(deadline, asyncio.get_running_loop().time() + unwatched_s)
     finally:
         for task in waits:
             task.cancel()

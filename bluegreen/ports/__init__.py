@@ -43,6 +43,7 @@ from bluegreen.errors import (
     BackendError,
     Conflict,
     PermanentBackendError,
+    Problem,
     RecordConflict,
     RecordDamaged,
     RecordFromTheFuture,
@@ -287,6 +288,12 @@ class Backend:
         default=None, kw_only=True, repr=False, alias="_restore"
     )
     """Creates again what `prepare` created and another client deleted. It returns True if it created anything."""
+    _problems: Callable[[Rollout], Collection[Problem]] | None = field(
+        default=None, kw_only=True, repr=False, alias="_problems"
+    )
+    """Returns the problems for which `prepare` would reject the rollout, as far as that needs no I/O."""
+    _set_idle: Callable[[bool], None] | None = field(default=None, kw_only=True, repr=False, alias="_set_idle")
+    """Tells the `lease` whether the rollout is idle, in which case it may be renewed less often."""
 
     def __attrs_post_init__(self) -> None:
         given: object = self.routers

@@ -149,6 +149,7 @@ def test_a_process_that_lacks_a_provider_records_no_measurement(declared, stage)
     @virtual
     async def main() -> None:
         world = World(declared)
+        await Engine(declared, backend_for(world)).apply(declared)
         async with Engine(declared, backend_for(world)) as lacking:
             await lacking.wait_for(Healthy)
             await lacking.change(lambda stored: commands.set_image(stored, "v2"))

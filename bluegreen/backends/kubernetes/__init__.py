@@ -48,14 +48,14 @@ from bluegreen.backends.kubernetes.client.api import QPS, Api, RequestIntercepto
 from bluegreen.backends.kubernetes.client.api import connect as connect_api
 from bluegreen.backends.kubernetes.client.errors import Forbidden, NotFound
 from bluegreen.backends.kubernetes.client.kinds import CONFIG_MAP, JOB, REPLICA_SET, ROLLOUT_LABEL, SERVICE
-from bluegreen.backends.kubernetes.configmap_records import ConfigMapRecords, all_records, record_name
 from bluegreen.backends.kubernetes.deleted_services import save_copies
+from bluegreen.backends.kubernetes.configmap_records import CommandRecords, ConfigMapRecords, all_records, record_name
 from bluegreen.backends.kubernetes.dependencies import ClusterDependencies
 from bluegreen.backends.kubernetes.hand_back import hand_back
 from bluegreen.backends.kubernetes.jobs import JobMetric, Jobs
 from bluegreen.backends.kubernetes.lease import DriverLease
 from bluegreen.backends.kubernetes.owners import read_owner
-from bluegreen.backends.kubernetes.preflight import check, check_around, in_series
+from bluegreen.backends.kubernetes.preflight import check, check_around, errors_of, in_series
 from bluegreen.backends.kubernetes.secrets import KubernetesSecrets
 from bluegreen.backends.kubernetes.service_claims import remove_marks
 from bluegreen.backends.kubernetes.services import cluster_urls, reachable_urls, service_names
@@ -183,11 +183,12 @@ async def backend_for(
     name = rollout.name
     owning = None if owner is None else read_owner(owner, rollout.namespace)
     secrets = secrets or KubernetesSecrets(api, rollout.namespace)
-    records = records or ConfigMapRecords(api, caches, name, rollout.namespace, (*rollout.gates, *gates), owner=owning)
+    store = ConfigMapRecords if drive else CommandRecords
+    records = records or store(api, caches, name, rollout.namespace, (*rollout.gates, *gates), owner=owning)
     runner = hooks or Jobs(api, caches, rollout, owner=owning)
     declarations = Declarations(api, rollout, records, owning, drives=drive)
     workloads = declarations.workloads(caches)
-    lease = DriverLease(api, name, rollout.namespace, owner=owning).held_when_free
+    lease = DriverLease(api, name, rollout.namespace, owner=owning)
     providers = {} if metrics is None else metrics
     async with AsyncExitStack() as stack:
         opening = open_routers(rollout, api, caches, secrets, declarations.marker, declarations.service_routers)
@@ -205,7 +206,8 @@ async def backend_for(
         backend = Backend(workloads, routers, records, providers, runner, secrets, prepare=declarations.prepare)
         backend = evolve(backend, _restore=declarations.restore)
         after = DependencyReader(ClusterDependencies(api, caches).read)
-        yield evolve(backend, lease=lease, _calendars=ClusterCalendars(api, warns=drive), _dependencies=after)
+        backend = evolve(backend, lease=lease.held_when_free, _set_idle=lease._set_idle, _problems=errors_of)
+        yield evolve(backend, _calendars=ClusterCalendars(api, warns=drive), _dependencies=after)
 
 
 async def addresses(opened: Connection, rollout: Rollout) -> dict[str, str]:

@@ -11,7 +11,7 @@ from bluegreen.backends.kubernetes.cache.informer import Informers
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import AlreadyExists, Forbidden, NotFound, Refused
 from bluegreen.backends.kubernetes.client.kinds import CONFIG_MAP, MANAGER, Object, new_write
-from bluegreen.backends.kubernetes.lease import DriverLease
+from bluegreen.backends.kubernetes.lease import DriverLease, shorten_idle_lease
 from bluegreen.backends.kubernetes.owners import (
     REOPEN,
     OwnerUnknown,
@@ -21,6 +21,7 @@ from bluegreen.backends.kubernetes.owners import (
     is_namesake,
     may_adopt,
     owned_by,
+    require_live,
 )
 from bluegreen.backends.kubernetes.workloads.restore_evidence import move_stable_mark
 from bluegreen.backends.kubernetes.workloads.revisions import MANAGED_BY
@@ -161,6 +162,7 @@ class ConfigMapRecords:
         raise BackendError(f"{where} belongs to {other}: delete that object, or give this rollout another name")
 
     async def _create(self, data: dict[str, str]) -> Object:
+        await require_live(self._api, self._namespace, self._owner)
         labels = {RECORD_LABEL: self._rollout, MANAGED_BY: MANAGER}
         metadata = {"name": self._name, "labels": labels, "annotations": new_write(), **owned_by(self._owner)}
         created = await self._api.create(CONFIG_MAP, self._namespace, {"metadata": metadata, "data": data})
@@ -198,6 +200,15 @@ class ConfigMapRecords:
             message = f"{configmap} is limited to 1024 KiB, but {summary}: nothing was saved"
             remedy = "lower the history limits in the Rollout's spec.analysis, or use a smaller pod template"
             raise PermanentBackendError(message, remedy=remedy)
+
+
+class CommandRecords(ConfigMapRecords):
+    """The record store of a process that only sends commands, and relies on the holder of the Lease to run them."""
+
+    async def save(self, record: Record | None, rollout: Rollout | None, *, if_version: str) -> str:
+        version = await super().save(record, rollout, if_version=if_version)
+        await shorten_idle_lease(self._api, self._namespace, self._name)
+        return version
 
 
 def stored_in(configmap: Object, gates: Sequence[Gate] = ()) -> Stored:

@@ -2,6 +2,9 @@
 
 The Lease only avoids duplicate work, such as taking every measurement twice. A release stays safe even if two processes
 run it at once.
+
+`Engines` makes the Lease of an idle rollout last longer. Its holder may have crashed, and work must not wait that long.
+So a process that saves a command shortens such a Lease, and an engine that has work takes it over.
 """
 
 from __future__ import annotations
@@ -21,16 +24,21 @@ from typing import Any, Final
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import AlreadyExists, Forbidden, NotFound, Refused
 from bluegreen.backends.kubernetes.client.kinds import LEASE, Object
-from bluegreen.backends.kubernetes.owners import may_adopt, owned_by
+from bluegreen.backends.kubernetes.owners import may_adopt, owned_by, require_live
 from bluegreen.errors import BackendError, BluegreenError, Conflict, DriverBusy
 from bluegreen.io.version import installed_version
 
 LASTS_S: Final = 15
 """The duration of the Lease, in seconds. It is longer while writes are slow."""
 RENEW_S: Final = 4.0
+IDLE_LASTS_S: Final = 120
+"""The duration of an idle rollout's Lease, in seconds. It identifies such a Lease: all other durations are odd."""
+IDLE_RENEW_S: Final = 40.0
 RELEASE_TRIES: Final = 3
 RELEASE_S: Final = 2.0
 """Seconds that a stopping engine spends on releasing its Lease. After that, the Lease is left to expire."""
+IDLE_RELEASE_S: Final = 4.5
+"""The same for an idle rollout. Hundreds may stop at once, and their Leases take longer to expire."""
 FORBIDDEN_RETRY_S: Final = 60.0
 log = logging.getLogger("bluegreen")
 
@@ -78,6 +86,20 @@ async def release_lease(api: Api, namespace: str, name: str, holder: str) -> Non
             return
 
 
+async def shorten_idle_lease(api: Api, namespace: str, name: str) -> None:
+    """Give an idle rollout's Lease the usual duration, after its record was saved. Errors are ignored.
+
+    A holder that is alive sees the new record, and renews the Lease.
+    """
+    with suppress(BackendError, TimeoutError):
+        async with asyncio.timeout(LASTS_S):
+            lease = await api.get(LEASE, namespace, name)
+            if _is_held_idle(lease):
+                unchanged = {"resourceVersion": lease["metadata"]["resourceVersion"]}
+                spec = lease_spec(lease["spec"]["holderIdentity"], LASTS_S)
+                await api.patch(LEASE, namespace, name, {"metadata": unchanged, "spec": spec})
+
+
 class DriverLease:
     """The Kubernetes Lease that a process holds while it runs one rollout.
 
@@ -94,6 +116,11 @@ class DriverLease:
         self._identity = identity()
         self._write_s = 0.0
         """How long the last write of the Lease took, in seconds."""
+        self._is_idle = False
+        self._last: Object = {}
+        """The Lease as this instance last wrote it, or found it held by another process."""
+        self._sleepers: set[asyncio.Event] = set()
+        """For each `held_when_free` block, the event that ends its wait for the next renewal."""
 
     async def holder(self) -> str | None:
         """Return the current holder, or None. A holder that has crashed is reported until its Lease expires."""
@@ -125,37 +152,59 @@ class DriverLease:
     async def held_when_free(self) -> AsyncGenerator[None]:
         """Hold the Lease during the block whenever no other process has it. Never raises, and never waits for it."""
         done = asyncio.Event()
-        holding = asyncio.create_task(self._hold_until(done), name=f"lease of {self._rollout}")
+        wake = asyncio.Event()
+        self._sleepers.add(wake)
+        holding = asyncio.create_task(self._hold_until(done, wake), name=f"lease of {self._rollout}")
         try:
             yield
         finally:
+            self._sleepers.remove(wake)
             done.set()
+            wake.set()
             try:
-                await asyncio.wait([holding], timeout=RELEASE_S)
+                await asyncio.wait([holding], timeout=IDLE_RELEASE_S if self._is_idle else RELEASE_S)
             finally:
                 holding.cancel()
 
-    async def _hold_until(self, done: asyncio.Event) -> None:
+    def _set_idle(self, is_idle: bool) -> None:
+        """Make the Lease long from its next renewal on, or short again at once."""
+        if self._is_idle and not is_idle:
+            for wake in self._sleepers:
+                wake.set()
+        self._is_idle = is_idle
+
+    async def _hold_until(self, done: asyncio.Event, wake: asyncio.Event) -> None:
         """Keep taking or renewing the Lease, and release it once `done` is set.
 
         A write is not cancelled for the release, because it could then be applied after the release.
         """
         with self._counted_in(_wanted):
             while not done.is_set():
+                wake.clear()
                 delay_s = RENEW_S
                 try:
                     if not _required[self._key]:  # otherwise `held` renews it
-                        await self._acquire()
+                        await self._keep()
                         delay_s = self._renew_in_s
                 except Exception as error:
                     delay_s = FORBIDDEN_RETRY_S if isinstance(error, Forbidden) else RENEW_S
                     why = error if isinstance(error, BluegreenError) else type(error).__name__
                     log.debug("continuing without Lease %s/%s: %s", self._namespace, self._name, why)
+                if self._is_idle and _is_held_idle(self._last):
+                    delay_s = max(delay_s, IDLE_RENEW_S)
                 with suppress(TimeoutError):
                     async with asyncio.timeout(delay_s):
-                        await done.wait()
+                        await wake.wait()
         with suppress(Exception):
             await self._release()
+
+    async def _keep(self) -> None:
+        """Take or renew the Lease. For an idle rollout that is one patch, unless another process has written it."""
+        if self._is_idle and self._last and self._last["spec"]["holderIdentity"] == self._identity:
+            with suppress(Conflict, NotFound):
+                await self._write(self._last["metadata"]["resourceVersion"])
+                return
+        await self._acquire(takes_idle=not self._is_idle)
 
     @property
     def _key(self) -> tuple[str, str, str]:
@@ -176,22 +225,28 @@ class DriverLease:
         if not _required[self._key] and not _wanted[self._key]:
             await release_lease(self._api, self._namespace, self._name, self._identity)
 
-    async def _acquire(self) -> str:
-        """Take or renew the Lease, and return its resourceVersion. Raises `DriverBusy` if another process has it."""
+    async def _acquire(self, *, takes_idle: bool = False) -> str:
+        """Take or renew the Lease, and return its resourceVersion.
+
+        Raises `DriverBusy` if another process has it, unless that process is idle and `takes_idle` is True.
+        """
         for _ in range(RELEASE_TRIES):  # a conflict may come from another block in this process
             with suppress(AlreadyExists, Conflict):
-                return await self._try_to_acquire()
+                return await self._try_to_acquire(takes_idle)
         raise self._busy(await self.holder())
 
-    async def _try_to_acquire(self) -> str:
+    async def _try_to_acquire(self, takes_idle: bool) -> str:
         try:
             lease = await self._api.get(LEASE, self._namespace, self._name)
         except NotFound:
+            await require_live(self._api, self._namespace, self._owner)
             metadata = {"name": self._name, **owned_by(self._owner)}
             body = {"metadata": metadata, "spec": self._spec()}
             return await self._timed(self._api.create(LEASE, self._namespace, body))
         holder = (lease.get("spec") or {}).get("holderIdentity")
-        if holder and holder != self._identity and not _is_expired(lease["spec"]):
+        is_taken = holder and holder != self._identity and not _is_expired(lease["spec"])
+        if is_taken and not (takes_idle and _is_held_idle(lease)):
+            self._last = lease
             raise self._busy(holder)
         version = lease["metadata"]["resourceVersion"]
         owners = owned_by(self._owner, lease)
@@ -239,13 +294,13 @@ class DriverLease:
         """Await a write of the Lease, note how long it took, and return the new resourceVersion."""
         loop = asyncio.get_running_loop()
         began_s = loop.time()
-        lease = await write
+        lease = self._last = await write
         self._write_s = loop.time() - began_s
         return str(lease["metadata"]["resourceVersion"])
 
     def _spec(self) -> dict[str, Any]:
         """Return the Lease's spec. Its duration must cover this write and the next, as it starts before this one."""
-        return lease_spec(self._identity, LASTS_S + 2 * int(self._write_s))
+        return lease_spec(self._identity, IDLE_LASTS_S if self._is_idle else LASTS_S + 2 * int(self._write_s))
 
     @property
     def _renew_in_s(self) -> float:
@@ -253,6 +308,14 @@ class DriverLease:
 
     def _busy(self, holder: str | None) -> DriverBusy:
         return DriverBusy(self._rollout, holder, f"namespace {self._namespace}")
+
+
+def _is_held_idle(lease: Object) -> bool:
+    """Return True if a process holds the Lease, and has found the rollout idle."""
+    spec = lease.get("spec") or {}
+    return (
+        bool(spec.get("holderIdentity")) and spec.get("leaseDurationSeconds") == IDLE_LASTS_S and not _is_expired(spec)
+    )
 
 
 def _is_expired(spec: Object) -> bool:

@@ -103,6 +103,13 @@ async def is_live(api: Api, namespace: str, owner: Object) -> bool | None:
     return None
 
 
+async def require_live(api: Api, namespace: str, owner: Object | None) -> None:
+    """Raise `PermanentBackendError` if `owner` has been deleted, so that the garbage collector's work is not undone."""
+    if owner is not None and await is_live(api, namespace, owner) is False:
+        message = f"{owner['kind']} {owner['metadata']['name']}, which owns the rollout, has been deleted"
+        raise PermanentBackendError(message, remedy="stop this engine, for example with `Engines.forget`")
+
+
 async def may_adopt(api: Api, obj: Object, owner: Object) -> bool:
     """Return True if `owner` may become the object's controller. A deleted owner would get the object deleted."""
     live = await is_live(api, obj["metadata"]["namespace"], owner)
