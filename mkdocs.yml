@@ -174,6 +174,7 @@ nav:
       - Testing:
           - reference/trace-scripts.md
           - reference/conformance.md
+      - reference/custom-loops.md
       - reference/limits.md
       - reference/support-matrix.md
   - Explanation:

@@ -2,18 +2,17 @@
 
 import asyncio
 from contextlib import AsyncExitStack
+from typing import Any
 
 import kopf
-from kubernetes_asyncio import client, config
 
-from bluegreen import Engine, Rollout
+from bluegreen import BlueGreen, BluegreenError, Engines, Rollout
 from bluegreen.backends import kubernetes
-from bluegreen.core.spec import BlueGreen, Service, ServicePort
-from bluegreen.errors import SpecError
+from bluegreen.backends.kubernetes.client.kinds import Kind
+from bluegreen.core.spec import Service, ServicePort
 
 
 def rollout_of(app: kopf.Body) -> Rollout:
-    """Return the desired rollout of a WebApp, with the Service that carries its traffic."""
     name = app["metadata"]["name"]
     pod = {"metadata": {"labels": {"app": name}}, "spec": {"containers": [{"name": "app", "image": app.spec["image"]}]}}
     strategy = BlueGreen(active_service=name, auto_promotion_enabled=app.spec.get("autoPromote", True))
@@ -22,38 +21,38 @@ def rollout_of(app: kopf.Body) -> Rollout:
 
 
 @kopf.on.startup()
-async def connect(memo: kopf.Memo, **_: object) -> None:
-    memo.closing = AsyncExitStack()  # one connection for all WebApps
-    await config.load_config()
-    memo.client = await memo.closing.enter_async_context(client.ApiClient())
-    memo.cluster = await memo.closing.enter_async_context(kubernetes.connection(client=memo.client))
+async def connect(memo: Any, **_: Any) -> None:
+    memo.closing = AsyncExitStack()
+    memo.cluster = await memo.closing.enter_async_context(kubernetes.connection())
+    memo.engines = await memo.closing.enter_async_context(Engines(memo.cluster))
 
 
 @kopf.on.cleanup()
-async def disconnect(memo: kopf.Memo, **_: object) -> None:
+async def disconnect(memo: Any, **_: Any) -> None:
     await memo.closing.aclose()
 
 
-async def report(engine: Engine, api: client.CustomObjectsApi) -> None:
-    """Copy each change of the rollout's status to its WebApp."""
-    async for view in engine.watch():
-        body = [{"op": "add", "path": "/status", "value": {"phase": view.phase, "message": view.message}}]
-        await api.patch_namespaced_custom_object_status("example.com", "v1", view.namespace, "webapps", view.name, body)
+async def release(app: kopf.Body, memo: Any) -> None:
+    async def report(phase: str, message: str) -> None:
+        seen = {"observedGeneration": app.meta["generation"]}
+        ready = {"type": "Ready", "status": str(phase == "Healthy"), **seen}
+        status = {"phase": phase, "message": message, "conditions": [ready], **seen}
+        kind = Kind("example.com/v1", "WebApp", "webapps")
+        await memo.cluster.api.patch(kind, app.meta.namespace, app.meta.name, {"status": status}, part="status")
+
+    while True:
+        try:
+            async for view in (await memo.engines.apply(rollout_of, owner=app)).watch():
+                await report(view.phase if view.declared in (view.current, None) else "Progressing", view.message)
+        except BluegreenError as error:  # the last valid spec keeps running
+            await asyncio.gather(report("Error", str(error)), asyncio.sleep(30), return_exceptions=True)
 
 
-@kopf.daemon("example.com", "v1", "webapps", backoff=5, cancellation_backoff=10, cancellation_timeout=5)
-async def release(body: kopf.Body, memo: kopf.Memo, stopped: kopf.DaemonStopped, **_: object) -> None:
-    """Run one engine for as long as the WebApp exists, and apply each new spec."""
-    opening = kubernetes.backend_for(rollout_of(body), memo.cluster, owner=body)
-    async with opening as backend, Engine(rollout_of(body), backend) as engine, asyncio.TaskGroup() as tasks:
-        reporting = tasks.create_task(report(engine, client.CustomObjectsApi(memo.client)))
-        applied = None
-        while not stopped:
-            if body["metadata"]["generation"] != applied:  # kopf keeps `body` up to date
-                applied = body["metadata"]["generation"]
-                try:
-                    await engine.apply(rollout_of(body), by="webapp-operator")
-                except SpecError as error:  # the engine must keep running, or a bad release would not be rolled back
-                    kopf.warn(body, reason="InvalidSpec", message=str(error))
-            await stopped.wait(1)
-        reporting.cancel()
+@kopf.on.event("example.com", "v1", "webapps")
+async def reconcile(event: kopf.RawEvent, body: kopf.Body, memo: Any, **_: Any) -> None:
+    if "task" in memo:  # each object has its own memo
+        memo.task.cancel()
+    if event["type"] == "DELETED":
+        await memo.engines.forget(body.meta.name, body.meta.namespace, owner=body)
+    else:
+        memo.task = asyncio.create_task(release(kopf.Body(event["object"]), memo))

@@ -26,3 +26,7 @@ spec:
             properties:
               phase: {type: string}
               message: {type: string}
+              observedGeneration: {type: integer}
+              conditions:
+                type: array
+                items: {type: object, x-kubernetes-preserve-unknown-fields: true}

@@ -8,7 +8,7 @@ import pytest
 import yaml
 
 from bluegreen.backends.kubernetes.client.api import Api
-from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, SERVICE, Kind
+from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, SERVICE
 from examples import ci_release, custom_controller
 from tests.backends.kubernetes import shop
 from tests.backends.kubernetes.replicasets import replica_sets
@@ -63,12 +63,12 @@ async def test_a_controller_of_ones_own_minds_objects_of_its_own_kind(
     cluster: Cluster, api: Api, namespace: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     definition = yaml.safe_load((ROOT / "examples" / "custom_controller.yaml").read_text())
-    crds = Kind("apiextensions.k8s.io/v1", "CustomResourceDefinition", "customresourcedefinitions")
-    await api.create(crds, "", definition)
+    cluster.define([definition])
     monkeypatch.setenv("KUBECONFIG", str(cluster.kubeconfig))
     await shop.expose(api, namespace, "books", selector={"app": "books"})
     await until(lambda: served(api, namespace))
     await api.create(custom_controller.SHOP, namespace, {"metadata": {"name": "books"}, "spec": {"image": "books:v1"}})
+    await api.create(custom_controller.SHOP, namespace, {"metadata": {"name": "a-shop-without-spec"}})
     image = image_behind(api, namespace, "books")
     minding = asyncio.create_task(custom_controller.control(namespace))
     try:
@@ -83,7 +83,6 @@ async def test_a_controller_of_ones_own_minds_objects_of_its_own_kind(
     finally:
         minding.cancel()
         await asyncio.gather(minding, return_exceptions=True)
-        await api.delete(crds, "", definition["metadata"]["name"])
 
 
 async def served(api: Api, namespace: str) -> bool:

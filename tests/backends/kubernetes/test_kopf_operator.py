@@ -17,6 +17,7 @@ from tests.backends.kubernetes.embedding import names_of
 from tests.backends.kubernetes.test_cli import bluegreen
 from tests.backends.kubernetes.test_examples import image_behind
 from tests.cluster.cluster import Cluster
+from tests.cluster.programs import find
 from tests.support.waiting import until
 
 ROOT = Path(__file__).parents[3]
@@ -26,7 +27,7 @@ WEB_APP = Kind("example.com/v1", "WebApp", "webapps")
 
 def test_the_operator_is_short_and_is_the_one_in_the_manual() -> None:
     page = (ROOT / "docs" / "how-to" / "kopf-operator.md").read_text()
-    assert len(OPERATOR.read_text().splitlines()) < 60
+    assert len(OPERATOR.read_text().splitlines()) < 59
     assert OPERATOR.read_text() in page
     assert OPERATOR.with_suffix(".yaml").read_text() in page
 
@@ -75,6 +76,9 @@ async def test_the_operator_finishes_a_release_after_it_was_killed_and_starts_af
     await until(lambda: shows("Healthy", "shop:v1"))
     await api.patch(WEB_APP, namespace, "shop", {"spec": {"image": "shop:v2", "autoPromote": False}})
     await until(lambda: shows("Paused", "shop:v1"))
+    status = (await api.get(WEB_APP, namespace, "shop"))["status"]
+    assert status["observedGeneration"] == 2
+    assert status["conditions"] == [{"type": "Ready", "status": "False", "observedGeneration": 2}]
     replica_sets = await names_of(api, REPLICA_SET, namespace)
 
     operator.kill()
@@ -90,6 +94,14 @@ async def test_the_operator_finishes_a_release_after_it_was_killed_and_starts_af
     assert f"(process {operator.pid})" in bluegreen(cluster.kubeconfig, namespace, "promote")
     await until(lambda: shows("Healthy", "shop:v2"))
     assert await names_of(api, REPLICA_SET, namespace) == replica_sets
+
+    await api.patch(WEB_APP, namespace, "shop", {"spec": None})
+    await until(lambda: shows("Error", "shop:v2"))
+    kubectl = [find("kubectl"), f"--kubeconfig={cluster.kubeconfig}", f"--namespace={namespace}"]
+    for image in ("shop:v4", "shop:v5"):
+        await api.patch(WEB_APP, namespace, "shop", {"spec": {"image": image}})
+        subprocess.run([*kubectl, "wait", "--for=condition=Ready", "webapp/shop", "--timeout=100s"], check=True)
+        assert await image_behind(api, namespace, "shop")() == image
 
     await api.delete(WEB_APP, namespace, "shop")
     await until(lambda: gone(WEB_APP))
