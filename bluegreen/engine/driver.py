@@ -306,8 +306,8 @@ class Driver:
                 if self._is_contended():
                     wait_s = POLL_BUSY_S
             except Exception as error:
-                self.idleness.reset()
                 self.last_error = error_text(error, LOOK_TIMEOUT_S)
+                self.idleness.reset()
                 self._unexpected.log("a reconcile step", error)
                 retries += 1
                 wait_s = backoff_s(retries, 0.5, POLL_SETTLED_S)

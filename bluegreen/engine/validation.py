@@ -67,12 +67,12 @@ class InitialCheck:
     def __init__(self, rollout: Rollout, backend: Backend) -> None:
         self.rejected: tuple[Rollout, SpecError] | None = None
         """The initial rollout and its problems, if `check` or `Engine.apply` has found any."""
-        self._unchecked: Rollout | None = rollout
+        self.unchecked: Rollout | None = rollout
         self._backend = backend
 
     def check(self, stored: Stored, *, running: bool) -> None:
         """Validate the rollout once, unless something is stored. A rollout that has started must keep running."""
-        rollout = self._unchecked
+        rollout = self.unchecked
         if rollout is not None and stored.record is None and stored.rollout is None:
             try:
                 validate(rollout, self._backend, running=running)
@@ -81,7 +81,7 @@ class InitialCheck:
             except SpecError as error:
                 log.warning("%s is invalid, and is not started: %s", rollout.name, error)
                 self.rejected = (rollout, error)
-        self._unchecked = None
+        self.unchecked = None
 
     def error(self, rollout: Rollout, stored: Stored) -> SpecError | None:
         """Return why `rollout`, which is in effect while none is stored, must not be started. Otherwise return None."""

@@ -60,6 +60,7 @@ class EngineProcess:
         self.engine = Engine(rollout, backend, observers=[observer, self._on_event], clock=clock)
         self.driver = driver_of(self.engine)
         self.driver.notifier.enabled = False
+        self.driver.initial.unchecked = None  # a simulation need not have every metric provider
         self.reader = SimulatedReader(rollout, backend, clock, self.engine.tasks)
         self.driver.reader = self.reader
         self._task = asyncio.create_task(self._run(), name=who)
