@@ -91,6 +91,14 @@ async def _operator(cluster: ControlPlane, api: Api, count: int) -> AsyncGenerat
             process.kill()
 
 
+async def _wait_for_last_event(cluster: ControlPlane) -> None:
+    """Wait until the controller has written its queue of Events, which has a rate limit."""
+    before = None
+    while (writes := cluster.writes(CONTROLLER_USER, "rollouts")) != before:
+        before = writes
+        await asyncio.sleep(20)
+
+
 async def _measure(cluster: ControlPlane, programs: dict[str, tuple[Program, str]], seconds: float) -> None:
     """Print the resource use of each program, which is given by its title, together with its API user."""
     began = datetime.now(UTC)
@@ -118,13 +126,14 @@ async def _measured(cluster: ControlPlane, seconds: float) -> None:
         await _populate(cluster, api, "rollouts", ROLLOUTS)
         controller = await stack.enter_async_context(bluegreen(cluster, "--namespace=rollouts"))
         await all_reach(api, "rollouts", "Healthy")
-        await asyncio.sleep(30)  # for the controller's last Events
+        await _wait_for_last_event(cluster)
         programs[f"controller, {ROLLOUTS} idle objects"] = controller, CONTROLLER_USER
         await _measure(cluster, programs, seconds)
 
 
 def main(seconds: float = IDLE_RESYNC_S) -> None:
     """Start a dedicated control plane, which needs root, and measure for one whole interval of the periodic reads."""
+    signal.signal(signal.SIGINT, signal.default_int_handler)  # the children of a background job would ignore Ctrl-C
     with new_network() as network, control_plane(network, argo=True) as cluster, network.entered():
         cluster.define([*bluegreen_crds(), yaml.safe_load((ROOT / "examples" / "custom_controller.yaml").read_text())])
         asyncio.run(_measured(cluster, seconds))

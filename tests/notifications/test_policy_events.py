@@ -98,6 +98,7 @@ async def test_an_inconclusive_gate_and_an_approval_gate_end_with_their_commands
         await scene.operator.promote(V2, by="ann")  # measures again
         assert await scene.take() == ["approvalNeeded"]
     scene = Scene(rollout(approvals=(ApprovalRule("business"),)))
+    await scene.operator.change(lambda declared: declared)  # `apply` would require a controller
     async with scene.supervised():
         assert await scene.take() == ["approvalNeeded"]
         assert text_of(scene.last[0]).endswith(f"bluegreen approve shop --gate business --revision {V1}")

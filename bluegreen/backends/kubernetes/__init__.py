@@ -34,7 +34,7 @@ from __future__ import annotations
 
 from collections import ChainMap
 from collections.abc import AsyncGenerator, Mapping, Sequence
-from contextlib import AsyncExitStack, asynccontextmanager, suppress
+from contextlib import AbstractAsyncContextManager, AsyncExitStack, asynccontextmanager, suppress
 from typing import TYPE_CHECKING, Any, cast
 
 from attrs import evolve, frozen
@@ -47,9 +47,9 @@ from bluegreen.backends.kubernetes.calendars import ClusterCalendars
 from bluegreen.backends.kubernetes.client.api import QPS, Api, RequestInterceptor
 from bluegreen.backends.kubernetes.client.api import connect as connect_api
 from bluegreen.backends.kubernetes.client.errors import Forbidden, NotFound
-from bluegreen.backends.kubernetes.client.kinds import CONFIG_MAP, JOB, REPLICA_SET, ROLLOUT_LABEL, SERVICE
-from bluegreen.backends.kubernetes.deleted_services import save_copies
+from bluegreen.backends.kubernetes.client.kinds import CONFIG_MAP, JOB, REPLICA_SET, ROLLOUT_LABEL, SERVICE, Object
 from bluegreen.backends.kubernetes.configmap_records import CommandRecords, ConfigMapRecords, all_records, record_name
+from bluegreen.backends.kubernetes.deleted_services import save_copies
 from bluegreen.backends.kubernetes.dependencies import ClusterDependencies
 from bluegreen.backends.kubernetes.hand_back import hand_back
 from bluegreen.backends.kubernetes.jobs import JobMetric, Jobs
@@ -69,6 +69,8 @@ from bluegreen.ports.functions import MetricSource
 
 if TYPE_CHECKING:
     from kubernetes_asyncio.client import ApiClient
+
+    from bluegreen.metrics import Providers
 
 __all__ = [
     "ConfigMapRecords",
@@ -195,19 +197,26 @@ async def backend_for(
         routers = await stack.enter_async_context(opening)
         if drive:
             from bluegreen.hooks import with_webhooks  # commands that only read must start quickly
-            from bluegreen.metrics import connect as connect_metrics
 
             if hooks is None:
                 runner = await stack.enter_async_context(with_webhooks("job", runner))
-            replicas = ReplicaSets(api, caches, rollout, owner=owning, drives=False, addressed=True)
-            own = ChainMap(cast("dict[str, Any]", providers), {"job": JobMetric(api, caches, rollout)})
-            measuring = connect_metrics(rollout, replicas, services={}, own=own)
+            measuring = _open_providers(rollout, opened, providers, owning)
             providers = declarations.providers = await stack.enter_async_context(measuring)
         backend = Backend(workloads, routers, records, providers, runner, secrets, prepare=declarations.prepare)
-        backend = evolve(backend, _restore=declarations.restore)
+        backend = evolve(backend, _restore=declarations.restore, _problems=errors_of)
         after = DependencyReader(ClusterDependencies(api, caches).read)
-        backend = evolve(backend, lease=lease.held_when_free, _set_idle=lease._set_idle, _problems=errors_of)
+        backend = evolve(backend, lease=lease.held_when_free, _set_idle=lease._set_idle)
         yield evolve(backend, _calendars=ClusterCalendars(api, warns=drive), _dependencies=after)
+
+
+def _open_providers(
+    rollout: Rollout, opened: Connection, given: Mapping[str, MetricSource], owner: Object | None
+) -> AbstractAsyncContextManager[Providers]:
+    from bluegreen.metrics import connect as connect_metrics  # commands that only read must start quickly
+
+    replicas = ReplicaSets(opened.api, opened.caches, rollout, owner=owner, drives=False, addressed=True)
+    own = ChainMap(cast("dict[str, Any]", given), {"job": JobMetric(opened.api, opened.caches, rollout)})
+    return connect_metrics(rollout, replicas, services={}, own=own)
 
 
 async def addresses(opened: Connection, rollout: Rollout) -> dict[str, str]:

@@ -8,13 +8,14 @@ from typing import TYPE_CHECKING
 
 from attrs import evolve
 
-from bluegreen.backends.kubernetes.cache.informer import Informers
+from bluegreen.backends.kubernetes.cache.informer import Informers, first_of
 from bluegreen.backends.kubernetes.client.api import Api
-from bluegreen.backends.kubernetes.client.kinds import Object
+from bluegreen.backends.kubernetes.client.kinds import SERVICE, Object
 from bluegreen.backends.kubernetes.deleted_services import ServiceCopies
 from bluegreen.backends.kubernetes.preflight import errors_of
 from bluegreen.backends.kubernetes.routers.factory import routers_of
 from bluegreen.backends.kubernetes.routers.marks import Marker, UnusableService, rollout_kind
+from bluegreen.backends.kubernetes.routers.revision_services import switched_services
 from bluegreen.backends.kubernetes.routers.service_router import ServiceRouter
 from bluegreen.backends.kubernetes.service_claims import check_claims, replace_argo_marks
 from bluegreen.backends.kubernetes.services import cluster_urls, create_missing, reachable_urls, service_names
@@ -55,6 +56,13 @@ class FollowedReplicaSets(ReplicaSets):
     async def observe(self, rollout: Rollout) -> WorkloadsState:
         await self.follow(rollout)
         return await super().observe(rollout)
+
+    async def changed(self) -> None:
+        """Also wait for the declared Services that no `service` router watches, so that a deleted one is recreated."""
+        rollout = self._rollout
+        names = {service.name for service in rollout.services} - switched_services(rollout)
+        services = (self._caches.newer(SERVICE, rollout.namespace, self._seen.value, name=name) for name in names)
+        await (first_of(super().changed(), *services) if names else super().changed())
 
 
 class Declarations:

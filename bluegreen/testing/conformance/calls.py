@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import logging
 import traceback
-from collections.abc import Awaitable, Callable, Generator, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Coroutine, Generator, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager, contextmanager
 from typing import Any, Final, Protocol, TypeAlias, TypeVar
 
@@ -59,7 +59,7 @@ class Case(Protocol):
 
 def suite(
     rules: Mapping[str, Callable[[T], Awaitable[None]]], harness: Callable[[Any, C], T]
-) -> tuple[Callable[[str, C], Awaitable[None]], Callable[[C], Awaitable[None]]]:
+) -> tuple[Callable[[str, C], Coroutine[Any, Any, None]], Callable[[C], Coroutine[Any, Any, None]]]:
     """Build the `check` and `check_all` functions that run the tests of a conformance suite.
 
     `rules` maps test names to test functions. Each test gets a fresh test environment. `harness` is called with that

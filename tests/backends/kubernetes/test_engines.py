@@ -92,12 +92,17 @@ async def test_an_idle_rollout_only_renews_its_lease_and_reacts_to_changes(clust
 
 
 @pytest.mark.nightly
-async def test_an_idle_rollout_gets_its_deleted_service_back(cluster, api, namespace):
+@pytest.mark.parametrize("name", ["shop", "shop-metrics"])
+async def test_an_idle_rollout_gets_its_deleted_service_back(cluster, api, namespace, name):
+    rollout = declared(namespace)
+    unswitched = evolve(rollout.services[0], name="shop-metrics")
     async with engines_of(cluster.kubeconfig) as engines:
-        await engines.apply(declared(namespace))
+        engine = await engines.apply(evolve(rollout, services=(*rollout.services, unswitched)))
         await lease_lasts(api, namespace, 120)
-        await api.delete(SERVICE, namespace, "shop")
+        await api.delete(SERVICE, namespace, name)
+        await until(lambda: api.get(SERVICE, namespace, name), ignoring=(NotFound,))
         await serves(api, namespace, "shop:v1")
+        assert driver_of(engine).done < 100, "the watch fires without a change"
 
 
 async def test_the_idle_lease_of_a_dead_operator_is_shortened_by_a_command_and_taken_by_an_engine(
