@@ -16,7 +16,7 @@ import bluegreen
 def smoke_test(revision: str, preview_url: str) -> bool:
     """Return True if the preview answers. An exception, such as an HTTP error, fails the release too."""
     with urlopen(preview_url, timeout=10) as response:
-        return response.status == 200
+        return bool(response.status == 200)
 
 
 def main(manifest: str, image: str) -> int:
