@@ -1,12 +1,13 @@
 name: bluegreen
-description: Release a manifest blue-green, with a rollback if a gate fails or the job is cancelled. Or only lint it.
+description: Release a manifest blue-green, with a rollback if a gate fails or the job is cancelled. Or lint, promote or undo.
 
 inputs:
   files:
-    description: The manifest files or directories, one on each line.
-    required: true
+    description: The manifest files or directories, one on each line. `run` and `lint` need them.
   command:
-    description: "`run` releases the manifest. `lint` only checks it, and annotates its errors and warnings."
+    description: >-
+      `run` releases the manifest. `lint` only checks it, and annotates its errors and warnings. `promote` ends a
+      release's manual pause. `undo` rolls back.
     default: run
   backend:
     description: "`kubernetes`, or `local` for processes on a self-hosted runner."
@@ -18,7 +19,11 @@ inputs:
   state-dir:
     description: The state directory of the local backend.
   name:
-    description: The rollout to release, if the files have several. The default is all of them.
+    description: The rollout to release, promote or undo. For `run`, the default is all rollouts in the files.
+  revision:
+    description: The revision that `promote` promotes, such as the output `revision` of an earlier step.
+  to-revision:
+    description: The ID or number of the revision that `undo` goes back to. The default is the last good one.
   image:
     description: The image to release, instead of the image in the manifest.
   container:
@@ -30,7 +35,7 @@ inputs:
   timeout:
     description: The maximum time to wait for the release, in seconds. The default is no limit.
   abort-on-stop:
-    description: If `true`, a timeout or a cancellation aborts a release that is not yet Healthy.
+    description: If `true`, a timeout or a cancellation aborts a release that is not yet Healthy, but never an undo.
     default: "true"
   rollback-timeout:
     description: The maximum time to wait for the rollback after such an abort, in seconds.
@@ -54,6 +59,9 @@ outputs:
   phase:
     description: The phase of the rollout at the end, such as Healthy. Empty if several rollouts were released.
     value: ${{ steps.run.outputs.phase }}
+  revision:
+    description: The ID of the revision that the step released, promoted or went back to. Empty if there were several.
+    value: ${{ steps.run.outputs.revision }}
   stable-revision:
     description: The ID of the stable revision at the end. Empty if there is none, or if several rollouts were released.
     value: ${{ steps.run.outputs.stable-revision }}
@@ -85,6 +93,8 @@ runs:
         INPUT_NAMESPACE: ${{ inputs.namespace }}
         INPUT_STATE_DIR: ${{ inputs.state-dir }}
         INPUT_NAME: ${{ inputs.name }}
+        INPUT_REVISION: ${{ inputs.revision }}
+        INPUT_TO_REVISION: ${{ inputs.to-revision }}
         INPUT_IMAGE: ${{ inputs.image }}
         INPUT_CONTAINER: ${{ inputs.container }}
         INPUT_SECRETS: ${{ inputs.secrets }}

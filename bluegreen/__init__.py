@@ -27,7 +27,9 @@ if TYPE_CHECKING:
     from bluegreen.core.snapshot import RouterState, Slot, Snapshot, Target
     from bluegreen.core.spec import BlueGreen, RevisionId, Rollout
     from bluegreen.deployment.deploy import deploy, deploy_async
+    from bluegreen.deployment.deploy_all import deploy_all
     from bluegreen.deployment.engines.engines import Engines
+    from bluegreen.deployment.promote_and_undo import promote, undo
     from bluegreen.engine import Engine, ReleaseReport, release
     from bluegreen.errors import BluegreenError
     from bluegreen.manifests import load_all
@@ -65,16 +67,21 @@ __all__ = [
     "Workloads",
     "decide",
     "deploy",
+    "deploy_all",
     "deploy_async",
     "load",
     "load_all",
+    "promote",
     "release",
+    "undo",
 ]
 
 _MODULES = {
     "core.decide": ("Decision", "decide"),
     "engine": ("Engine", "ReleaseReport", "release"),
     "deployment.deploy": ("deploy", "deploy_async"),
+    "deployment.deploy_all": ("deploy_all",),
+    "deployment.promote_and_undo": ("promote", "undo"),
     "core.gates": ("Gate",),
     "manifests": ("load", "load_all"),
     "ports": ("Backend", "Records", "Router", "Workloads"),

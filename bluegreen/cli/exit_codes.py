@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from bluegreen.engine.job.exit_code import Exit as Exit
-from bluegreen.errors import BluegreenError, CommandError, RolloutDegraded, SpecError, WaitTimedOut
+from bluegreen.engine.job.exit_code import code_of as code_of
 
 _WORST_FIRST = (
     Exit.INTERRUPTED,
@@ -26,16 +26,3 @@ def worst(codes: Iterable[Exit]) -> Exit:
 
 
 EPILOG = "Exit codes: " + "; ".join(f"{code.value} {code.name.lower().replace('_', ' ')}" for code in Exit) + "."
-
-
-def code_of(error: BluegreenError) -> Exit:
-    """Return the exit code for an error, based on its class."""
-    match error:
-        case SpecError() | CommandError():
-            return Exit.BAD_INPUT
-        case RolloutDegraded():
-            return Exit.DEGRADED
-        case WaitTimedOut():
-            return Exit.TIMED_OUT
-        case _:
-            return Exit.BACKEND

@@ -294,7 +294,7 @@ def undo(
     record: Record,
     workloads: WorkloadsState,
     *,
-    to_revision: int | RevisionId | None = None,
+    to_revision: int | str | None = None,
     force: bool = False,
 ) -> Rollout:
     """Return the rollout with the pod template of an earlier revision, so that applying it rolls back.

@@ -14,7 +14,7 @@ from bluegreen.core.release_variables import container_images
 from bluegreen.core.retirement import unfit_reason
 from bluegreen.core.snapshot import RevisionState, WorkloadsState
 from bluegreen.core.spec import RevisionId, Rollout
-from bluegreen.errors import IllegalCommand
+from bluegreen.errors import IllegalCommand, StaleCommand
 
 
 def is_return(record: Record, workloads: WorkloadsState) -> bool:
@@ -53,7 +53,7 @@ class UndoChoice:
     why: str
 
 
-def choose_undo(record: Record, workloads: WorkloadsState, to_revision: int | RevisionId | None = None) -> UndoChoice:
+def choose_undo(record: Record, workloads: WorkloadsState, to_revision: int | str | None = None) -> UndoChoice:
     """Choose the revision that `undo` rolls back to. `to_revision` selects one by its sequence number or its ID.
 
     Without `to_revision`, the first case that applies decides:
@@ -68,7 +68,7 @@ def choose_undo(record: Record, workloads: WorkloadsState, to_revision: int | Re
     """
     if to_revision is not None:
         for state in _newest_first(workloads):
-            if to_revision in (state.id, state.ordinal):
+            if to_revision == state.id or str(to_revision).lstrip("0") == str(state.ordinal):
                 return UndoChoice(state, "it was requested")
         raise refusal("there is no such revision to roll back to", record, workloads)
     if is_return(record, workloads):
@@ -120,6 +120,23 @@ def rolled_back(
         remedy = "Release a fix instead, or restore what the hook removed and use undo --force"
         raise refusal(f"{problem}: {reason}. {remedy}", record, workloads)
     return evolve(rollout.with_template(chosen.template), forced_revision=chosen.id if reason else None)
+
+
+def with_undo(stored: Rollout, read: Rollout, undone: Rollout) -> Rollout:
+    """Return the `stored` rollout with the pod template of `undone`, which `rolled_back` made from `read`.
+
+    Raises `StaleCommand` if another pod template was declared in between.
+    """
+    if stored.template not in (read.template, undone.template):
+        raise stale_undo(stored)
+    return evolve(stored, template=undone.template, forced_revision=undone.forced_revision)
+
+
+def stale_undo(rollout: Rollout) -> StaleCommand:
+    """Return the error for an `undo` whose choice is out of date."""
+    return StaleCommand(
+        f"cannot undo: {rollout.name} has changed since it was read, so this command changed nothing; check its status"
+    )
 
 
 def refusal(problem: str, record: Record, workloads: WorkloadsState) -> IllegalCommand:

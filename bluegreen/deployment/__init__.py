@@ -1,6 +1,8 @@
 """Opens a backend by name and releases a manifest on it. `deploy()` and `bluegreen run` share this code.
 
-deploy      the public `deploy()` and `deploy_async()`
+deploy      the public `deploy()` and `deploy_async()`; `deploy_all` and `promote_and_undo` have the other calls for CI
+ci_call     what those calls share: their options, their signals and their exit codes
+lookup      finds a rollout or a revision by the name that a user gave
 run         the steps of one release: prepare, apply, reconcile or follow, report
 comparison  compares the manifest with the cluster before a release
 order       releases several rollouts in the order of their `after` lists

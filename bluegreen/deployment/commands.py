@@ -28,6 +28,7 @@ async def send_command(
     gate: str = "",
     reason: str = "",
     flags: str = "",
+    by: str = "",
 ) -> Receipt | None:
     """Send a command for `revision`, and return without following the release.
 
@@ -40,7 +41,7 @@ async def send_command(
     Raises `StaleCommand` if `revision` or `attempt` is not the current one, `IllegalCommand` if the command does not
     apply, and `BackendError` if the backend fails or refuses.
     """
-    order = OperatorCommand(command, RevisionId(revision), attempt, gate, reason)
+    order = OperatorCommand(command, RevisionId(revision), attempt, gate, reason, by)
     if handle.is_controlled:
         from bluegreen.deployment.controlled.send import send_to_controller  # slow to import
 

@@ -6,6 +6,7 @@ import asyncio
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from datetime import UTC, datetime
+from typing import Final
 
 from attrs import evolve
 
@@ -13,8 +14,30 @@ from bluegreen.core.record import Healthy
 from bluegreen.core.restrictions.dependencies import dependency_state, older_dependencies
 from bluegreen.core.snapshot import DependencyState, Snapshot, Unobserved
 from bluegreen.core.spec import RevisionId
-from bluegreen.deployment.stores.base import RolloutHandle
+from bluegreen.deployment.lookup import all_rollouts
+from bluegreen.deployment.stores.base import RolloutHandle, RolloutStore
 from bluegreen.errors import BluegreenError
+
+SEARCH_S: Final = 20.0
+"""How long, in seconds, the search may delay the command. It does not delay a rollback, which comes first."""
+
+
+async def search_dependents(
+    store: RolloutStore,
+    handle: RolloutHandle,
+    target: RevisionId | None,
+    warn: Callable[[str], None],
+    *,
+    is_deleted: bool = False,
+) -> None:
+    """Call `report_dependents` with all rollouts of the store, and ignore errors.
+
+    A `target` of None is the revision that an abort returns to.
+    """
+    with suppress(BluegreenError, OSError):
+        async with asyncio.timeout(SEARCH_S):
+            rollouts, _ = await all_rollouts(store)
+            await report_dependents(rollouts, handle, target, warn, is_deleted=is_deleted)
 
 
 async def report_dependents(

@@ -26,8 +26,8 @@ from bluegreen.core.standing import Standing
 from bluegreen.deployment.progress import ProgressOutput
 from bluegreen.engine.follow import Countdown, PolledSource, follow
 from bluegreen.engine.job.end_condition import Ending, Until
-from bluegreen.engine.job.evidence import JobEvidence, rollback_incomplete, stop_reason
-from bluegreen.engine.job.exit_code import Exit
+from bluegreen.engine.job.evidence import JobEvidence, rollback_incomplete, stop_reason, unapplied_report
+from bluegreen.engine.job.exit_code import SIGNALLED, Exit
 from bluegreen.engine.job.job import ROLLBACK_TIMEOUT_S, JobOptions, with_retries
 from bluegreen.engine.job.outcome import ROLLBACK_INCOMPLETE, STALLED, SUPERSEDED, JobOutcome, outcome_for
 from bluegreen.engine.job.report import ReleaseReport, ReleaseResult
@@ -76,18 +76,30 @@ class HandOver:
         self._at_gate: tuple[str, float, RolloutState | None] = ("", 0.0, None)
         """The `after` gate at which the dependencies were last read, the time of that read, and its result."""
         self._is_read_late = False
+        self._is_retry_due = False
 
     async def run(self, progress: ProgressOutput, stop: StopSignal) -> tuple[Ending, ReleaseReport]:
         """Release the rollout, and return the exit code for `bluegreen run` with the report."""
         name = self._evidence.rollout.name
-        if stop.received in (Exit.INTERRUPTED, Exit.TERMINATED):
-            why = "the job was stopped; nothing was applied"
-            outcome = JobOutcome(ReleaseResult.LATE, stop_reason(stop.received), why, stop.received)
-            return Ending(outcome.code), self._evidence.report_of(outcome, datetime.now(UTC))
+        if stop.received is not None and stop.received in SIGNALLED:
+            return Ending(stop.received), unapplied_report(self._evidence.rollout, stop.received)
         progress.echo(
             f"{name} is a Rollout object in the cluster, so a controller runs the release. Watching its progress."
         )
         self._declared = await self._client.declare(self._document)
+        self._is_retry_due = self._options.retry and self._declared.aborted
+        return await self._follow(progress, stop)
+
+    async def follow_command(
+        self, revision: RevisionId, progress: ProgressOutput, stop: StopSignal
+    ) -> tuple[Ending, ReleaseReport]:
+        """Follow the release that a command such as promote applies to. The document must be the cluster's object."""
+        self._declared = evolve(RolloutStatus.of(self._document), template=None, digest="")  # it may be another job's
+        self._evidence.revision = revision
+        return await self._follow(progress, stop)
+
+    async def _follow(self, progress: ProgressOutput, stop: StopSignal) -> tuple[Ending, ReleaseReport]:
+        name = self._evidence.rollout.name
         self._evidence.applied = True
         try:
             outcome = await self._until_outcome(progress, stop) or await self._stopped(progress, stop, stop.received)
@@ -119,6 +131,10 @@ class HandOver:
         status = self._status = status if status and status.uid == self._declared.uid else None
         if status is None:
             return _DELETED
+        if status.awaits_retry:
+            status = evolve(status, seen=False)
+        if self._is_retry_due and status.seen and not stopped and await self._retry(status):
+            return None
         self._note(progress, status)
         await self._read_dependencies(status)
         outcome = self._outcome(status, stopped)
@@ -142,6 +158,16 @@ class HandOver:
         progress.echo(why)
         code = stopped or Exit.TIMED_OUT
         return JobOutcome(ReleaseResult.LATE, stop_reason(code), why, code)
+
+    async def _retry(self, status: RolloutStatus) -> bool:
+        """Request a new attempt if the revision had failed before this job. Return False if it needs none."""
+        assert self._declared is not None  # set by `run`
+        is_needed = status.aborted and status.current == self._declared.current and not self._is_superseded(status)
+        with suppress(Conflict):  # the next status shows whether to try again
+            if is_needed:
+                await with_retries(partial(self._client.retry, status))
+            self._is_retry_due = False
+        return is_needed
 
     def _note(self, progress: ProgressOutput, status: RolloutStatus) -> None:
         """Remember the revision of this job's release, and show its progress."""
@@ -200,8 +226,10 @@ class HandOver:
             return _incomplete(status, None)
         if standing is Standing.RELEASED and self._options.order.has_dependents and status.has_old_replicas:
             return outcome_for(standing, None, status.message) if stopped else None
+        if standing is Standing.ROLLED_BACK and status.failure is None and status.analysis_failed:
+            return JobOutcome(ReleaseResult.REFUSED, "gate_failed", status.message, Exit.DEGRADED)
         if standing not in (Standing.WAITING, Standing.TIMED_PAUSE):
-            return outcome_for(standing, None, status.message)
+            return outcome_for(standing, status.failure, status.message)
         if self._will_resume(status) and self._options.until is not Until.PAUSED:
             return None
         return outcome_for(Standing.WAITING, None, status.held.message if status.held else status.message)
@@ -229,7 +257,7 @@ class HandOver:
 
     def _must_abort(self, status: RolloutStatus, outcome: JobOutcome | None, stopped: Exit | None) -> bool:
         if not status.seen:
-            is_waiting = outcome is None and bool(status.queued)
+            is_waiting = outcome is None and bool(status.queued) and self._evidence.revision in (None, status.queued)
             return stopped is not None and is_waiting and not _has_request(status)
         is_open = outcome is None or outcome.reason in (STALLED, "paused")
         wanted = stopped is not None or (self._options.abort_on_stop and status.is_stalled)

@@ -27,25 +27,28 @@ class OperatorCommand:
     attempt: int | None = None
     gate: str = ""
     reason: str = ""
+    by: str = ""
+    """The author, if that is not the user who runs this program."""
 
     def apply(self, rollout: Rollout, record: Record, now: datetime) -> Record:
-        """Return the record after this program's user gave the command. Raises `StaleCommand` or `IllegalCommand`."""
+        """Return the record after the command. Raises `StaleCommand` or `IllegalCommand`."""
         if self.name == "reject":  # only a controller has approval rules
             raise cannot_reject(self.gate)
         if self.name == "approve":
             must_have_gate(rollout, self.gate, record)
         must_be_in_attempt(record, self.revision, self.attempt)
+        by = self.by or user()
         match self.name:
             case "promote":
-                return commands.promote(record, self.revision, user(), now)
+                return commands.promote(record, self.revision, by, now)
             case "promote-full":
-                return commands.promote_full(record, self.revision, user(), now)
+                return commands.promote_full(record, self.revision, by, now)
             case "abort":
-                return commands.abort(record, self.revision, user(), now, why=self.reason)
+                return commands.abort(record, self.revision, by, now, why=self.reason)
             case "retry":
-                return commands.retry(record, self.revision, user(), now)
+                return commands.retry(record, self.revision, by, now)
             case "approve":
-                return commands.approve(record, self.revision, user(), now, gate=self.gate, why=self.reason)
+                return commands.approve(record, self.revision, by, now, gate=self.gate, why=self.reason)
 
 
 def cannot_reject(gate: str) -> IllegalCommand:

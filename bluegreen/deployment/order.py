@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from collections import Counter
 from collections.abc import Awaitable, Callable, Sequence
 from datetime import UTC, datetime
 from typing import Final
@@ -56,27 +57,32 @@ class PlannedRelease:
 
 
 async def plan_releases(
-    store: RolloutStore, rollouts: Sequence[Rollout], objects: Sequence[ManifestObject], options: JobOptions
+    store: RolloutStore,
+    rollouts: Sequence[Rollout],
+    objects: Sequence[ManifestObject],
+    options_for: Callable[[Rollout], JobOptions],
 ) -> list[PlannedRelease]:
     """Return a planned release for each rollout. This changes nothing.
 
-    If any rollout has dependencies, all are checked against the store now, so that a missing secret does not end the
-    sequence halfway. Raises `CommandError` for a cycle, and the errors of those checks.
+    All are checked against the store now, so that a missing secret does not end the sequence halfway. Raises
+    `CommandError` for a cycle or a repeated rollout, and the errors of those checks.
     """
-    if not any(rollout.policy.after for rollout in rollouts):
-        return [PlannedRelease(rollout, objects, options) for rollout in rollouts]
     rollouts = [await store.with_namespace(rollout) for rollout in rollouts]
     if cycle := find_cycle(rollouts):  # the manifests alone do not show a cycle through the context's namespace
         raise CommandError(f"{cycle_text(cycle)}; remove one of these after entries")
     by_key = {key_of(rollout): rollout for rollout in rollouts}
+    counts = Counter(map(key_of, rollouts))
     awaited = {key for rollout in rollouts for key in dependencies_of(rollout)}
     services = {name for rollout in rollouts for name in _service_names(rollout)}
     plan = list[PlannedRelease]()
     for rollout in rollouts:
+        if counts[key_of(rollout)] > 1:
+            raise CommandError(f"rollout {rollout.namespace}/{rollout.name} is declared twice: remove one of them")
         after = {key: entry for key, entry in dependencies_of(rollout).items() if key in by_key}
         passing = (key for key, entry in after.items() if not version_obstacle(entry, by_key[key], objects))
         gates = frozenset(gate_name(name, namespace, rollout.namespace) for namespace, name in passing)
         place = PlaceInOrder(key_of(rollout) in awaited, gates)
+        options = options_for(rollout)
         own_options = evolve(options, order=place, until=Until.RETIRED if place.has_dependents else options.until)
         own_objects = _without_services(objects, services - _service_names(rollout))
         plan.append(PlannedRelease(rollout, own_objects, own_options, tuple(after)))

@@ -8,19 +8,19 @@ from functools import partial
 
 from attrs import evolve, frozen
 
-from bluegreen.core.record import Healthy, elapsed
-from bluegreen.core.retirement import has_pending_hooks
+from bluegreen.core.record import Healthy, Record, elapsed
+from bluegreen.core.retirement import failed_hook, has_pending_hooks
 from bluegreen.core.spec import Rollout
 from bluegreen.core.spec.policy_version import POLICY_VERSION, policy_mismatch
 from bluegreen.core.spec.windows import Calendar
 from bluegreen.deployment.file_calendars import check_calendars
-from bluegreen.deployment.follow import run_or_follow
+from bluegreen.deployment.follow import SaveCommand, run_or_follow
 from bluegreen.deployment.progress import ProgressOutput
 from bluegreen.deployment.stores.base import ManifestObject, RolloutHandle, RolloutStore
 from bluegreen.engine.clock import Clock
 from bluegreen.engine.engine import Engine
 from bluegreen.engine.job.end_condition import Ending, Until
-from bluegreen.engine.job.exit_code import Exit
+from bluegreen.engine.job.exit_code import SIGNALLED, Exit
 from bluegreen.engine.job.job import RETRY_DELAY_S, JobOptions, ReleaseJob, RolloutGone
 from bluegreen.engine.job.report import ReleaseReport
 from bluegreen.engine.job.signals import StopSignal
@@ -63,7 +63,7 @@ async def release_manifest(
     if controller is None and (mismatch := policy_mismatch(rollout)):  # only a controller can get the policy later
         path = ("metadata", "annotations", POLICY_VERSION)
         raise SpecError([Problem(path, mismatch, "pass that policy together with the Rollout")])
-    if stop.received not in (Exit.INTERRUPTED, Exit.TERMINATED):
+    if stop.received not in SIGNALLED:
         await store.compare(objects, rollout, progress.echo)
         await store.create_missing(objects, rollout, progress.echo)
     if controller is not None:
@@ -87,7 +87,7 @@ async def _release(
     several: bool,
     calendars: tuple[Calendar, ...],
 ) -> FinishedRelease:
-    job = ReleaseJob(rollout, options, partial(_command_engine, handle, rollout), Clock())
+    job = job_for(handle, rollout, options)
 
     async def apply(engine: Engine) -> ReleaseJob:
         await job.apply(engine)
@@ -97,8 +97,27 @@ async def _release(
             job.options = evolve(options, until=Until.HEALTHY)
         return job
 
+    return await run_job(handle, job, apply, progress, stop, calendars)
+
+
+def job_for(handle: RolloutHandle, rollout: Rollout, options: JobOptions) -> ReleaseJob:
+    """Return a job that saves its commands through the handle."""
+    return ReleaseJob(rollout, options, partial(_command_engine, handle, rollout), Clock())
+
+
+async def run_job(
+    handle: RolloutHandle,
+    job: ReleaseJob,
+    apply: SaveCommand | None,
+    progress: ProgressOutput,
+    stop: StopSignal,
+    calendars: tuple[Calendar, ...] = (),
+) -> FinishedRelease:
+    """Call `apply` until the job's change is saved, and reconcile the rollout or follow it until the job ends."""
+    rollout = job.evidence.rollout
+
     async def wait(stop: StopSignal) -> Ending:
-        if job.needs_apply and stop.received in (Exit.INTERRUPTED, Exit.TERMINATED):
+        if job.needs_apply and stop.received in SIGNALLED:
             return Ending(stop.received)
         while True:
             try:
@@ -114,6 +133,23 @@ async def _release(
 
     ending = await job.run(wait, stop)
     return FinishedRelease(ending, job.report(), handle, job)
+
+
+async def await_hooks(
+    store: RolloutStore, finished: FinishedRelease, progress: ProgressOutput, stop: StopSignal
+) -> tuple[Exit, Record | None]:
+    """Return the exit code for the `afterRetirement` hooks of a successful release, and the record that shows them.
+
+    A release by a controller has not waited for them yet.
+    """
+    record = finished.job.evidence.record if finished.job else None
+    code = None
+    name = f"{finished.handle.namespace}/{finished.handle.plain}"
+    if finished.job is None and (handle := await store.controlled(name)):
+        from bluegreen.deployment.controlled.follow import until_hooks_end  # slow to import
+
+        code, record = await until_hooks_end(handle, finished.report.revision, progress, stop)
+    return code or (Exit.DEGRADED if record and failed_hook(record) else Exit.OK), record
 
 
 @asynccontextmanager

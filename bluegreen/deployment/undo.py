@@ -26,7 +26,9 @@ from bluegreen.core.undo import (
     is_return,
     refusal,
     rolled_back,
+    stale_undo,
     was_undone,
+    with_undo,
 )
 from bluegreen.deployment.commands import record_of, send_command
 from bluegreen.deployment.operator_command import user
@@ -35,7 +37,7 @@ from bluegreen.deployment.stores.observe import RolloutReader
 from bluegreen.engine.clock import Clock
 from bluegreen.engine.engine import Engine
 from bluegreen.engine.observation import Observation
-from bluegreen.errors import BluegreenError, IllegalCommand, StaleCommand
+from bluegreen.errors import BluegreenError, IllegalCommand
 
 if TYPE_CHECKING:
     from bluegreen.deployment.controlled.receipt import Receipt
@@ -57,7 +59,7 @@ class UndoPlan:
     warnings: tuple[str, ...]
     undone: Rollout
     source: StoredSource | ObjectSource = field(repr=False)
-    to_revision: int | RevisionId | None = None
+    to_revision: int | str | None = None
     is_retry: bool = False
 
     @property
@@ -69,14 +71,11 @@ class UndoPlan:
         """Decide again, with the pod template and the record that are stored now. Raises a `CommandError`."""
         is_changed = template != self.source.rollout.template
         if is_changed or choose_undo(record, self.source.workloads, self.to_revision).revision.id != self.target:
-            raise StaleCommand(
-                f"cannot undo: {self.undone.name} has changed since it was read, so this command changed nothing; "
-                "check its status"
-            )
+            raise stale_undo(self.undone)
 
 
 async def plan_undo(
-    handle: RolloutHandle, to_revision: int | RevisionId | None = None, *, force: bool = False, flags: str = ""
+    handle: RolloutHandle, to_revision: int | str | None = None, *, force: bool = False, flags: str = ""
 ) -> UndoPlan:
     """Choose the revision, and predict its release. This changes nothing. Raises `IllegalCommand` for a refusal.
 
@@ -127,14 +126,14 @@ def _headline(choice: UndoChoice, waits: Waits, name: str, flags: str, *, is_sta
     return f"{wait}. Live traffic does not wait for a hook" if is_stable and waits.unskipped else wait
 
 
-async def send_undo(handle: RolloutHandle, plan: UndoPlan) -> Receipt | None:
+async def send_undo(handle: RolloutHandle, plan: UndoPlan, by: str = "") -> Receipt | None:
     """Declare the plan's revision, and return without following the release. A controller's Rollout gives a receipt.
 
     Raises `StaleCommand` if the declaration has changed since the plan was made.
     """
-    receipt = await plan.source.declare(plan.undone, plan.target, plan.confirm)
+    receipt = await plan.source.declare(plan.undone, plan.target, plan.confirm, by)
     if plan.is_retry:
-        return await send_command(handle, "retry", plan.target, attempt=plan.source.record.attempt)
+        return await send_command(handle, "retry", plan.target, attempt=plan.source.record.attempt, by=by)
     return receipt
 
 
@@ -201,14 +200,14 @@ class StoredSource:
             raise refusal(f"{cause}. Restore that if you can", self.record, self.workloads)
         return observation, [f"revision {target} is still running, but its replicas cannot restart: {problem}"]
 
-    async def declare(self, undone: Rollout, target: RevisionId, confirm: Callable[..., None]) -> None:
+    async def declare(self, undone: Rollout, target: RevisionId, confirm: Callable[..., None], by: str) -> None:
         """Save the pod template of `undone`, unless `confirm` raises an error for the version that it replaces."""
 
         def change(now: Rollout) -> Rollout:
             if now.template != undone.template:  # otherwise another operator has sent the same undo
                 confirm(now.template, record)
-            return evolve(now, template=undone.template, forced_revision=undone.forced_revision)
+            return with_undo(now, self.rollout, undone)
 
         async with self.handle.connect(self.rollout) as backend:
             record = (await backend.records.load()).record or self.record
-            await Engine(self.rollout, backend).change(change, by=user())
+            await Engine(self.rollout, backend).change(change, by=by or user())

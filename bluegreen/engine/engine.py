@@ -10,10 +10,11 @@ from typing import Any, Self, TypeVar, overload
 
 from bluegreen import deprecated_names
 from bluegreen.core import commands
-from bluegreen.core.record import Degraded, Healthy, Paused, Phase, Record
+from bluegreen.core.record import Degraded, Healthy, Paused, Phase, Record, has_failed
 from bluegreen.core.retirement import has_pending_hooks
 from bluegreen.core.snapshot import Observed, RevisionState
 from bluegreen.core.spec import RevisionId, Rollout
+from bluegreen.core.undo import with_undo
 from bluegreen.engine.clock import Clock, with_uptime
 from bluegreen.engine.declaration import Declaration, declare, declarer_of, run_command
 from bluegreen.engine.draft import Draft
@@ -23,7 +24,7 @@ from bluegreen.engine.follow import EngineSource, follow
 from bluegreen.engine.status import StatusReader
 from bluegreen.engine.tasks import Tasks
 from bluegreen.engine.validation import must_have_gate, validate
-from bluegreen.errors import RolloutDegraded, SpecError, StaleCommand, WaitTimedOut
+from bluegreen.errors import IllegalCommand, RolloutDegraded, SpecError, StaleCommand, WaitTimedOut
 from bluegreen.ports import Backend
 from bluegreen.views.rollout import RolloutView
 
@@ -208,6 +209,22 @@ class Engine:
         revision_id = _required(revision)
         await declare_again(self.backend)
         await run_command(self._driver, lambda record, now: commands.retry(record, revision_id, by, now))
+
+    async def undo(self, *, by: str, to_revision: int | str | None = None) -> RevisionId:
+        """Declare the last good revision, or the one with this number or ID, and return its ID.
+
+        The choice and the refusals are those of `commands.undo`. A declared revision that has failed is retried.
+        """
+        stored = await self.backend.records.load()
+        read = stored.rollout or self.rollout
+        record = stored.record
+        if record is None:
+            raise IllegalCommand(f"cannot undo: {read.name} has not been released yet")
+        undone = commands.undo(read, record, await self.backend.workloads.observe(read), to_revision=to_revision)
+        revision = await self.change(lambda rollout: with_undo(rollout, read, undone), by=by)
+        if revision == record.current and has_failed(record):
+            await self.retry(revision, by=by)
+        return revision
 
     # Waiting.
 

@@ -7,6 +7,8 @@ from collections.abc import Awaitable, Callable
 from contextlib import nullcontext
 from typing import Final
 
+from attrs import evolve
+
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.engine.engine import Engine, driver_of
 from bluegreen.engine.follow import EngineSource, follow
@@ -15,7 +17,7 @@ from bluegreen.engine.job.end_condition import Ending
 from bluegreen.engine.job.job import ROLLBACK_TIMEOUT_S, STOP_GRACE_S, JobOptions, ReleaseJob, with_retries
 from bluegreen.engine.job.report import ReleaseReport as ReleaseReport
 from bluegreen.engine.job.report import ReleaseResult as ReleaseResult
-from bluegreen.engine.job.signals import StopSignal, library_signals
+from bluegreen.engine.job.signals import StopSignal, library_signals, remember_signal
 from bluegreen.engine.job.state import RolloutState
 
 _RECHECK_S: Final = 1.0
@@ -70,7 +72,10 @@ async def release(
         raise job.check_error
     if engine.last_error and not job.evidence.last_error:
         job.evidence.last_error = f"the last reconcile step failed: {engine.last_error}"
-    return job.report()
+    report = job.report()
+    if stop.caught and report.ok:
+        remember_signal(stop.caught)
+    return evolve(report, stopped=stop.caught is not None)
 
 
 async def _observe(engine: Engine) -> RolloutState | None:

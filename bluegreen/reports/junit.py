@@ -27,7 +27,7 @@ def render(outline: Outline) -> str:
     started = f"{outline.started_at.astimezone(UTC):%Y-%m-%dT%H:%M:%S}"
     suite = SubElement(root, "testsuite", totals, name=f"{outline.namespace}/{outline.name}", timestamp=started)
     properties = SubElement(suite, "properties")
-    for label, value in outline.facts:
+    for label, value in (*outline.facts, ("Revision ID", outline.revision)):
         SubElement(properties, "property", name=label.lower().replace(" ", "_"), value=value)
     suite.extend(cases)
     SubElement(suite, "system-out").text = "\n".join(_lines(outline.history))

@@ -47,6 +47,7 @@ class Outline:
     gates: tuple[GateSection, ...]
     history: Grid
     seconds: float
+    revision: str = ""
 
 
 def outline_of(content: ReportContent) -> Outline:
@@ -75,6 +76,7 @@ def outline_of(content: ReportContent) -> Outline:
         gates=gates,
         history=_history(record, status),
         seconds=seconds,
+        revision=content.revision or "",
     )
 
 

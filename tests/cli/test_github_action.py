@@ -1,5 +1,6 @@
 """The GitHub Action, whose steps are run as a runner does it, and the example pipelines."""
 
+import json
 import re
 import shlex
 import shutil
@@ -102,13 +103,14 @@ def test_a_good_release_succeeds_and_a_bad_or_cancelled_one_is_rolled_back(runne
     good = runner.run(files=files, name="shop", image="shop:good", until="healthy")
     assert (good.code, manifest.live(), active_commands(good.log)) == (0, "shop:good", []), good.log
     stable = good.outputs["stable-revision"]
-    assert good.outputs == {"exit-code": "0", "phase": "Healthy", "stable-revision": stable}
+    assert good.outputs == {"exit-code": "0", "phase": "Healthy", "revision": stable, "stable-revision": stable}
     assert stable
     assert stable in good.summary
 
     check.write_text('echo "##[warning]text"; exit 1')
     bad = runner.run(files=files, image="shop:bad", reports="release.xml\n\nthe report.html\n", until="healthy")
     assert (bad.code, manifest.live()) == (Exit.DEGRADED, "shop:good"), bad.log
+    assert bad.outputs.pop("revision") == json.loads(runner.cli("get", "-o", "json").stdout)["current"] != stable
     assert bad.outputs == {"exit-code": "3", "phase": "Degraded", "stable-revision": stable}
     assert "##[warning]text" in bad.log
     assert [line.partition(" ")[0] for line in active_commands(bad.log)] == ["::error"]
@@ -122,8 +124,32 @@ def test_a_good_release_succeeds_and_a_bad_or_cancelled_one_is_rolled_back(runne
     process.send_signal(signal.SIGINT)  # the runner signals only this process
     cancelled = runner.finish(process)
     assert (cancelled.code, manifest.live()) == (Exit.INTERRUPTED, "shop:good"), cancelled.log
+    assert cancelled.outputs.pop("revision") in cancelled.summary
     assert cancelled.outputs == {"exit-code": "130", "phase": "Degraded", "stable-revision": stable}
     assert cancelled.summary
+
+
+@pytest.mark.real
+@pytest.mark.search
+def test_later_jobs_promote_and_undo(runner: Runner, manifest: Manifest) -> None:
+    files = manifest.write(strategy={"autoPromotionEnabled": False, "scaleDownDelaySeconds": 3600})
+    first = runner.run(files=files).outputs["revision"]
+    paused = runner.run(files=files, image="shop:v2", until="paused")
+    second = paused.outputs["revision"]
+    assert (paused.code, paused.outputs["phase"]) == (0, "Paused")
+
+    for revision in ("", first):
+        assert runner.run(command="promote", name="shop", revision=revision).outputs == {"exit-code": "2"}
+    assert manifest.live() == "shop:v1"
+
+    promoted = runner.run(command="promote", name="shop", revision=second, timeout="100", reports="promoted.xml")
+    assert promoted.outputs == {"exit-code": "0", "phase": "Healthy", "revision": second, "stable-revision": second}
+    assert (manifest.live(), second in promoted.summary) == ("shop:v2", True)
+    assert JUnitXml.fromfile(str(runner.workspace / "promoted.xml")).failures == 0
+
+    assert runner.run(command="undo", name="shop", to_revision="9").code == Exit.BAD_INPUT
+    undone = runner.run(command="undo", name="shop")
+    assert (undone.code, undone.outputs["revision"], manifest.live()) == (0, first, "shop:v1")
 
 
 @pytest.mark.real
@@ -138,7 +164,9 @@ def test_lint_annotates_the_manifest_and_the_shell_never_reads_an_input(runner: 
 
 
 @pytest.mark.real
-@pytest.mark.parametrize(("name", "value"), [("files", " "), ("backend", ""), ("command", "x"), ("abort-on-stop", "1")])
+@pytest.mark.parametrize(
+    ("name", "value"), [("files", " "), ("backend", ""), ("command", "x"), ("abort-on-stop", "1"), ("to-revision", "1")]
+)
 def test_an_invalid_input_starts_nothing(runner: Runner, manifest: Manifest, name: str, value: str) -> None:
     result = runner.run(**{"files": manifest.write(), name: value})
     assert (result.code, result.outputs) == (Exit.BAD_INPUT, {"exit-code": "2"})

@@ -5,9 +5,12 @@ import asyncio
 import pytest
 import yaml
 
-from bluegreen import deploy_async
-from bluegreen.errors import CommandError
+from bluegreen import deploy_async, promote, undo
+from bluegreen.backends.kubernetes.client.kinds import ANALYSIS_TEMPLATE
+from bluegreen.errors import CommandError, StaleCommand
 from tests.controller import handed_over
+from tests.controller.meter import meter
+from tests.controller.pipeline import Pipeline
 from tests.controller.shop import template
 from tests.support.jobs import answer
 
@@ -65,3 +68,54 @@ async def test_a_rollout_that_is_deleted_meanwhile_fails_the_job(world, cluster,
     await shop.asks(v1=1, v2=1)
     await world.api.delete(shop.kind, shop.namespace, "shop")
     assert ((await job).ok, (await job).reason, (await job).exit_code) == (False, "deleted", 3)
+
+
+@pytest.mark.parametrize("has_controller", [True, False])
+async def test_later_jobs_promote_retry_and_undo(world, cluster, tmp_path, monkeypatch, has_controller):
+    monkeypatch.setenv("KUBECONFIG", str(cluster.kubeconfig))
+    job = Pipeline(world, cluster, tmp_path)
+    analysis = {"templates": [{"templateName": "measured"}]}
+    job.strategy |= {"autoPromotionEnabled": False, "scaleDownDelaySeconds": 3600, "postPromotionAnalysis": analysis}
+
+    def call(function, timeout_s=120, **options):
+        name = f"{world.namespace}/shop"
+        return asyncio.to_thread(function, name, backend="kubernetes", timeout_s=timeout_s, **options)
+
+    async with meter(0, 1) as service:
+        job.add(ANALYSIS_TEMPLATE, "measured", metrics=[service.metric(count=1)])
+        if has_controller:
+            await job.apply()
+        first = await job.deploy()
+        assert (await call(promote, revision=first.revision)).ok
+        paused = await job.deploy(image="shop:v2", until="paused")
+        assert (paused.result, paused.exit_code) == ("waiting", 0)
+        with pytest.raises(StaleCommand):
+            await call(promote, revision=first.revision)
+        failed = await call(promote, revision=paused.revision)
+        assert (failed.reason, failed.exit_code, await job.shop.live()) == ("gate_failed", 3, "v1")
+        assert (await job.deploy(image="shop:v2", until="paused")).reason == "gate_failed"
+        assert (await job.deploy(image="shop:v2", retry=True)).reason == "paused"
+        assert ((await call(promote, revision=2)).reason, await job.shop.live()) == ("released", "v2")
+
+    undone = await call(undo)
+    assert (undone.ok, undone.revision, await job.shop.live()) == (True, first.revision, "v1")
+
+
+@pytest.mark.nightly
+@pytest.mark.parametrize(
+    ("delay", "timeout_s", "reason", "live"), [("1h", 5, "timed_out", "v1"), ("0s", 120, "frozen", "v2")]
+)
+async def test_an_unverified_promotion_is_reported(world, cluster, monkeypatch, delay, timeout_s, reason, live):
+    monkeypatch.setenv("KUBECONFIG", str(cluster.kubeconfig))
+    async with meter(0) as service:
+        await world.make(ANALYSIS_TEMPLATE, "measured", spec={"metrics": [service.metric(count=1, initialDelay=delay)]})
+        strategy = {
+            "autoPromotionEnabled": False,
+            "postPromotionAnalysis": {"templates": [{"templateName": "measured"}]},
+        }
+        shop = await world.deploy(strategy=strategy, policy={"onFailure": "freeze"})
+        await shop.release("v2")
+        await shop.becomes("Paused")
+        options = {"backend": "kubernetes", "namespace": world.namespace, "timeout_s": timeout_s}
+        report = await asyncio.to_thread(promote, "shop", revision=2, **options)
+        assert (report.reason, await shop.live()) == (reason, live)

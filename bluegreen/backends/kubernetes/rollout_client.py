@@ -11,7 +11,7 @@ from attrs import field, frozen
 from bluegreen.backends.dropped_values import without_dropped_values
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import Forbidden, NotFound, NotInstalled
-from bluegreen.backends.kubernetes.client.kinds import OWN_ROLLOUT, ROLLOUT, Object, annotations_of
+from bluegreen.backends.kubernetes.client.kinds import OWN_ROLLOUT, ROLLOUT, Kind, Object, annotations_of
 from bluegreen.backends.kubernetes.dropped_fields import apply_manifest
 from bluegreen.backends.kubernetes.workloads.empty_values import stored_hash
 from bluegreen.backends.kubernetes.workloads.pod_template import template_text, without_added_metadata
@@ -19,12 +19,14 @@ from bluegreen.backends.kubernetes.workloads.workload_ref import KINDS
 from bluegreen.codec import load_record
 from bluegreen.core.gate_names import AFTER_GATE_PREFIX, APPROVAL_GATE_PREFIX, UNFIT_GATE, WINDOW_GATE
 from bluegreen.core.hook_runs import holding_hooks, waits_for_hooks
-from bluegreen.core.record import RECOVERING, Paused, Record
+from bluegreen.core.record import RECOVERING, Paused, Record, has_failed, is_frozen
 from bluegreen.core.spec import Rollout
 from bluegreen.core.standing import Standing
 from bluegreen.errors import CommandError, RecordError
 
 HEALTHY: Final = "Healthy"
+ABORTED: Final = "RolloutAborted"
+"""Argo's reason for a Degraded rollout whose attempt has ended, whatever the cause."""
 INVALID_SPEC: Final = "InvalidSpec"
 RECORD_CONDITION: Final = "bluegreen.dev/Record"
 _MAPPING: Final = (dict, Mapping)
@@ -65,11 +67,20 @@ class RolloutStatus:
     called_off: str = ""
     """The revision that was aborted while it waited."""
     conditions: tuple[Object, ...] = field(default=(), repr=False)
+    failure: Record | None = field(default=None, repr=False)
+    """The record of bluegreen's controller, if its attempt has failed. Argo's fields do not give the cause."""
+    analysis_failed: bool = False
+    """Whether Argo's fields show a failed analysis."""
 
     @property
     def is_stalled(self) -> bool:
         """Whether the release makes no progress, but would continue if the cause went away."""
         return self.phase == "Degraded" and self.reason in RECOVERING
+
+    @property
+    def awaits_retry(self) -> bool:
+        """Whether a client has requested a retry, and the phase is still that of the failure."""
+        return self.phase == "Degraded" and self.reason == ABORTED and not self.aborted
 
     @property
     def standing(self) -> Standing:
@@ -80,7 +91,7 @@ class RolloutStatus:
         if self.phase == HEALTHY:
             return Standing.RELEASED
         if self.phase == "Degraded":
-            return Standing.STALLED
+            return Standing.FROZEN if self.failure and is_frozen(self.failure) else Standing.STALLED
         if self.held:
             return Standing.TIMED_PAUSE if self.held.until else Standing.WAITING
         return Standing.WAITING if self.phase == "Paused" else Standing.RUNNING
@@ -116,7 +127,14 @@ class RolloutStatus:
             queued=record.queued or "" if record else "",
             called_off=record.called_off.revision if record and record.called_off else "",
             conditions=tuple(conditions_in(obj)),
+            failure=record if record and has_failed(record) and not is_written_by_argo(obj) else None,
+            analysis_failed=_has_failed_analysis(status.get("blueGreen") or {}),
         )
+
+
+def _has_failed_analysis(blue_green: Object) -> bool:
+    runs = (blue_green.get(f"{stage}PromotionAnalysisRunStatus") or {} for stage in ("pre", "post"))
+    return any(run.get("status") in ("Failed", "Error") for run in runs)
 
 
 def conditions_in(body: Object) -> list[Any]:
@@ -221,10 +239,10 @@ async def referenced_workload(api: Api, namespace: str, obj: Object) -> Object |
 class RolloutClient:
     """Reads, applies and watches one Rollout object in the Kubernetes API."""
 
-    def __init__(self, api: Api, rollout: Rollout) -> None:
+    def __init__(self, api: Api, rollout: Rollout, kind: Kind = ROLLOUT) -> None:
         self._api = api
         self._rollout = rollout
-        self._kind = ROLLOUT
+        self._kind = kind
 
     async def exists(self) -> bool:
         """Return True if the object exists in Argo's API group or in bluegreen's. The other methods use that group."""
@@ -271,6 +289,10 @@ class RolloutClient:
     async def abort(self, seen: RolloutStatus) -> None:
         """Request an abort, as `kubectl argo rollouts abort` does. Raises `Conflict` if the object changed since."""
         await self._patch_status(seen, {"abort": True})
+
+    async def retry(self, seen: RolloutStatus) -> None:
+        """Request a retry, as `kubectl argo rollouts retry` does. Raises `Conflict` if the object changed since."""
+        await self._patch_status(seen, {"abort": False})
 
     async def add_condition(self, seen: RolloutStatus, condition: Object) -> None:
         """Add a condition to the status. Raises `Conflict` if the object changed since."""

@@ -8,7 +8,7 @@ import sys
 import click
 
 from bluegreen.cli.exit_codes import Exit
-from bluegreen.cli.lookup import all_rollouts, backend_line, find, find_any, store_of
+from bluegreen.cli.lookup import backend_line, store_of
 from bluegreen.cli.options import CommonOptions, command
 from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.dependents import warn_of_dependents
@@ -16,6 +16,7 @@ from bluegreen.cli.release.release_command import follow_saved, release_command,
 from bluegreen.core import commands
 from bluegreen.core.actions import router_names
 from bluegreen.core.spec import RevisionId, Rollout
+from bluegreen.deployment.lookup import all_rollouts, find, find_any
 from bluegreen.deployment.operator_command import user
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.deployment.undo import plan_undo, send_undo
@@ -24,9 +25,6 @@ from bluegreen.engine import Engine
 from bluegreen.engine.job.end_condition import Goal, Until
 from bluegreen.errors import BluegreenError, CommandError
 from bluegreen.views.rollout import images_of
-
-NUMBER_LENGTH_MAX = 18
-"""The maximum number of digits in a revision number. Python refuses to parse very long integers."""
 
 name_argument = click.argument("name", required=False)
 
@@ -61,11 +59,8 @@ async def undo(
 
     Example: bluegreen undo shop
     """
-    to: int | RevisionId | None = RevisionId(to_revision) if to_revision is not None else None
-    if to_revision is not None and to_revision.isdecimal() and len(to_revision) <= NUMBER_LENGTH_MAX:
-        to = int(to_revision)
-    handle = await find_any(common, name)
-    plan = await plan_undo(handle, to, force=force, flags=common.flags)
+    handle = await find_any(store_of(common), name)
+    plan = await plan_undo(handle, to_revision, force=force, flags=common.flags)
     receipt = await send_undo(handle, plan)  # before any output, so that a refusal is the first line too
     screen.echo(plan.headline)
     screen.echo(f"Images: {' '.join(images_of(plan.choice.revision.template))}")
@@ -107,7 +102,7 @@ async def set_image(
         raise click.UsageError("wrong number of arguments: expected [NAME] [CONTAINER=]IMAGE")
     if len(words) == 1:
         await _reject_rollout_name(common, words[0])
-    handle = await find_any(common, words[0] if len(words) == 2 else None)
+    handle = await find_any(store_of(common), words[0] if len(words) == 2 else None)
     container, equals, image = words[-1].rpartition("=")
     await warn_of_set_image(store_of(common), handle, image, container if equals else None, screen.echo)
     if handle.is_controlled:
@@ -129,7 +124,7 @@ async def set_image(
 
 async def _reject_rollout_name(common: CommonOptions, argument: str) -> None:
     """Raise `CommandError` if the only argument is a rollout's name, which means that the image was left out."""
-    handles, _ = await all_rollouts(common)
+    handles, _ = await all_rollouts(store_of(common))
     if argument in {name for handle in handles for name in (handle.name, handle.plain)}:
         message = f"{argument} is the name of a rollout, and no image was given"
         raise CommandError(f"{message}: use bluegreen set image {shlex.quote(argument)} IMAGE{common.flags}")
@@ -147,7 +142,7 @@ async def delete(common: CommonOptions, screen: Screen, name: str | None, yes: b
 
     Example, without the confirmation prompt: bluegreen delete shop --yes
     """
-    handle = await find(common, name)
+    handle = await find(store_of(common), name)
     if not yes and not sys.stdin.isatty():
         raise CommandError(f"cannot confirm the deletion of {handle.name} without a terminal: pass --yes")
     await _warn_of_routers(screen, handle)

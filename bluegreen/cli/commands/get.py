@@ -13,7 +13,7 @@ import click
 from attrs import evolve
 
 from bluegreen.cli.exit_codes import Exit
-from bluegreen.cli.lookup import all_rollouts, copy_notice, find, find_any, hold_notices, store_of
+from bluegreen.cli.lookup import copy_notice, hold_notices, store_of
 from bluegreen.cli.options import LOCAL, CommonOptions, command, timeout_option
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.plain import echo
@@ -23,6 +23,7 @@ from bluegreen.cli.release.next_steps import print_how_to_continue
 from bluegreen.cli.release.retirement_notices import hook_notices
 from bluegreen.core.gate_names import APPROVAL_GATE_PREFIX, WINDOW_GATE
 from bluegreen.core.spec import JSON
+from bluegreen.deployment.lookup import all_rollouts, find, find_any
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.deployment.stores.observe import RolloutReader, read_state
 from bluegreen.engine.follow import Countdown, PolledSource, follow
@@ -74,7 +75,7 @@ async def get(
     name = after_kind[0] if after_kind else name
     screen.no_supervisor = no_supervisor_notice(common.flags, local=common.backend == LOCAL)
     controlled = await store_of(common).controlled(name) if name else None
-    handle = controlled or await find(common, name)
+    handle = controlled or await find(store_of(common), name)
     screen.no_supervisor = copy_notice(common, handle) or screen.no_supervisor
     if watch:
         return await _watch(handle, screen)
@@ -145,7 +146,7 @@ async def list_(common: CommonOptions, screen: Screen) -> Exit:
 
     Example: bluegreen list
     """
-    handles, incomplete = await all_rollouts(common)
+    handles, incomplete = await all_rollouts(store_of(common))
     if incomplete:
         echo(incomplete, err=True)
     inspections = [_inspected(handle) for handle in handles]
@@ -265,7 +266,7 @@ async def status(common: CommonOptions, screen: Screen, name: str | None, timeou
 
     Example: bluegreen status shop --timeout 300
     """
-    handle = await find_any(common, name)
+    handle = await find_any(store_of(common), name)
     if handle.is_controlled:
         from bluegreen.cli.release.controlled import report_status  # slow to import
 
@@ -329,7 +330,7 @@ async def history(common: CommonOptions, screen: Screen, name: str | None) -> Ex
 
     Example: bluegreen history shop
     """
-    handle = await find_any(common, name)
+    handle = await find_any(store_of(common), name)
     record = (await handle.stored()).record
     if screen.output is not OutputFormat.TEXT:
         screen.data(history_rows(record) if record else [])

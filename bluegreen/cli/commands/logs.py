@@ -10,12 +10,13 @@ import click
 
 from bluegreen.cli.commands.hook_logs import ALL_HOOKS, print_hook_logs
 from bluegreen.cli.exit_codes import Exit
-from bluegreen.cli.lookup import find_any
+from bluegreen.cli.lookup import store_of
 from bluegreen.cli.options import CommonOptions, command
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.plain import echo
 from bluegreen.cli.output.screen import Screen
 from bluegreen.core.spec import RevisionId
+from bluegreen.deployment.lookup import find_any
 from bluegreen.deployment.stores.base import PrintedLine, RolloutHandle
 from bluegreen.deployment.stores.observe import read_state
 from bluegreen.engine.job.signals import StopSignal
@@ -75,9 +76,9 @@ async def logs(
     if hook is not None:
         if revision or every or since or follow or tail is not None:
             raise click.UsageError("--hook cannot be used with --revision, --all, --since, --follow or --tail")
-        await print_hook_logs(await find_any(common, name), hook, screen)
+        await print_hook_logs(await find_any(store_of(common), name), hook, screen)
         return Exit.OK
-    handle = await find_any(common, name)
+    handle = await find_any(store_of(common), name)
     start = _start_time(since)
     lines = tail if tail is not None or since else TAIL
 

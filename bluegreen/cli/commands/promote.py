@@ -10,7 +10,7 @@ import click
 from attrs import evolve
 
 from bluegreen.cli.exit_codes import Exit
-from bluegreen.cli.lookup import backend_line, find_any
+from bluegreen.cli.lookup import backend_line, store_of
 from bluegreen.cli.options import CommonOptions, reconciling_command, timeout_option
 from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.dependents import warn_of_dependents
@@ -19,9 +19,10 @@ from bluegreen.core import commands
 from bluegreen.core.retirement import failed_hook
 from bluegreen.core.spec import RevisionId, revision_name
 from bluegreen.deployment.commands import record_of, save_command
+from bluegreen.deployment.lookup import find_any, revision_id
 from bluegreen.deployment.operator_command import OperatorCommand, user
 from bluegreen.deployment.stores.base import RolloutHandle
-from bluegreen.deployment.stores.observe import RolloutReader, read_state
+from bluegreen.deployment.stores.observe import RolloutReader
 from bluegreen.deployment.undo import must_not_be_returning
 from bluegreen.deployment.unstarted import current_revision, must_have_started
 from bluegreen.engine import Engine
@@ -29,9 +30,6 @@ from bluegreen.engine.clock import Clock
 from bluegreen.engine.job.end_condition import Goal, Until, is_holding_gate
 from bluegreen.errors import CommandError
 from bluegreen.views.rollout import summary
-
-_ID_LENGTH = 8
-"""An argument with this many digits or more is a revision ID that happens to have no letters."""
 
 name_argument = click.argument("name", required=False)
 revision_option = click.option(
@@ -63,7 +61,7 @@ async def promote(
 
     Example: bluegreen promote shop
     """
-    handle = await find_any(common, name)
+    handle = await find_any(store_of(common), name)
     order = partial(OperatorCommand, "promote-full" if full else "promote")
     return await _act(common, screen, handle, revision, order, "Promotion requested", Goal(Until(until)), timeout_s)
 
@@ -97,7 +95,7 @@ async def approve(
 
     Example: bluegreen approve shop --gate prePromotionAnalysis
     """
-    handle = await find_any(common, name)
+    handle = await find_any(store_of(common), name)
     record = await record_of(handle)
     follows_next = is_holding_gate(gate, record)  # a newer revision may be waiting for the gate
     if follows_next and record and not revision:
@@ -129,7 +127,7 @@ async def abort(
 
     Example: bluegreen abort shop --why "errors at the checkout"
     """
-    handle = await find_any(common, name)
+    handle = await find_any(store_of(common), name)
     order = partial(OperatorCommand, "abort", reason=why)
     return await _act(common, screen, handle, revision, order, "Abort requested", Goal(rollback=True), timeout_s)
 
@@ -149,7 +147,7 @@ async def retry(
 
     Example: bluegreen retry shop
     """
-    handle = await find_any(common, name)
+    handle = await find_any(store_of(common), name)
     record = await record_of(handle)
     goal = Goal(Until.RETIRED if record and failed_hook(record) else Until(until), is_retry=True)
     order = partial(OperatorCommand, "retry")
@@ -167,7 +165,7 @@ async def pause(common: CommonOptions, screen: Screen, name: str | None) -> Exit
 
     Example: bluegreen pause shop
     """
-    handle = await find_any(common, name)
+    handle = await find_any(store_of(common), name)
     hint = f"To allow promotions again: bluegreen resume {shlex.quote(handle.name)}{common.flags}"
     if handle.is_controlled:
         if (code := await _set_paused(common, screen, handle, None, None)) is Exit.OK:
@@ -194,7 +192,7 @@ async def resume(common: CommonOptions, screen: Screen, name: str | None, until:
 
     Example: bluegreen resume shop
     """
-    handle = await find_any(common, name)
+    handle = await find_any(store_of(common), name)
     goal = Goal(Until(until))
     if handle.is_controlled:
         return await _set_paused(common, screen, handle, goal, timeout_s)
@@ -232,7 +230,7 @@ async def _act(
     `order_for` returns the command for `revision`, or for the revision being released if that is None.
     `confirmation` is printed once the command is saved. With `follows_next`, the declared revision is followed.
     """
-    target = await _revision_id(handle, revision) if revision else None
+    target = await revision_id(handle, revision) if revision else None
     order: OperatorCommand | None = None
 
     async def save(engine: Engine) -> RevisionId:
@@ -281,11 +279,3 @@ async def _is_accepted(
     except CommandError:
         return False
     return True
-
-
-async def _revision_id(handle: RolloutHandle, number_or_id: str) -> RevisionId:
-    """Return the ID of the revision with this number. Anything that is not a known number is taken as an ID."""
-    is_number = number_or_id.isdecimal() and len(number_or_id) < _ID_LENGTH
-    revisions = (await read_state(handle)).view().revisions if is_number else ()
-    ids = {str(revision.ordinal): revision.id for revision in revisions}
-    return RevisionId(ids.get(number_or_id, number_or_id))

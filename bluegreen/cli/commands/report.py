@@ -6,13 +6,14 @@ import click
 
 from bluegreen import reports
 from bluegreen.cli.exit_codes import Exit
-from bluegreen.cli.lookup import find, store_of
+from bluegreen.cli.lookup import store_of
 from bluegreen.cli.options import CommonOptions, command
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.plain import echo
 from bluegreen.cli.output.screen import Screen
 from bluegreen.core.record import Record
 from bluegreen.core.spec import Rollout
+from bluegreen.deployment.lookup import find
 from bluegreen.deployment.stores.observe import read_state
 from bluegreen.errors import BackendError, BluegreenError, CommandError
 from bluegreen.reports.latest import latest_attempt
@@ -54,7 +55,7 @@ async def report(
     if prints and screen.output is not OutputFormat.TEXT:
         raise CommandError(f"a report cannot be printed as {screen.output.value}; use --format, or add --to FILE")
     controlled = await store_of(common).controlled(name) if name else None
-    state = await read_state(controlled or await find(common, name))
+    state = await read_state(controlled or await find(store_of(common), name))
     rollout = state.observation.rollout
     record = state.observation.stored.record
     if controlled and record:

@@ -5,11 +5,12 @@ from __future__ import annotations
 import click
 
 from bluegreen.cli.exit_codes import Exit
-from bluegreen.cli.lookup import backend_line, find, store_of
+from bluegreen.cli.lookup import backend_line, store_of
 from bluegreen.cli.options import KUBERNETES, CommonOptions, reconciling_command, timeout_option
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.plain import echo
 from bluegreen.cli.output.screen import Screen
+from bluegreen.deployment.lookup import find
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.engine.job.end_condition import Ending
 from bluegreen.engine.job.signals import StopSignal
@@ -51,7 +52,7 @@ async def _restart_on_this_machine(
     from bluegreen.deployment.restart import restart_replicas
     from bluegreen.deployment.stores.local import LocalRollout
 
-    handle = await find(common, name)
+    handle = await find(store_of(common), name)
     assert isinstance(handle, LocalRollout)
     await handle.check_secrets(await handle.declared())
     screen.echo(backend_line(common))
@@ -71,7 +72,7 @@ async def _restart_on_cluster(
     assert isinstance(store, ClusterRolloutStore)
     handle = await store.controlled(name)
     if not isinstance(handle, ControlledRollout):
-        uncontrolled = await find(common, name)
+        uncontrolled = await find(store_of(common), name)
         raise CommandError(
             f"cannot restart {uncontrolled.name}: only a controller restarts pods, and this rollout has no Rollout "
             "object; nothing was changed. To get new pods, release a pod template with a changed annotation"

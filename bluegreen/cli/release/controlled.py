@@ -19,19 +19,19 @@ from bluegreen.cli.release.next_steps import continuation_hints, failure_hints
 from bluegreen.cli.release.retirement_notices import failure_notices
 from bluegreen.core.gate_names import UNFIT_GATE, WINDOW_GATE
 from bluegreen.core.record import Healthy, Paused, Promoting, Record, has_ended
-from bluegreen.core.retirement import failed_hook, scheduled
+from bluegreen.core.retirement import failed_hook
 from bluegreen.core.spec import RevisionId
 from bluegreen.core.standing import GIVEN_UP, standing_of
 from bluegreen.deployment.commands import send_command
 from bluegreen.deployment.controlled.follow import status_lines, until_goal, until_recorded
 from bluegreen.deployment.controlled.receipt import ApprovalReceipt, Receipt, RequestReceipt, SpecReceipt
-from bluegreen.deployment.controlled.rollout_object import NotManaged, RolloutObject, no_release_yet
+from bluegreen.deployment.controlled.rollout_object import RolloutObject, no_release_yet
 from bluegreen.deployment.operator_command import OperatorCommand
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.deployment.stores.observe import read_state
 from bluegreen.deployment.unstarted import BEGIN_S, abort_target, must_not_be_queued
 from bluegreen.engine.follow import Countdown, PolledSource, follow
-from bluegreen.engine.job.end_condition import Ending, Goal, Until
+from bluegreen.engine.job.end_condition import Ending, Goal
 from bluegreen.engine.job.signals import StopSignal
 from bluegreen.errors import BluegreenError, IllegalCommand
 
@@ -151,20 +151,6 @@ async def _follow(common: CommonOptions, screen: Screen, handle: RolloutHandle, 
     ending, current = await until_goal(handle, await RolloutObject.read(handle), goal, screen, stop)
     code = await _conclude(common, screen, handle, current, ending)
     return code or (Exit.DEGRADED if goal.requires_hooks and failed_hook(current.record) else Exit.OK)
-
-
-async def await_hooks(
-    common: CommonOptions, screen: Screen, name: str, revision: RevisionId | None, stop: StopSignal
-) -> Exit:
-    """Wait for the `afterRetirement` hooks of the revision that `run` has released, and return the exit code."""
-    handle = await store_of(common).controlled(name)
-    with suppress(NotManaged):  # Argo's controller runs no hooks
-        if handle and scheduled((first := await RolloutObject.read(handle)).record):
-            ending, current = await until_goal(handle, first, Goal(Until.RETIRED, revision), screen, stop)
-            for notice in filter(None, (ending.reason, *failure_notices(common, handle.name, current.record))):
-                screen.echo(notice)
-            return ending.code or (Exit.DEGRADED if failed_hook(current.record) else Exit.OK)
-    return Exit.OK
 
 
 async def report_status(common: CommonOptions, screen: Screen, handle: RolloutHandle, timeout_s: float | None) -> Exit:

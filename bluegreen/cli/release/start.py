@@ -11,10 +11,10 @@ from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.next_steps import print_next_steps
 from bluegreen.cli.release.report_files import ReportFiles
-from bluegreen.cli.release.retirement_notices import hooks_exit_code
+from bluegreen.cli.release.retirement_notices import failure_notices
 from bluegreen.core.spec import Rollout
 from bluegreen.deployment.order import PlannedRelease, plan_releases, release_in_order
-from bluegreen.deployment.run import FinishedRelease, is_unchanged, release_manifest
+from bluegreen.deployment.run import FinishedRelease, await_hooks, is_unchanged, release_manifest
 from bluegreen.deployment.stores.base import ManifestObject
 from bluegreen.engine.job.end_condition import Ending
 from bluegreen.engine.job.job import JobOptions
@@ -31,12 +31,10 @@ async def release(
     options: JobOptions,
     stop: StopSignal,
     reports: ReportFiles,
-    *,
-    requires_hooks: bool = False,
 ) -> Exit:
     """Release the rollouts and return the most severe exit code. A failure stops only the rollouts that wait for it.
 
-    With `requires_hooks`, a failed `afterRetirement` hook gives code 3. It does not stop other rollouts.
+    A failed `afterRetirement` hook stops no other rollout.
     """
     store = store_of(common)
     several = len(rollouts) > 1
@@ -50,7 +48,7 @@ async def release(
             )
         files.write(finished.report)
         code = await _conclude(common, output, finished)
-        if requires_hooks and code is Exit.OK:
+        if options.requires_hooks and code is Exit.OK:
             hook_codes.append(await _hooks_code(common, output, finished, stop))
         return code
 
@@ -59,8 +57,10 @@ async def release(
         screen.result(screen.last)
         return worst([code, *hook_codes])
 
-    with reports.on_error(", ".join(rollout.name for rollout in rollouts), common.namespace):
-        plan = await plan_releases(store, rollouts, objects, options)
+    plan = [PlannedRelease(rollout, objects, options) for rollout in rollouts]
+    if any(rollout.policy.after for rollout in rollouts):  # otherwise a refusal stops only its own rollout
+        with reports.on_error(", ".join(rollout.name for rollout in rollouts), common.namespace):
+            plan = await plan_releases(store, rollouts, objects, lambda _: options)
     screens = {planned: Screen(common.output, about=planned.rollout.name) for planned in plan}
     files = {planned: reports.for_one_of_several(rollout) for planned, rollout in zip(plan, rollouts, strict=True)}
 
@@ -85,13 +85,11 @@ async def release(
 
 
 async def _hooks_code(common: CommonOptions, screen: Screen, finished: FinishedRelease, stop: StopSignal) -> Exit:
-    """Return the exit code for the `afterRetirement` hooks. A release by a controller has not waited for them yet."""
-    if finished.job is not None:
-        return hooks_exit_code(screen.last)
-    from bluegreen.cli.release.controlled import await_hooks  # slow to import
-
-    name = f"{finished.handle.namespace}/{finished.handle.plain}"
-    return await await_hooks(common, screen, name, finished.report.revision, stop)
+    code, record = await await_hooks(store_of(common), finished, screen, stop)
+    if record and finished.job is None:  # otherwise the closing lines have named the failure
+        for notice in failure_notices(common, finished.handle.name, record):
+            screen.echo(notice)
+    return code
 
 
 async def _conclude(common: CommonOptions, screen: Screen, finished: FinishedRelease) -> Exit:
@@ -100,6 +98,7 @@ async def _conclude(common: CommonOptions, screen: Screen, finished: FinishedRel
     report = finished.report
     ending = finished.ending
     if job is None:
+        screen.last = report.status if report.status and report.status.current else None  # Argo keeps no record
         if report.result is not ReleaseResult.RELEASED:
             from bluegreen.cli.release.controlled import print_run_hints  # slow to import
 

@@ -7,6 +7,7 @@ from typing import Final
 
 from attrs import frozen
 
+from bluegreen.backends.kubernetes.rollout_client import ABORTED
 from bluegreen.controller.status.client_requests import RequestFields
 from bluegreen.controller.status.replica_counts import ReplicaCounts
 from bluegreen.core.actions import router_names
@@ -16,8 +17,6 @@ from bluegreen.core.snapshot import Snapshot, Unobserved
 from bluegreen.core.spec import Rollout
 from bluegreen.core.standing import COMPLETED, FAILED, Serving, Standing, standing_of
 
-ABORTED: Final = "RolloutAborted"
-"""Argo's reason for a Degraded rollout whose attempt has ended, whatever the cause."""
 TIMED_OUT: Final = "ProgressDeadlineExceeded"
 FROZEN: Final = "RolloutFrozen"
 PAUSED: Final = "RolloutPaused"

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
+from contextlib import suppress
 from functools import partial
 from typing import Final
 
@@ -22,6 +23,7 @@ from bluegreen.core.record import (
     waiver_kind,
 )
 from bluegreen.core.retirement import has_pending_hooks, is_hook_running, scheduled
+from bluegreen.core.spec import RevisionId
 from bluegreen.core.standing import FAILED, Serving, Standing, standing_of
 from bluegreen.deployment import hand_over
 from bluegreen.deployment.controlled.receipt import Receipt
@@ -106,6 +108,19 @@ async def until_goal(
     has_failed = isinstance(last.record.phase, Degraded) and (goal.rollback or last.is_template_recorded)
     code = Exit.DEGRADED if has_failed and stop.received is Exit.TIMED_OUT else stop.received
     return ending or Ending(code, "The controller continues." if is_answered(last) else _UNANSWERED), last
+
+
+async def until_hooks_end(
+    handle: RolloutHandle, revision: RevisionId | None, progress: ProgressOutput, stop: StopSignal
+) -> tuple[Exit | None, Record | None]:
+    """Wait for the revision's `afterRetirement` hooks. Return the wait's exit code and the record, if it has any."""
+    with suppress(NotManaged):  # Argo's controller runs no hooks
+        if scheduled((first := await RolloutObject.read(handle)).record):
+            ending, current = await until_goal(handle, first, Goal(Until.RETIRED, revision), progress, stop)
+            if ending.reason:
+                progress.echo(ending.reason)
+            return ending.code, current.record
+    return None, None
 
 
 async def _follow_object(

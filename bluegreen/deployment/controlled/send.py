@@ -38,7 +38,7 @@ async def send_to_controller(handle: RolloutHandle, order: OperatorCommand) -> R
             return await create_approval(current, order, rule, is_declared=rollout is not None)
         if order.name == "reject":
             raise cannot_reject(order.gate)
-    by = await _requester((await RolloutObject.read(handle)).api)
+    by = order.by or await _requester((await RolloutObject.read(handle)).api)
     while True:
         try:
             return await _leave_request(await RolloutObject.read(handle), order, rollout, by)

@@ -102,8 +102,8 @@ class ObjectSource:
             raise refusal(f"the controller cannot move the traffic: {errors[0]}")
         return observation, warnings
 
-    async def declare(self, undone: Rollout, target: RevisionId, confirm: Callable[..., None]) -> SpecReceipt:
-        """Patch the pod template."""
+    async def declare(self, undone: Rollout, target: RevisionId, confirm: Callable[..., None], by: str) -> SpecReceipt:
+        """Patch the pod template. A spec has no field for the author."""
         return (await self._patch(undone, target, confirm)).receipt(target)
 
     async def _patch(self, undone: Rollout, target: RevisionId, confirm: Callable[..., None] | None) -> EditedObject:

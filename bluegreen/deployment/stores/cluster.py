@@ -10,6 +10,7 @@ import re
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Collection, Iterable
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from datetime import UTC, datetime
+from functools import partial
 from pathlib import Path
 
 from attrs import evolve
@@ -213,21 +214,21 @@ class ClusterRolloutStore(RolloutStore):
             raise CommandError(f"{managed}: pass the path of its manifest instead of a Rollout")
         if rollout.workload_ref is None:
             document = {**document, "spec": {**document["spec"], "template": rollout.template}}  # with its new image
+        return HandOver(client, document, rollout, options, partial(self.observe_object, rollout))
 
-        async def observe() -> RolloutState:
-            from bluegreen.controller.analysis_runs.measurements import with_measurements  # slow to import
+    async def observe_object(self, rollout: Rollout) -> RolloutState:
+        """Observe a Rollout object, with the measurements of its AnalysisRuns if those can be read."""
+        from bluegreen.controller.analysis_runs.measurements import with_measurements  # slow to import
 
-            handle = await self.controlled(f"{rollout.namespace}/{rollout.name}")
-            state = await read_state(handle or self.handle_for(rollout))
-            stored = state.observation.stored
-            if stored.record is not None:
-                with suppress(Forbidden):
-                    api = (await self.connection()).api
-                    record = await with_measurements(api, rollout.namespace, rollout.name, stored.record)
-                    return evolve(state, observation=evolve(state.observation, stored=evolve(stored, record=record)))
-            return state
-
-        return HandOver(client, document, rollout, options, observe)
+        handle = await self.controlled(f"{rollout.namespace}/{rollout.name}")
+        state = await read_state(handle or self.handle_for(rollout))
+        stored = state.observation.stored
+        if stored.record is not None:
+            with suppress(Forbidden):
+                api = (await self.connection()).api
+                record = await with_measurements(api, rollout.namespace, rollout.name, stored.record)
+                return evolve(state, observation=evolve(state.observation, stored=evolve(stored, record=record)))
+        return state
 
     async def calendars(self) -> ClusterCalendarStore:
         return ClusterCalendarStore((await self.connection()).api)

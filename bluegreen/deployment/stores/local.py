@@ -195,7 +195,7 @@ class LocalRolloutStore(RolloutStore):
             places.update(inventory.lost_rollouts(local.place(self._state_dir, "any").state_dir))
         self._known = places
         return [
-            LocalRollout(place, self._secrets)
+            LocalRollout(place, self._secrets, self.metrics)
             for place in sorted(places, key=lambda place: (place.namespace, place.name))
             if local.is_half_deleted(place) or not local.is_doomed(place)
         ]

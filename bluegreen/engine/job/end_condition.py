@@ -8,6 +8,7 @@
   pauses or fails beside it ends the command.
 - With `closePreview`, a release that has ended is not done until every preview route is closed.
 - On a timeout, the exit code is 3 if the release has already failed, and 5 otherwise.
+- A command whose release fails waits for the scale-down of its own revision, but not for the delay of an earlier one.
 - The rules are the same whether the command reconciles the rollout itself or watches another process do so.
 - `afterRetirement` hooks count as part of the scale-down, and their failure does not fail the release. A command
   that does not wait for the scale-down still finishes a hook that its own engine has started.
@@ -45,6 +46,7 @@ from bluegreen.core.record import (
 from bluegreen.core.retirement import declared_hooks, scheduled, unfinished_hooks
 from bluegreen.core.snapshot import NOTHING, Observed, Slot, Snapshot
 from bluegreen.core.spec import RevisionId, Rollout
+from bluegreen.core.spec.check import PRE_ANALYSIS
 from bluegreen.core.standing import FAILED, Serving, Standing, confirmed_live, standing_of
 from bluegreen.engine.job.exit_code import Exit
 from bluegreen.engine.job.state import RolloutState
@@ -74,6 +76,8 @@ class Goal:
     revision: RevisionId | None = None
     rollback: bool = False
     is_retry: bool = False
+    is_unchanged: bool = False
+    """Whether the command has changed nothing. It then finishes all scale-downs, even after a failure."""
 
     @property
     def requires_hooks(self) -> bool:
@@ -139,7 +143,7 @@ def ending_of(goal: Goal, rollout: Rollout, decision: Decision, snapshot: Snapsh
     template = workloads.value.template
     if record.request or template != record.current:
         return Ending(None, _awaited_hook(rollout, record))
-    ending = _release_ending(goal.until, rollout, decision, snapshot, now)
+    ending = _release_ending(goal, rollout, decision, snapshot, now)
     if ending.code is not None and goal.revision not in (None, template):
         return superseded_ending(goal, record, confirmed_live(snapshot))
     return _when_preview_is_closed(ending, rollout, record, snapshot)
@@ -232,7 +236,8 @@ def _rests_beside_unknown(record: Record, snapshot: Snapshot) -> bool:
     return all(isinstance(layer.seen, Observed) and layer.seen.value.active not in known for layer in snapshot.layers)
 
 
-def _release_ending(until: Until, rollout: Rollout, decision: Decision, snapshot: Snapshot, now: datetime) -> Ending:
+def _release_ending(goal: Goal, rollout: Rollout, decision: Decision, snapshot: Snapshot, now: datetime) -> Ending:
+    until = goal.until
     record = decision.record
     phase = record.phase
     serving = serving_in(rollout, record, snapshot)
@@ -247,10 +252,19 @@ def _release_ending(until: Until, rollout: Rollout, decision: Decision, snapshot
         return NOT_DONE  # the window may turn out to be open
     code = exit_code_of(until, record, serving)
     if code is not None and until is Until.RETIRED and isinstance(phase, Healthy | Degraded):
+        if isinstance(phase, Degraded) and not goal.is_unchanged:
+            decision = _without_earlier_delays(decision)
         return _scale_down_ending(code, rollout, decision, snapshot, now)
     if code is Exit.OK and until is Until.RETIRED and _stopping(snapshot):  # a new revision with 0 replicas
         return Ending(None, "the old replicas are still stopping")
     return Ending(code)
+
+
+def _without_earlier_delays(decision: Decision) -> Decision:
+    """Return the decision without the scale-down timers of revisions other than the current one."""
+    record = decision.record
+    own = tuple(old for old in record.retained if old.revision == record.current)
+    return decision if own == record.retained else evolve(decision, record=evolve(record, retained=own), wake_at=None)
 
 
 def _is_busy(until: Until, decision: Decision) -> bool:
@@ -275,7 +289,8 @@ def exit_code_of(until: Until, record: Record, serving: Serving) -> Exit | None:
     if standing in FAILED:
         return Exit.DEGRADED
     if until is Until.PAUSED and isinstance(record.phase, Paused):
-        return Exit.OK
+        is_between_measurements = standing is Standing.TIMED_PAUSE and record.phase.gate == PRE_ANALYSIS
+        return None if is_between_measurements else Exit.OK
     is_promoted = isinstance(record.phase, Promoting) and serving.live == record.phase.revision
     if until in (Until.PAUSED, Until.PROMOTED) and is_promoted:
         return Exit.OK

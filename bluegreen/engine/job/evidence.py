@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from datetime import datetime
+from datetime import UTC, datetime
 from typing import Final
 
 from attrs import define, evolve
@@ -13,7 +13,7 @@ from bluegreen.core.record import Record
 from bluegreen.core.snapshot import Observed
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.core.standing import confirmed_live
-from bluegreen.engine.job.exit_code import Exit
+from bluegreen.engine.job.exit_code import SIGNALLED, Exit
 from bluegreen.engine.job.outcome import (
     CHECK_FAILED,
     ROLLBACK_INCOMPLETE,
@@ -223,6 +223,7 @@ class JobEvidence:
             outcome.why,
             reason=outcome.reason,
             exit_code=int(outcome.code),
+            stopped=self.stopped in SIGNALLED or outcome.code in SIGNALLED,
             live=live or (confirmed_live(self.state.observation.snapshot) if self.state else None),
             gates=gates_in(self.record),
             status=status,
@@ -230,6 +231,12 @@ class JobEvidence:
             finished_at=now,
             outline=UnwrittenReport(content),
         )
+
+
+def unapplied_report(rollout: Rollout, stopped: Exit) -> ReleaseReport:
+    """Return the report of a job that a signal stopped before it changed anything."""
+    now = datetime.now(UTC)
+    return JobEvidence(rollout, now, stopped=stopped).report(now)
 
 
 def stop_reason(code: Exit) -> str:

@@ -3,6 +3,9 @@
 from __future__ import annotations
 
 from enum import IntEnum
+from typing import Final
+
+from bluegreen.errors import BluegreenError, CommandError, RolloutDegraded, SpecError, WaitTimedOut
 
 
 class Exit(IntEnum):
@@ -17,3 +20,19 @@ class Exit(IntEnum):
     BACKEND = 6  # The backend or its stored state is unusable, or another supervisor holds the rollout.
     INTERRUPTED = 130
     TERMINATED = 143
+
+
+SIGNALLED: Final = (Exit.INTERRUPTED, Exit.TERMINATED)
+
+
+def code_of(error: BluegreenError) -> Exit:
+    """Return the exit code for an error, based on its class."""
+    match error:
+        case SpecError() | CommandError():
+            return Exit.BAD_INPUT
+        case RolloutDegraded():
+            return Exit.DEGRADED
+        case WaitTimedOut():
+            return Exit.TIMED_OUT
+        case _:
+            return Exit.BACKEND

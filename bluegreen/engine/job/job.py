@@ -57,7 +57,9 @@ class JobOptions:
     """How a job behaves. See `release` for `check`, `abort_on_stop`, `rollback_timeout_s` and `by`.
 
     `until` is the point at which the job ends. If it is None, the job ends as soon as the outcome is known. With
-    `retry_changed`, a failed revision gets a new attempt if another part of the rollout has changed.
+    `retry_changed`, a failed revision gets a new attempt if another part of the rollout has changed, and with
+    `retry` in any case. With `keeps_pause`, a passed check does not end the manual pause. With `requires_hooks`, a
+    failed `afterRetirement` hook gives exit code 3.
     """
 
     by: str = ""
@@ -67,6 +69,9 @@ class JobOptions:
     until: Until | None = None
     retry_changed: bool = False
     order: PlaceInOrder = field(factory=PlaceInOrder)
+    retry: bool = False
+    keeps_pause: bool = False
+    requires_hooks: bool = False
 
 
 class ReleaseJob:
@@ -90,7 +95,7 @@ class ReleaseJob:
         self.before: Stored | None = None
         """The stored state before the rollout was applied."""
         self.changed = False
-        """Whether `apply` changed the stored rollout."""
+        """Whether `apply` changed the stored rollout, or the job follows a command."""
         self.retried = ""
         """Why `apply` requested a new attempt of a failed revision, or "" if it did not."""
         self.wake: Callable[[], object] = lambda: None
@@ -127,12 +132,20 @@ class ReleaseJob:
             self.retried = "its last attempt was only interrupted"
         elif failed is not None and self.changed and self.options.retry_changed:
             self.retried = "the manifest has changed"
+        elif failed is not None and self.options.retry:
+            self.retried = "a retry was requested"
         if self.retried:
             self._attempt += 1
             await run_command(driver_of(engine), lambda record, now: self._retry(record, revision, now))
         elif before.record and before.record.queued == revision:
-            await run_command(driver_of(engine), lambda record, _now: _queued_again(record))
+            await run_command(driver_of(engine), lambda record, _now: _queued_again(record, self.options.retry))
         evidence.applied = True
+
+    def follow_command(self, before: Stored, revision: RevisionId) -> None:
+        """Follow the attempt that a command such as promote applies to, instead of applying the rollout."""
+        self._join(before, revision)
+        self.evidence.revision = revision
+        self.changed = True
 
     def _retry(self, record: Record, revision: RevisionId, now: datetime) -> Record:
         return commands.retry(record, revision, self._by, now) if is_rolling_back(revision, record) else record
@@ -248,7 +261,10 @@ class ReleaseJob:
         if outcome is None and overdue:
             return Ending(Exit.DEGRADED, "the rollback has not finished")
         if self.options.until is not None and evidence.stopped is None:
-            ending = Goal(self.options.until, revision).ending(state) if state.is_saved else NOT_DONE
+            is_check_due = self.options.until is Until.PAUSED and not evidence.is_verified
+            until = Until.PROMOTED if is_check_due else self.options.until  # a pause before the check is no success
+            goal = Goal(until, revision, is_unchanged=not (self.changed or self.retried))
+            ending = goal.ending(state) if state.is_saved else NOT_DONE
             return self.options.order.ending(ending, state)
         if is_rolling_back(revision, record):  # wait for the routers and for the onAbort hooks
             is_busy = record.asked or runs_abort_hooks(record)
@@ -303,7 +319,7 @@ class ReleaseJob:
                 return record
             if why:
                 return checks.failed(record, revision, self._by, now, why)
-            self._promoted = not rollout.strategy.auto_promotion_enabled
+            self._promoted = not (rollout.strategy.auto_promotion_enabled or self.options.keeps_pause)
             return checks.passed(record, revision, self._by, now, promote=self._promoted)
 
         with suppress(RolloutGone):
@@ -365,10 +381,10 @@ class ReleaseJob:
         return self.options.by or "release"
 
 
-def _queued_again(record: Record) -> Record:
-    """Return the record without the abort of the queued revision, if only a stopped job caused that."""
-    is_interrupted = record.queued and record.called_off and record.called_off.interrupted
-    return evolve(record, called_off=None) if is_interrupted else record
+def _queued_again(record: Record, retry: bool) -> Record:
+    """Return the record without the abort of the queued revision, with `retry` or if only a stopped job caused it."""
+    is_withdrawn = record.queued and record.called_off and (retry or record.called_off.interrupted)
+    return evolve(record, called_off=None) if is_withdrawn else record
 
 
 def _as_stored(rollout: Rollout) -> object:

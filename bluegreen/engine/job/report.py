@@ -71,7 +71,9 @@ class ReleaseReport:
     reason: str = field(default="", kw_only=True, eq=False)
     """The cause, for programs, such as `check_failed` or `superseded`. Later versions may add values."""
     exit_code: int = field(kw_only=True, eq=False)
-    """The exit code for a CI job, with the meanings that `bluegreen run` uses. It is 0 only if `ok` is true."""
+    """The exit code for a CI job, as in `bluegreen run`. It is 0 only if `ok` is true, or `until` was reached."""
+    stopped: bool = field(default=False, kw_only=True, eq=False, repr=False)
+    """Whether SIGTERM or Ctrl-C stopped the call, which may still be `ok`. A timeout does not count."""
     live: RevisionId | None = field(default=None, kw_only=True, eq=False)
     """The revision that every router sent live traffic to at the end. None if there is none, or if it is unknown."""
     gates: tuple[GateView, ...] = field(default=(), kw_only=True, eq=False, repr=False)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import logging
 import os
 import signal
 import threading
@@ -12,6 +13,8 @@ from typing import Any, Final, Self, TypeVar
 
 from bluegreen.engine.job.exit_code import Exit
 
+log = logging.getLogger("bluegreen")
+
 _CODES: Final = {signal.SIGINT: Exit.INTERRUPTED, signal.SIGTERM: Exit.TERMINATED}
 T = TypeVar("T")
 
@@ -19,6 +22,8 @@ _listeners: dict[signal.Signals, list[StopSignal]] = {}
 """The open `StopSignal`s for each signal. A process has one handler for a signal, so concurrent releases share it."""
 _previous_handlers: dict[signal.Signals, Any] = {}
 _own_handlers: dict[signal.Signals, Any] = {}
+_remembered: list[Exit] = []
+"""The signal that a successful library call has caught, if any. The program may continue without knowing of it."""
 
 
 class StopSignal:
@@ -31,6 +36,8 @@ class StopSignal:
     def __init__(self, timeout_s: float | None = None, signals: Collection[signal.Signals] = tuple(_CODES)) -> None:
         self.timeout_s = timeout_s
         self.signals = signals if threading.current_thread() is threading.main_thread() else ()
+        self.caught: Exit | None = None
+        """The exit code for the first signal, even if that came after the timeout."""
         self._received: asyncio.Future[Exit] = asyncio.get_running_loop().create_future()
         self._timer: asyncio.TimerHandle | None = None
 
@@ -92,12 +99,31 @@ def library_signals(*, sigterm: bool) -> tuple[signal.Signals, ...]:
 
     These are the signals that an enclosing call catches, and with `sigterm` also SIGTERM if it has no handler.
     """
+    if sigterm and threading.current_thread() is not threading.main_thread():
+        log.warning(
+            "signals cannot be caught in a thread, so SIGTERM would end this process without a rollback: "
+            "release from the main thread, and use deploy_all() for several rollouts"
+        )
     unhandled = sigterm and signal.getsignal(signal.SIGTERM) == signal.SIG_DFL
     return tuple({*_listeners, *([signal.SIGTERM] if unhandled else [])})
 
 
+def remember_signal(code: Exit) -> None:
+    """Keep a signal for `take_remembered_signal`, so that a cancelled CI job does not start its next release."""
+    _remembered[:] = [code]
+
+
+def take_remembered_signal() -> Exit | None:
+    """Return the exit code of the remembered signal, or None, and forget it."""
+    try:
+        return _remembered.pop()
+    except IndexError:
+        return None
+
+
 def _notify(number: signal.Signals) -> None:
     for listener in _listeners.get(number, ()):
+        listener.caught = listener.caught or _CODES[number]
         listener.receive(_CODES[number])
 
 
@@ -108,6 +134,7 @@ def _release_in_child() -> None:
     for number in _listeners:
         signal.signal(number, signal.default_int_handler if number == signal.SIGINT else signal.SIG_DFL)
     _listeners.clear()
+    _remembered.clear()
 
 
 os.register_at_fork(after_in_child=_release_in_child)

@@ -25,11 +25,11 @@ def machine(tmp_path: Path) -> Machine:
 def write(machine: Machine, name: str, version: str, *after: str, needs: str = "", **strategy: Any) -> None:
     """Write a rollout that needs the same version of its dependencies, unless `needs` is given."""
     path = Path(machine.write(name=name, image=f"{name}:{version}", **strategy))
-    rollout, service = yaml.safe_load_all(path.read_text())
+    rollout, *services = yaml.safe_load_all(path.read_text())
     rollout["apiVersion"] = "bluegreen.dev/v1alpha1"
     rollout["spec"]["template"]["metadata"]["labels"][VERSION_LABEL] = version
     rollout["spec"]["policy"] = {"after": [{"name": other, "version": needs or version} for other in after]}
-    path.write_text(yaml.safe_dump_all([rollout, service]))
+    path.write_text(yaml.safe_dump_all([rollout, *services]))
     if name not in machine.worlds:
         worlds = machine.worlds
         worlds[name] = memory.World(load_path(path), ready_after_s=3, stops_after_s=20, dependencies=worlds.values())

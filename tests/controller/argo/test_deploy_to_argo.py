@@ -61,7 +61,9 @@ async def test_a_failed_analysis_is_reported_when_the_traffic_is_back(world, tmp
     analysis = {"apiVersion": ANALYSIS_TEMPLATE.version, "kind": "AnalysisTemplate", "metadata": metadata}
     spec = {**(await shop.get())["spec"], "template": template("v2")}
     report = await handed_over.deploying(shop, tmp_path, spec, {**analysis, "spec": {"metrics": [metric]}})
-    assert (report.result, report.reason, await shop.traffic()) == ("refused", "aborted", ["v1", "v2", "v1"])
+    assert (report.result, report.reason, await shop.traffic()) == ("refused", "gate_failed", ["v1", "v2", "v1"])
+    again = await handed_over.deploying(shop, tmp_path, spec, {**analysis, "spec": {"metrics": [metric]}}, retry=True)
+    assert (again.reason, await shop.traffic()) == ("gate_failed", ["v1", "v2", "v1", "v2", "v1"])
 
 
 @pytest.mark.nightly

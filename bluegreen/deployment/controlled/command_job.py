@@ -1,0 +1,51 @@
+"""Follows a command that `promote()` or `undo()` has sent to a controller, and reports the release."""
+
+from __future__ import annotations
+
+from functools import partial
+
+from attrs import evolve
+
+from bluegreen.backends.kubernetes.rollout_client import RolloutClient
+from bluegreen.core.spec import RevisionId, Rollout
+from bluegreen.deployment.controlled.follow import until_recorded
+from bluegreen.deployment.controlled.receipt import Receipt
+from bluegreen.deployment.controlled.rollout_object import RolloutObject
+from bluegreen.deployment.hand_over import HandOver
+from bluegreen.deployment.progress import LoggedProgress
+from bluegreen.deployment.stores.base import RolloutHandle, RolloutStore
+from bluegreen.deployment.stores.cluster import ClusterRolloutStore
+from bluegreen.engine.job.end_condition import Ending
+from bluegreen.engine.job.exit_code import Exit
+from bluegreen.engine.job.job import JobOptions
+from bluegreen.engine.job.report import ReleaseReport, ReleaseResult
+from bluegreen.engine.job.signals import StopSignal
+
+
+async def follow_command(
+    store: RolloutStore,
+    handle: RolloutHandle,
+    rollout: Rollout,
+    revision: RevisionId,
+    receipt: Receipt | None,
+    options: JobOptions,
+    stop: StopSignal,
+) -> tuple[Ending, ReleaseReport]:
+    """Wait until the controller has recorded the command, and then follow `revision` as `deploy()` does.
+
+    `receipt` is None if no command was needed.
+    """
+    assert isinstance(store, ClusterRolloutStore)
+    progress = LoggedProgress()
+    current = await RolloutObject.read(handle)
+    answer = Ending(Exit.OK)
+    if receipt is not None:
+        answer, current = await until_recorded(handle, current, receipt, progress, stop)
+    if answer.code is Exit.TIMED_OUT:
+        stop.receive(answer.code)
+    client = RolloutClient(current.api, rollout, current.kind)
+    release = HandOver(client, current.body, rollout, options, partial(store.observe_object, rollout))
+    ending, report = await release.follow_command(revision, progress, stop)
+    if answer.code is not Exit.OK and report.result is ReleaseResult.LATE:
+        report = evolve(report, why=f"{report.why}. {answer.reason}")
+    return ending, report

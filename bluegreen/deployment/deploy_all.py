@@ -1,0 +1,146 @@
+"""`deploy_all()`: several releases in one call, in the order of their dependencies."""
+
+from __future__ import annotations
+
+import logging
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from datetime import UTC, datetime
+from functools import partial
+from typing import Literal
+
+from attrs import evolve
+
+from bluegreen.core.spec import Rollout
+from bluegreen.deployment.ci_call import (
+    BackendOptions,
+    PathName,
+    UntilName,
+    final_report,
+    job_options,
+    run_blocking,
+    run_call,
+)
+from bluegreen.deployment.deploy import Manifest, PreviewCheck, load_rollouts, with_check
+from bluegreen.deployment.manifest import only_rollout, select_rollouts, with_image
+from bluegreen.deployment.order import PlannedRelease, plan_releases, release_in_order
+from bluegreen.deployment.progress import LoggedProgress
+from bluegreen.deployment.run import release_manifest
+from bluegreen.deployment.stores.base import RolloutStore
+from bluegreen.deployment.stores.selection import LOCAL
+from bluegreen.deployment.version_label import warn_of_image_option
+from bluegreen.engine.job.end_condition import Until
+from bluegreen.engine.job.evidence import JobEvidence, unapplied_report
+from bluegreen.engine.job.exit_code import Exit, code_of
+from bluegreen.engine.job.job import ROLLBACK_TIMEOUT_S
+from bluegreen.engine.job.outcome import JobOutcome
+from bluegreen.engine.job.report import ReleaseReport, ReleaseResult
+from bluegreen.engine.job.signals import StopSignal, take_remembered_signal
+from bluegreen.errors import BluegreenError, CommandError
+from bluegreen.io.descriptors import DescriptorLimit
+from bluegreen.ports import Backend
+from bluegreen.ports.functions import MetricSource
+
+log = logging.getLogger("bluegreen")
+
+
+def deploy_all(
+    manifest: Manifest,
+    *,
+    images: Mapping[str, str] | None = None,
+    backend: Literal["local", "kubernetes"] | Backend = "local",
+    check: PreviewCheck | None = None,
+    until: UntilName | None = None,
+    retry: bool = False,
+    timeout_s: float | None = None,
+    abort_on_stop: bool = True,
+    rollback_timeout_s: float | None = ROLLBACK_TIMEOUT_S,
+    by: str = "",
+    context: str | None = None,
+    namespace: str | None = None,
+    state_dir: PathName | None = None,
+    secrets_dir: PathName | None = None,
+    metrics: Mapping[str, MetricSource] | None = None,
+) -> dict[str, ReleaseReport]:
+    """Release all rollouts of a manifest as `bluegreen run` does, and return their reports by rollout name.
+
+    A rollout starts when those in its `after` list are released, and their old revisions are gone. The others run
+    concurrently. Invalid input raises an error before anything is changed. A later error is logged, and gives its
+    rollout a report with the reason `error`.
+
+    - `manifest`: a file or directory, a list of them, or a list of `Rollout` objects.
+    - `images`: the images to release, by rollout name. Write `CONTAINER=IMAGE` if the pod has several containers.
+
+    A name that occurs in several namespaces is written `NAMESPACE/NAME`. The other arguments are those of `deploy`.
+    `check` tests each preview, `timeout_s` limits the whole call, and `until` does not apply to a dependency.
+    """
+    target = BackendOptions(backend, context, namespace, state_dir, secrets_dir, metrics)
+    options = job_options(by, until, Until.RETIRED, abort_on_stop, rollback_timeout_s, retry=retry)
+    names = list[str]()
+
+    async def release(store: RolloutStore, stop: StopSignal) -> list[ReleaseReport]:
+        declared, loaded = load_rollouts(store, manifest, None, namespace)
+        if isinstance(backend, Backend):
+            only_rollout(declared, "a Backend object holds only one, so use 'local' or 'kubernetes'")
+        names.extend(_names_of(declared))
+        rollouts = _with_images(declared, {} if images is None else images)
+        if signal := take_remembered_signal():
+            return [unapplied_report(rollout, signal) for rollout in rollouts]
+        for rollout, before in zip(rollouts, declared, strict=True):
+            if rollout is not before:
+                await warn_of_image_option(store, rollout, declared, LoggedProgress().echo)
+        plan = await plan_releases(store, rollouts, loaded.objects, partial(with_check, options, check, store))
+        return await _release_plan(store, plan, stop)
+
+    reports = run_blocking(lambda: run_call(target, options, timeout_s, release), "deploy_all")
+    return dict(zip(names, reports, strict=True))
+
+
+def _names_of(rollouts: Sequence[Rollout]) -> list[str]:
+    counts = Counter(rollout.name for rollout in rollouts)
+    return [
+        rollout.name if counts[rollout.name] == 1 else f"{rollout.namespace}/{rollout.name}" for rollout in rollouts
+    ]
+
+
+def _with_images(declared: Sequence[Rollout], images: object) -> list[Rollout]:
+    if not isinstance(images, Mapping):
+        raise CommandError(f"images must be a dictionary such as {{'shop': 'shop:v2'}}, got {type(images).__name__}")
+    rollouts = list(declared)
+    for name, given in images.items():
+        rollout = only_rollout(select_rollouts(["the manifest"], rollouts, str(name)), "use NAMESPACE/NAME in images")
+        if not isinstance(given, str) or not given.strip():
+            raise CommandError(f"the image of {name} must be a string such as {rollout.name}:v2, got {given!r}")
+        container, _, image = given.rpartition("=")
+        rollouts[rollouts.index(rollout)] = with_image(rollout, image, container or None)
+    return rollouts
+
+
+async def _release_plan(store: RolloutStore, plan: Sequence[PlannedRelease], stop: StopSignal) -> list[ReleaseReport]:
+    reports = dict[PlannedRelease, ReleaseReport]()
+
+    async def release(planned: PlannedRelease) -> Exit:
+        rollout = planned.rollout
+        try:
+            finished = await release_manifest(
+                store, rollout, planned.objects, planned.options, LoggedProgress(), stop, several=len(plan) > 1
+            )
+            reports[planned] = await final_report(store, finished, planned.options, stop)
+        except Exception as error:  # raising it would leave the other releases half done
+            log.exception("%s: the release ended with an error", rollout.name)
+            reports[planned] = _error_report(rollout, error)
+            return Exit(reports[planned].exit_code)
+        return Exit(finished.report.exit_code)  # a failed `afterRetirement` hook stops no other rollout
+
+    if store.backend == LOCAL:
+        DescriptorLimit(LoggedProgress().echo).make_room(len(plan))
+    await release_in_order(plan, release, reports.__setitem__, stop)
+    return [reports[planned] for planned in plan]
+
+
+def _error_report(rollout: Rollout, error: Exception) -> ReleaseReport:
+    outcome = JobOutcome(ReleaseResult.LATE, "error", f"internal error ({type(error).__name__})", Exit.INTERNAL)
+    if isinstance(error, BluegreenError):  # the text of any other error may have a secret
+        outcome = evolve(outcome, why=str(error), code=code_of(error))
+    now = datetime.now(UTC)
+    return JobEvidence(rollout, now).report_of(outcome, now)
