@@ -6,8 +6,7 @@ import logging
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime
-from functools import partial
-from typing import Literal
+from typing import Literal, TypeVar
 
 from attrs import evolve
 
@@ -22,7 +21,7 @@ from bluegreen.deployment.ci_call import (
     run_call,
 )
 from bluegreen.deployment.deploy import Manifest, PreviewCheck, load_rollouts, with_check
-from bluegreen.deployment.manifest import only_rollout, select_rollouts, with_image
+from bluegreen.deployment.manifest import is_named, only_rollout, with_image
 from bluegreen.deployment.order import PlannedRelease, plan_releases, release_in_order
 from bluegreen.deployment.progress import LoggedProgress
 from bluegreen.deployment.run import release_manifest
@@ -43,13 +42,15 @@ from bluegreen.ports.functions import MetricSource
 
 log = logging.getLogger("bluegreen")
 
+T = TypeVar("T")
+
 
 def deploy_all(
     manifest: Manifest,
     *,
     images: Mapping[str, str] | None = None,
     backend: Literal["local", "kubernetes"] | Backend = "local",
-    check: PreviewCheck | None = None,
+    check: Mapping[str, PreviewCheck] | None = None,
     until: UntilName | None = None,
     retry: bool = False,
     timeout_s: float | None = None,
@@ -70,9 +71,10 @@ def deploy_all(
 
     - `manifest`: a file or directory, a list of them, or a list of `Rollout` objects.
     - `images`: the images to release, by rollout name. Write `CONTAINER=IMAGE` if the pod has several containers.
+    - `check`: the tests of the previews, by rollout name.
 
     A name that occurs in several namespaces is written `NAMESPACE/NAME`. The other arguments are those of `deploy`.
-    `check` tests each preview, `timeout_s` limits the whole call, and `until` does not apply to a dependency.
+    `timeout_s` limits the whole call, and `until` does not apply to a dependency.
     """
     target = BackendOptions(backend, context, namespace, state_dir, secrets_dir, metrics)
     options = job_options(by, until, Until.RETIRED, abort_on_stop, rollback_timeout_s, retry=retry)
@@ -83,13 +85,18 @@ def deploy_all(
         if isinstance(backend, Backend):
             only_rollout(declared, "a Backend object holds only one, so use 'local' or 'kubernetes'")
         names.extend(_names_of(declared))
-        rollouts = _with_images(declared, {} if images is None else images)
+        rollouts = list(declared)
+        for position, image in _by_position(declared, images, "images").items():
+            rollouts[position] = _with_image(declared[position], image)
+        checks = _by_position(declared, check, "check")
         if signal := take_remembered_signal():
             return [unapplied_report(rollout, signal) for rollout in rollouts]
         for rollout, before in zip(rollouts, declared, strict=True):
             if rollout is not before:
                 await warn_of_image_option(store, rollout, declared, LoggedProgress().echo)
-        plan = await plan_releases(store, rollouts, loaded.objects, partial(with_check, options, check, store))
+        rollouts = [await store.with_namespace(rollout) for rollout in rollouts]
+        checked = [with_check(options, checks.get(index), store, rollout) for index, rollout in enumerate(rollouts)]
+        plan = await plan_releases(store, rollouts, loaded.objects, checked)
         return await _release_plan(store, plan, stop)
 
     reports = run_blocking(lambda: run_call(target, options, timeout_s, release), "deploy_all")
@@ -103,17 +110,26 @@ def _names_of(rollouts: Sequence[Rollout]) -> list[str]:
     ]
 
 
-def _with_images(declared: Sequence[Rollout], images: object) -> list[Rollout]:
-    if not isinstance(images, Mapping):
-        raise CommandError(f"images must be a dictionary such as {{'shop': 'shop:v2'}}, got {type(images).__name__}")
-    rollouts = list(declared)
-    for name, given in images.items():
-        rollout = only_rollout(select_rollouts(["the manifest"], rollouts, str(name)), "use NAMESPACE/NAME in images")
-        if not isinstance(given, str) or not given.strip():
-            raise CommandError(f"the image of {name} must be a string such as {rollout.name}:v2, got {given!r}")
-        container, _, image = given.rpartition("=")
-        rollouts[rollouts.index(rollout)] = with_image(rollout, image, container or None)
-    return rollouts
+def _by_position(rollouts: Sequence[Rollout], by_name: Mapping[str, T] | None, option: str) -> dict[int, T]:
+    """Return an option's values by the position of their rollouts. Raises `CommandError` for an unknown name."""
+    given: object = by_name
+    if not isinstance(given, Mapping | None):
+        example = f"{option}={{{rollouts[0].name!r}: ...}}"
+        raise CommandError(f"{option} must be a dictionary by rollout name, got {type(given).__name__}: use {example}")
+    values = dict[int, T]()
+    for name, value in (by_name or {}).items():
+        named = [index for index, rollout in enumerate(rollouts) if is_named(rollout, name)]
+        if len(named) != 1:
+            raise CommandError(f"{name!r} in {option} names no single rollout; use: {', '.join(_names_of(rollouts))}")
+        values[named[0]] = value
+    return values
+
+
+def _with_image(rollout: Rollout, given: object) -> Rollout:
+    if not isinstance(given, str) or not given.strip():
+        raise CommandError(f"the image of {rollout.name} must be a string such as shop:v2, got {given!r}")
+    container, _, image = given.rpartition("=")
+    return with_image(rollout, image, container or None)
 
 
 async def _release_plan(store: RolloutStore, plan: Sequence[PlannedRelease], stop: StopSignal) -> list[ReleaseReport]:

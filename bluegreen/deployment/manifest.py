@@ -42,13 +42,18 @@ def show_warnings(loaded: Loaded, progress: ProgressOutput) -> None:
 
 def select_rollouts(files: Sequence[str], rollouts: Sequence[Rollout], name: str | None) -> Sequence[Rollout]:
     """Return the rollouts to release: the one named `name`, or all of them if `name` is None."""
-    selected = [rollout for rollout in rollouts if name in (None, rollout.name, f"{rollout.namespace}/{rollout.name}")]
+    selected = [rollout for rollout in rollouts if name is None or is_named(rollout, name)]
     if not selected:
         if name and os.path.exists(name):
             raise CommandError(f"{name} is a file, not a rollout name: put -f before each file")
         declared = ", ".join(rollout.name for rollout in rollouts)
         raise CommandError(f"no rollout named {name} in {', '.join(files)}; choose from: {declared}")
     return selected
+
+
+def is_named(rollout: Rollout, name: str) -> bool:
+    """Return True if `name` is the rollout's `NAME` or `NAMESPACE/NAME`."""
+    return name in (rollout.name, f"{rollout.namespace}/{rollout.name}")
 
 
 def only_rollout(rollouts: Sequence[Rollout], remedy: str) -> Rollout:

@@ -60,7 +60,7 @@ async def plan_releases(
     store: RolloutStore,
     rollouts: Sequence[Rollout],
     objects: Sequence[ManifestObject],
-    options_for: Callable[[Rollout], JobOptions],
+    job_options: Sequence[JobOptions],
 ) -> list[PlannedRelease]:
     """Return a planned release for each rollout. This changes nothing.
 
@@ -75,14 +75,13 @@ async def plan_releases(
     awaited = {key for rollout in rollouts for key in dependencies_of(rollout)}
     services = {name for rollout in rollouts for name in _service_names(rollout)}
     plan = list[PlannedRelease]()
-    for rollout in rollouts:
+    for rollout, options in zip(rollouts, job_options, strict=True):
         if counts[key_of(rollout)] > 1:
             raise CommandError(f"rollout {rollout.namespace}/{rollout.name} is declared twice: remove one of them")
         after = {key: entry for key, entry in dependencies_of(rollout).items() if key in by_key}
         passing = (key for key, entry in after.items() if not version_obstacle(entry, by_key[key], objects))
         gates = frozenset(gate_name(name, namespace, rollout.namespace) for namespace, name in passing)
         place = PlaceInOrder(key_of(rollout) in awaited, gates)
-        options = options_for(rollout)
         own_options = evolve(options, order=place, until=Until.RETIRED if place.has_dependents else options.until)
         own_objects = _without_services(objects, services - _service_names(rollout))
         plan.append(PlannedRelease(rollout, own_objects, own_options, tuple(after)))

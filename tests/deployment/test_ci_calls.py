@@ -139,13 +139,13 @@ def test_each_service_starts_when_its_dependency_is_live(machine):
         seen.append(live(machine))
         return True
 
-    reports = deploy_all(load_all(machine.folder), images=NEXT, check=check)
+    reports = deploy_all(load_all(machine.folder), images=NEXT, check=dict.fromkeys(NEXT, check))
     assert reasons(reports) == dict.fromkeys(NEXT, ("released", 0))
     assert seen == [["db:1", "api:1", "web:1"], ["db:2", "api:1", "web:1"], ["db:2", "api:2", "web:1"]]
 
 
 def test_a_failure_or_an_error_stops_only_the_dependents(machine):
-    reports = deploy_all(machine.folder, images=NEXT, check=lambda _, url: "api" not in url)
+    reports = deploy_all(machine.folder, images=NEXT, check={"api": answer(False)})
     assert reasons(reports) == {"db": ("released", 0), "api": ("check_failed", 3), "web": ("not_started", 3)}
 
     async def forbid(_call):
@@ -174,7 +174,7 @@ def test_a_signal_stops_the_sequence_and_a_remembered_one_all_of_it(machine, loo
 
 def test_a_paused_dependency_is_promoted_by_a_later_job(machine):
     in_loop(write, machine, "api", "1", "db", previewService="api-preview", autoPromotionEnabled=False)
-    reports = deploy_all(machine.folder, images=NEXT, until="paused", check=answer(True))
+    reports = deploy_all(machine.folder, images=NEXT, until="paused", check={"api": answer(True)})
     assert reasons(reports) == {"db": ("released", 0), "api": ("paused", 4), "web": ("not_started", 4)}
     assert promote("api", revision=reports["api"].revision).ok
     assert deploy_all(machine.folder, images=NEXT)["web"].ok
@@ -189,6 +189,7 @@ def test_bad_input_changes_no_rollout(machine):
         {"images": "web:2"},
         {"until": "done"},
         {"retry": 3},
+        {"check": answer(True)},
         *({"images": NEXT | bad} for bad in bad_images),
     ):
         with pytest.raises((CommandError, SpecError)):

@@ -60,7 +60,7 @@ async def release(
     plan = [PlannedRelease(rollout, objects, options) for rollout in rollouts]
     if any(rollout.policy.after for rollout in rollouts):  # otherwise a refusal stops only its own rollout
         with reports.on_error(", ".join(rollout.name for rollout in rollouts), common.namespace):
-            plan = await plan_releases(store, rollouts, objects, lambda _: options)
+            plan = await plan_releases(store, rollouts, objects, [options] * len(rollouts))
     screens = {planned: Screen(common.output, about=planned.rollout.name) for planned in plan}
     files = {planned: reports.for_one_of_several(rollout) for planned, rollout in zip(plan, rollouts, strict=True)}
 
