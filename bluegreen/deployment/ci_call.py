@@ -148,7 +148,7 @@ async def final_report(
     if finished.ending.code is not Exit.OK:
         return report
     if options.requires_hooks and report.ok:
-        code, _ = await await_hooks(store, finished, LoggedProgress(), stop)
-        return evolve(report, exit_code=int(code))
+        code, record = await await_hooks(store, finished, LoggedProgress(), stop)
+        return evolve(report, exit_code=int(code), why=record.phase.message if record and not job else report.why)
     is_early = options.until in (Until.PAUSED, Until.PROMOTED) and report.reason in ("paused", "unfinished")
     return evolve(report, exit_code=int(Exit.OK)) if is_early else report

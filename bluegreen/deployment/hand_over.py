@@ -44,6 +44,10 @@ That covers a change of leader, and a slow write of the status.
 OBSERVE_S: Final = 5.0
 """How long, in seconds, one call of `observe` may take."""
 _CALLED_OFF: Final = "the job was stopped, and its release was aborted before it started"
+_NOT_ABORTED: Final = (
+    "the release could not be aborted, because the controller or the API server did not answer. "
+    "It continues when they are back: use undo to withdraw it"
+)
 _DELETED: Final = JobOutcome(ReleaseResult.REFUSED, "deleted", "the Rollout was deleted", Exit.DEGRADED)
 
 
@@ -93,7 +97,7 @@ class HandOver:
     async def follow_command(
         self, revision: RevisionId, progress: ProgressOutput, stop: StopSignal
     ) -> tuple[Ending, ReleaseReport]:
-        """Follow the release that a command such as promote applies to. The document must be the cluster's object."""
+        """Follow the release that a command such as promote applies to. The document is the object before it."""
         self._declared = evolve(RolloutStatus.of(self._document), template=None, digest="")  # it may be another job's
         self._evidence.revision = revision
         return await self._follow(progress, stop)
@@ -146,7 +150,7 @@ class HandOver:
                     raise
                 return _not_aborted(outcome, error, progress)
         elif outcome is not None and outcome.reason != ROLLBACK_INCOMPLETE:
-            return self._with_cause(outcome, stopped)
+            return self._with_cause(outcome, status, stopped)
         if self._is_rollback_overdue(outcome):
             return _incomplete(status, stopped)
         if status.hook_wait:  # the controller does not start a release meanwhile
@@ -155,6 +159,7 @@ class HandOver:
             return None
         name = self._evidence.rollout.name
         why = f"No controller has observed Rollout {name}. Start the controller, or delete the Rollout."
+        why = _NOT_ABORTED if stopped else why
         progress.echo(why)
         code = stopped or Exit.TIMED_OUT
         return JobOutcome(ReleaseResult.LATE, stop_reason(code), why, code)
@@ -226,13 +231,12 @@ class HandOver:
             return _incomplete(status, None)
         if standing is Standing.RELEASED and self._options.order.has_dependents and status.has_old_replicas:
             return outcome_for(standing, None, status.message) if stopped else None
-        if standing is Standing.ROLLED_BACK and status.failure is None and status.analysis_failed:
-            return JobOutcome(ReleaseResult.REFUSED, "gate_failed", status.message, Exit.DEGRADED)
         if standing not in (Standing.WAITING, Standing.TIMED_PAUSE):
-            return outcome_for(standing, status.failure, status.message)
+            return outcome_for(standing, status.record, status.message)
         if self._will_resume(status) and self._options.until is not Until.PAUSED:
             return None
-        return outcome_for(Standing.WAITING, None, status.held.message if status.held else status.message)
+        why = status.record.phase.message if status.record else ""
+        return outcome_for(Standing.WAITING, None, why or status.message)
 
     def _will_resume(self, status: RolloutStatus) -> bool:
         """Return True if a pause ends without an operator: by a timer, or because a dependency makes progress."""
@@ -287,8 +291,15 @@ class HandOver:
                 raise
         self._aborted_at = status
 
-    def _with_cause(self, outcome: JobOutcome, stopped: Exit | None) -> JobOutcome:
-        """If this job aborted the release, return the outcome with the reason for that."""
+    def _with_cause(self, outcome: JobOutcome, status: RolloutStatus, stopped: Exit | None) -> JobOutcome:
+        """Return the outcome with the reason that a job without a controller would give."""
+        assert self._declared is not None  # set by `run`
+        if outcome.result is ReleaseResult.RELEASED and self._declared.stable == status.current:
+            return evolve(outcome, reason="already_live")
+        if outcome.result is ReleaseResult.RELEASED and status.record and status.record.waived():
+            return evolve(outcome, reason="gates_waived")
+        if outcome.reason == "aborted" and status.record is None and status.analysis_failed:
+            return evolve(outcome, reason="gate_failed")
         if outcome.reason != "aborted" or self._aborted_at is None:
             return outcome
         if self._aborted_at.seen and self._aborted_at.is_stalled:
@@ -307,7 +318,11 @@ class HandOver:
                 return _not_aborted(_continued(code), error, progress)
         if outcome is None and self._rollback_since_s is not None:
             return _incomplete(self._status, code)
-        return outcome or JobOutcome(ReleaseResult.LATE, ROLLBACK_INCOMPLETE, "the rollback was not confirmed", code)
+        if outcome is None:
+            why = "the rollback was not confirmed" if self._aborted_at else _NOT_ABORTED
+            progress.echo(f"warning: {why}")
+            return JobOutcome(ReleaseResult.LATE, ROLLBACK_INCOMPLETE, why, code)
+        return outcome
 
 
 def paused_line(name: str, phase: Paused | Promoting) -> str:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 import re
 from collections.abc import Mapping
+from functools import partial
 from typing import Final, Literal
 
 from attrs import evolve
@@ -70,7 +71,7 @@ def promote(
     - `revision`: the ID or number of the revision that was approved, such as an earlier report's `revision`.
 
     The other arguments are those of `deploy`. A revision that is promoted already is only followed. Raises
-    `StaleCommand` if another revision has replaced it, and `IllegalCommand` if it failed before its promotion.
+    `StaleCommand` if it is not the current revision, and `IllegalCommand` if it had failed before this call.
     """
     target = _in_namespace_of(name, BackendOptions(backend, context, namespace, state_dir, secrets_dir, metrics))
     options = job_options(by, until, Until.HEALTHY, abort_on_stop, rollback_timeout_s)
@@ -85,17 +86,19 @@ def promote(
         record = await record_of(handle)
         if signal := take_remembered_signal() or stop.caught:
             return [unapplied_report(rollout, signal)]
+        # The abort of a rollback would leave the traffic on the revision that is being undone.
+        own_options = evolve(options, abort_on_stop=False) if record and record.is_return else options
         is_needed = record is None or not _is_promoted(record, order.revision)
         if handle.is_controlled:
             from bluegreen.deployment.controlled.command_job import follow_command  # slow to import
 
-            receipt = await send_command(handle, order.name, order.revision, by=by) if is_needed else None
-            ending, report = await follow_command(store, handle, rollout, order.revision, receipt, options, stop)
+            send = partial(send_command, handle, order.name, order.revision, by=by) if is_needed else None
+            ending, report = await follow_command(store, handle, rollout, order.revision, send, own_options, stop)
             finished = FinishedRelease(ending, report, handle)
         else:
             if record and is_needed:  # refuse before this process becomes the supervisor, which starts replicas
                 order.apply(rollout, record, Clock().now())
-            finished = await _promote_stored(handle, rollout, order, options, stop)
+            finished = await _promote_stored(handle, rollout, order, own_options, stop)
         return [await final_report(store, finished, options, stop)]
 
     return run_blocking(lambda: run_call(target, options, timeout_s, work), "promote")[0]
@@ -128,18 +131,19 @@ def undo(
     async def work(store: RolloutStore, stop: StopSignal) -> list[ReleaseReport]:
         handle = await find_any(store, _name_of(name))
         plan = await plan_undo(handle, None if to_revision is None else str(to_revision).strip())
-        receipt = await send_undo(handle, plan, by)
         log.info("%s: %s", handle.name, plan.headline)
         for warning in plan.warnings:
             log.warning("%s: %s", handle.name, warning)
+        send = partial(send_undo, handle, plan, by)
         rollout = await _stored_rollout(handle, name)
         if handle.is_controlled:
             from bluegreen.deployment.controlled.command_job import follow_command  # slow to import
 
-            ending, report = await follow_command(store, handle, rollout, plan.target, receipt, options, stop)
+            ending, report = await follow_command(store, handle, rollout, plan.target, send, options, stop)
             finished = FinishedRelease(ending, report, handle)
         else:
-            job = job_for(handle, rollout, options)
+            await send()
+            job = job_for(handle, rollout.with_template(plan.undone.template), options)
             job.follow_command(Stored("", plan.source.record, plan.source.rollout), plan.target)
             job.evidence.applied = True
             finished = await run_job(handle, job, None, LoggedProgress(), stop)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from bluegreen.core.check_gate import CHECK_PREFIX
-from bluegreen.core.record import Degraded, Reason, Record, is_frozen
+from bluegreen.core.record import Degraded, Reason, Record
 from bluegreen.core.standing import Standing
 
 _RESULTS: Final = {
@@ -35,7 +35,7 @@ def result_of(standing: Standing, record: Record | None) -> tuple[str, str] | No
     """
     if standing not in (Standing.ROLLED_BACK, Standing.ABANDONED):
         return _RESULTS.get(standing)
-    if record is None or not isinstance(record.phase, Degraded) or is_frozen(record):
+    if record is None or not isinstance(record.phase, Degraded) or record.phase.reason not in _FAILURES:
         return "refused", "aborted"
     check_failed = any(gate.gate.startswith(CHECK_PREFIX) and gate.answer == "no" for gate in record.gates)
     return "refused", "check_failed" if check_failed else _FAILURES[record.phase.reason]

@@ -172,6 +172,8 @@ def promote_or_undo(command: str, given: dict[str, Any]) -> tuple[int, dict[str,
         return int(code_of(error)), {}
     files.write(report)
     screen.echo(str(report))
+    if command == "undo" and report.reason == "paused":
+        screen.echo(f"Live traffic has not moved. To end a manual pause, promote the revision {report.revision}.")
     outputs: dict[str, object] = {"revision": report.revision or ""}
     if report.status:
         outputs |= {"phase": report.status.phase, "stable-revision": report.status.stable or ""}

@@ -40,7 +40,7 @@ async def a_stalled_release_is_aborted(world, folder):
     assert (report.result, report.reason, report.exit_code) == ("refused", "stalled", 3)
     assert (await shop.status())["message"].startswith("RolloutAborted")
     back = await deploying(shop, folder, {**spec, "template": stable, "progressDeadlineSeconds": 600})
-    assert (back.reason, back.live) == ("released", report.live)
+    assert (back.reason, back.live) == ("already_live", report.live)
 
 
 async def a_job_follows_its_own_revision_of_a_workload(world, folder):

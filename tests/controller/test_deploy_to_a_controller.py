@@ -86,7 +86,7 @@ async def test_later_jobs_promote_retry_and_undo(world, cluster, tmp_path, monke
         if has_controller:
             await job.apply()
         first = await job.deploy()
-        assert (await call(promote, revision=first.revision)).ok
+        assert (await call(promote, revision=first.revision)).reason == "already_live"
         paused = await job.deploy(image="shop:v2", until="paused")
         assert (paused.result, paused.exit_code) == ("waiting", 0)
         with pytest.raises(StaleCommand):
@@ -98,7 +98,7 @@ async def test_later_jobs_promote_retry_and_undo(world, cluster, tmp_path, monke
         assert ((await call(promote, revision=2)).reason, await job.shop.live()) == ("released", "v2")
 
     undone = await call(undo)
-    assert (undone.ok, undone.revision, await job.shop.live()) == (True, first.revision, "v1")
+    assert (undone.reason, undone.revision, await job.shop.live()) == ("gates_waived", first.revision, "v1")
 
 
 @pytest.mark.nightly

@@ -11,8 +11,9 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from attrs import evolve
 
-from bluegreen import deploy, deploy_all, load_all, promote, undo
+from bluegreen import Engine, deploy, deploy_all, load_all, promote, undo
 from bluegreen.backends import memory
+from bluegreen.core import commands
 from bluegreen.core.gates import No, Yes
 from bluegreen.core.record import EntryKind
 from bluegreen.core.spec import Analysis, Metric
@@ -319,3 +320,20 @@ def test_a_name_that_is_no_rollouts_is_refused(loop, name):
     with pytest.raises(CommandError):
         undo(name, backend=backend)
     assert world.record.current == V2
+
+
+def test_a_timeout_does_not_abort_the_promotion_of_a_rollback(loop):
+    world, backend = deployed(shop := judged_after(100, Yes("fine"), MANUAL))
+    deploy(shop, image="v2", backend=backend, check=answer(True))
+    assert undo(shop, backend=backend).reason == "paused"
+    assert (promote(shop, revision=V1, backend=backend, timeout_s=50).exit_code, world.live()) == (5, {"edge": V1})
+
+
+def test_a_pause_that_the_supervisor_has_yet_to_save_is_reported(machine):
+    in_loop(write, machine, "db", "2", autoPromotionEnabled=False)
+    revision = deploy(machine.folder, name="db").revision
+    world = machine.worlds["db"]
+    asyncio.run(in_loop(Engine, world.stored.rollout, memory.backend_for(world)).change(commands.pause))
+    machine.drivers["db"] = 1
+    report = promote("db", revision=revision, timeout_s=60)
+    assert (report.reason, report.exit_code) == ("paused", 4)

@@ -19,7 +19,7 @@ from bluegreen.backends.kubernetes.workloads.workload_ref import KINDS
 from bluegreen.codec import load_record
 from bluegreen.core.gate_names import AFTER_GATE_PREFIX, APPROVAL_GATE_PREFIX, UNFIT_GATE, WINDOW_GATE
 from bluegreen.core.hook_runs import holding_hooks, waits_for_hooks
-from bluegreen.core.record import RECOVERING, Paused, Record, has_failed, is_frozen
+from bluegreen.core.record import RECOVERING, Paused, Record, is_frozen
 from bluegreen.core.spec import Rollout
 from bluegreen.core.standing import Standing
 from bluegreen.errors import CommandError, RecordError
@@ -67,8 +67,8 @@ class RolloutStatus:
     called_off: str = ""
     """The revision that was aborted while it waited."""
     conditions: tuple[Object, ...] = field(default=(), repr=False)
-    failure: Record | None = field(default=None, repr=False)
-    """The record of bluegreen's controller, if its attempt has failed. Argo's fields do not give the cause."""
+    record: Record | None = field(default=None, repr=False)
+    """The record, if bluegreen's controller wrote the status. Argo's fields give no cause of a failure."""
     analysis_failed: bool = False
     """Whether Argo's fields show a failed analysis."""
 
@@ -91,7 +91,7 @@ class RolloutStatus:
         if self.phase == HEALTHY:
             return Standing.RELEASED
         if self.phase == "Degraded":
-            return Standing.FROZEN if self.failure and is_frozen(self.failure) else Standing.STALLED
+            return Standing.FROZEN if self.record and is_frozen(self.record) else Standing.STALLED
         if self.held:
             return Standing.TIMED_PAUSE if self.held.until else Standing.WAITING
         return Standing.WAITING if self.phase == "Paused" else Standing.RUNNING
@@ -127,7 +127,7 @@ class RolloutStatus:
             queued=record.queued or "" if record else "",
             called_off=record.called_off.revision if record and record.called_off else "",
             conditions=tuple(conditions_in(obj)),
-            failure=record if record and has_failed(record) and not is_written_by_argo(obj) else None,
+            record=None if is_written_by_argo(obj) else record,
             analysis_failed=_has_failed_analysis(status.get("blueGreen") or {}),
         )
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Awaitable, Callable
 from functools import partial
 
 from attrs import evolve
@@ -27,24 +28,24 @@ async def follow_command(
     handle: RolloutHandle,
     rollout: Rollout,
     revision: RevisionId,
-    receipt: Receipt | None,
+    send: Callable[[], Awaitable[Receipt | None]] | None,
     options: JobOptions,
     stop: StopSignal,
 ) -> tuple[Ending, ReleaseReport]:
-    """Wait until the controller has recorded the command, and then follow `revision` as `deploy()` does.
+    """Send a command, wait until the controller has recorded it, and follow `revision` as `deploy()` does.
 
-    `receipt` is None if no command was needed.
+    `send` is None if no command is needed.
     """
     assert isinstance(store, ClusterRolloutStore)
     progress = LoggedProgress()
-    current = await RolloutObject.read(handle)
+    before = await RolloutObject.read(handle)
     answer = Ending(Exit.OK)
-    if receipt is not None:
-        answer, current = await until_recorded(handle, current, receipt, progress, stop)
+    if send and (receipt := await send()):
+        answer, _ = await until_recorded(handle, await RolloutObject.read(handle), receipt, progress, stop)
     if answer.code is Exit.TIMED_OUT:
         stop.receive(answer.code)
-    client = RolloutClient(current.api, rollout, current.kind)
-    release = HandOver(client, current.body, rollout, options, partial(store.observe_object, rollout))
+    client = RolloutClient(before.api, rollout, before.kind)
+    release = HandOver(client, before.body, rollout, options, partial(store.observe_object, rollout))
     ending, report = await release.follow_command(revision, progress, stop)
     if answer.code is not Exit.OK and report.result is ReleaseResult.LATE:
         report = evolve(report, why=f"{report.why}. {answer.reason}")

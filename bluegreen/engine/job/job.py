@@ -237,6 +237,10 @@ class ReleaseJob:
         self.evidence.note(state, self._clock.now())
         ending = self._ending(state)
         self._ended = ending.code is not None
+        if ending.code is Exit.PAUSED and state.decision:  # the supervisor may not have saved this pause yet
+            seen = state.observation
+            decided = RolloutState.after_step(seen.rollout, seen.snapshot, state.decision, state.at, state.driver)
+            self.evidence.note(decided, self._clock.now())
         return ending
 
     def _ending(self, state: RolloutState) -> Ending:
