@@ -137,7 +137,8 @@ class HandOver:
             return _DELETED
         if status.awaits_retry:
             status = evolve(status, seen=False)
-        if self._is_retry_due and status.seen and not stopped and await self._retry(status):
+        may_retry = self._is_retry_due and status.seen and not stopped
+        if may_retry and await self._retry(status):
             return None
         self._note(progress, status)
         await self._read_dependencies(status)

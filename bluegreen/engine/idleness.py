@@ -7,7 +7,7 @@ from typing import Final
 from attrs import evolve
 
 from bluegreen.core.decide import Decision
-from bluegreen.core.record import Degraded, Healthy
+from bluegreen.core.record import Degraded, Healthy, Paused, PauseReason
 from bluegreen.core.retirement import has_pending_hooks
 from bluegreen.engine.observation import Observation
 from bluegreen.ports import Backend
@@ -59,4 +59,6 @@ def _has_work(observation: Observation, decision: Decision) -> bool:
     is_retiring = any(entry.delay_s is not None for entry in record.retained)
     is_pending = decision.actions or decision.wake_at or record.outstanding or observation.snapshot.running
     has_hooks = has_pending_hooks(observation.rollout, record)  # they wait for pods to end, which are not watched
-    return bool(is_pending) or is_retiring or has_hooks or not isinstance(record.phase, Healthy | Degraded)
+    awaits_promotion = isinstance(record.phase, Paused) and record.phase.reason is PauseReason.PERSON
+    is_releasing = not (awaits_promotion or isinstance(record.phase, Healthy | Degraded))
+    return any((is_pending, is_retiring, has_hooks, is_releasing))

@@ -85,9 +85,10 @@ class InitialCheck:
 
     def error(self, rollout: Rollout, stored: Stored) -> SpecError | None:
         """Return why `rollout`, which is in effect while none is stored, must not be started. Otherwise return None."""
-        if stored.record is None and self.rejected and self.rejected[0] is (stored.rollout or rollout):
-            return SpecError(self.rejected[1].problems)
-        return None
+        if stored.record is not None or self.rejected is None:
+            return None
+        rejected, error = self.rejected
+        return SpecError(error.problems) if rejected is (stored.rollout or rollout) else None
 
     def require_valid(self, rollout: Rollout, stored: Stored) -> None:
         """Raise the result of `error`, if there is one."""

@@ -8,7 +8,7 @@ from types import SimpleNamespace
 import pytest
 from attrs import evolve
 
-from bluegreen import Engines, Healthy
+from bluegreen import Engine, Engines, Healthy
 from bluegreen.backends import memory
 from bluegreen.core.spec import Analysis, Metric
 from bluegreen.errors import BackendError, CommandError, PermanentBackendError, SpecError
@@ -213,6 +213,20 @@ async def test_an_idle_rollout_is_read_every_ten_minutes_and_reacts_to_a_change_
         platform.shop.fail(V1)
         assert (await asyncio.wait_for(change, 1)).phase != "Healthy"
         await views.aclose()
+
+
+@virtual
+async def test_a_rollout_that_waits_for_its_promotion_is_idle():
+    platform = Platform()
+    async with Engines(platform) as engines:
+        await released(engines, rollout())
+        engine = await engines.apply(rollout("v2", auto_promotion_enabled=False))
+        await asyncio.sleep(60)
+        platform.calls.clear()
+        await asyncio.sleep(1800)
+        assert platform.calls["records load"] == 3
+        await Engine(engine.rollout, memory.backend_for(platform.shop)).promote(V2, by="ci")
+        await until(lambda: platform.shop.live() == {"edge": V2}, within_s=2)
 
 
 async def refused():

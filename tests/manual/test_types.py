@@ -9,7 +9,7 @@ import pytest
 from tests.manual.markdown import ROOT
 from tests.manual.programs import shop_operator, write_programs
 
-STRICT = ("custom_controller", "kopf_operator", "release_from_ci", "example")
+STRICT = ("custom_controller", "kopf_operator", "release_from_ci", "dependent_services", "example")
 """The pages whose programs pass `mypy --strict`. Elsewhere, such as in tests, annotations are optional."""
 ANNOTATIONS = ("[no-untyped-def]", "[no-untyped-call]", "[type-arg]", "[no-any-return]")
 COMMAND = """\

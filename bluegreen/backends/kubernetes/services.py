@@ -75,7 +75,9 @@ def revision_selector(rollout: Rollout, name: str, record: Record | None) -> dic
 
     The result is empty before the first release, and for a Service that no `service` router switches.
     """
-    if record is None or not (record.current or record.stable) or name not in switched_services(rollout):
+    if record is None or not (record.current or record.stable):
+        return {}
+    if name not in switched_services(rollout):
         return {}
     if name in active_services(rollout):
         is_promoted = isinstance(record.phase, Promoting) or is_frozen(record)

@@ -123,7 +123,8 @@ class ManagedRollout:
         engine = self.engine
         if engine and is_unchanged:
             return engine
-        if engine and is_same_owner and self._host and _can_run(self._host.opened_with, engine, rollout):
+        own_host = self._host if is_same_owner else None
+        if engine and own_host and _can_run(own_host.opened_with, engine, rollout):
             await self._store(engine, rollout, desired)
             return engine
 
