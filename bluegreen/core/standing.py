@@ -15,6 +15,9 @@ from bluegreen.core.record import Degraded, Healthy, Paused, Promoting, Record, 
 from bluegreen.core.snapshot import Observed, Snapshot
 from bluegreen.core.spec import RevisionId
 
+INVALID_SPEC: Final = "InvalidSpec"
+"""The reason in the status of a rollout that starts no attempt, because its spec is invalid."""
+
 
 class Standing(Enum):
     """The phase of an attempt, combined with what is known about live traffic."""

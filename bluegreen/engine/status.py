@@ -12,6 +12,7 @@ from attrs import evolve
 
 from bluegreen.core.record import Degraded, Phase
 from bluegreen.core.snapshot import LayerSeen, Snapshot, Unobserved
+from bluegreen.core.standing import INVALID_SPEC
 from bluegreen.engine.driver import POLL_BUSY_S, POLL_SETTLED_S, Driver, LastSeen
 from bluegreen.engine.observation import LOOK_TIMEOUT_S, WorldReader
 from bluegreen.engine.unexpected_errors import UnexpectedErrors
@@ -20,8 +21,6 @@ from bluegreen.ports.abilities import SupervisedRecords, has_ability
 from bluegreen.views.rollout import RolloutView, view_of
 from bluegreen.views.text import format_duration
 
-INVALID_SPEC: Final = "InvalidSpec"
-"""The reason of a rollout that is not started because it is invalid, as in the status of a Rollout object."""
 CURRENT_FOR_S: Final = 1.0
 """Seconds for which a read counts as the present state, if no loop is running to keep it up to date."""
 

@@ -21,13 +21,13 @@ from bluegreen.core.gate_names import AFTER_GATE_PREFIX, APPROVAL_GATE_PREFIX, U
 from bluegreen.core.hook_runs import holding_hooks, waits_for_hooks
 from bluegreen.core.record import RECOVERING, Paused, Record, is_frozen
 from bluegreen.core.spec import Rollout
+from bluegreen.core.standing import INVALID_SPEC as INVALID_SPEC
 from bluegreen.core.standing import Standing
 from bluegreen.errors import CommandError, RecordError
 
 HEALTHY: Final = "Healthy"
 ABORTED: Final = "RolloutAborted"
 """Argo's reason for a Degraded rollout whose attempt has ended, whatever the cause."""
-INVALID_SPEC: Final = "InvalidSpec"
 RECORD_CONDITION: Final = "bluegreen.dev/Record"
 _MAPPING: Final = (dict, Mapping)
 """The types of a mapping. `dict` comes first because `isinstance` checks it much faster, and nearly all are dicts."""
