@@ -235,9 +235,11 @@ class Driver:
         saved_at_s = self.clock.uptime_s()
         self.tasks.acknowledge(observation.snapshot.outcomes)
         needs_new_step = not confirmed or await self._actor.carry_out(observation.rollout, decision.actions, saved_at_s)
+        restore_s = None
         if self.backend._restore is not None:  # after the actions, so that it delays no rollback
-            needs_new_step |= await self.backend._restore(observation.rollout, decision.record, observation.snapshot)
-        step = Step(observation, decision, 0.0 if needs_new_step else self._actor.again_in_s(), contended)
+            restore_s = await self.backend._restore(observation.rollout, decision.record, observation.snapshot)
+        waits = (0.0 if needs_new_step else self._actor.again_in_s(), restore_s)
+        step = Step(observation, decision, min((wait for wait in waits if wait is not None), default=None), contended)
         return await self._completed(number, step)
 
     async def _observe(self) -> Observation:

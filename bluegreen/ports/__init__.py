@@ -284,10 +284,10 @@ class Backend:
         default=None, kw_only=True, repr=False, alias="_dependencies"
     )
     """Returns the state of each rollout that `after` names. While it raises, no `after` gate passes."""
-    _restore: Callable[[Rollout, Record, Snapshot], Awaitable[bool]] | None = field(
+    _restore: Callable[[Rollout, Record, Snapshot], Awaitable[float | None]] | None = field(
         default=None, kw_only=True, repr=False, alias="_restore"
     )
-    """Creates again what `prepare` created and another client deleted. It returns True if it created anything."""
+    """Recreates the deleted objects that `prepare` created. Returns the seconds until it needs a step, or None."""
     _problems: Callable[[Rollout], Collection[Problem]] | None = field(
         default=None, kw_only=True, repr=False, alias="_problems"
     )

@@ -18,7 +18,7 @@ from bluegreen.backends.kubernetes.routers.marks import Marker, UnusableService,
 from bluegreen.backends.kubernetes.routers.revision_services import switched_services
 from bluegreen.backends.kubernetes.routers.service_router import ServiceRouter
 from bluegreen.backends.kubernetes.service_claims import check_claims, replace_argo_marks
-from bluegreen.backends.kubernetes.services import cluster_urls, create_missing, reachable_urls, service_names
+from bluegreen.backends.kubernetes.services import cluster_urls, reachable_urls, service_names
 from bluegreen.backends.kubernetes.workloads.replicasets import ReplicaSets
 from bluegreen.backends.router_plugins import close_all
 from bluegreen.core.record import Record
@@ -102,14 +102,15 @@ class Declarations:
             raise SpecError(problems)
         if self._drives:
             await check_claims(self._api, rollout, self.marker)
-        await create_missing(self._api, rollout, self._records, self._owner)
+        await self._copies.create_missing(rollout)
         self._urls = {}  # a recreated Service has another address
 
-    async def restore(self, rollout: Rollout, record: Record, snapshot: Snapshot) -> bool:
-        """Recreate the deleted Services that bluegreen created, and return True if there were any."""
-        if created := self._drives and await self._copies.restore(rollout, record, snapshot):
+    async def restore(self, rollout: Rollout, record: Record, snapshot: Snapshot) -> float | None:
+        """Recreate the deleted Services that bluegreen created, as `Backend._restore`."""
+        again_s = await self._copies.restore(rollout, record, snapshot) if self._drives else None
+        if again_s is not None:
             self._urls = {}
-        return created
+        return again_s
 
     async def follow(self, rollout: Rollout) -> None:
         """Give the rollout's Services to the routers, and their addresses to the metric providers.

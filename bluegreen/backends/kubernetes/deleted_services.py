@@ -1,4 +1,4 @@
-"""Recreates the Services that bluegreen created, after another client has deleted them.
+"""Creates a rollout's missing Services, including those that bluegreen created and another client has deleted.
 
 A stored rollout has only a Service's ports and selector. So the record's ConfigMap keeps a copy of each such Service as
 it was last seen, with its type, its owner, and any restriction that was added later.
@@ -12,8 +12,9 @@ import logging
 from contextlib import suppress
 from typing import Final
 
+from bluegreen.backends.kubernetes.cache.entry import LAST_APPLIED
 from bluegreen.backends.kubernetes.client.api import Api
-from bluegreen.backends.kubernetes.client.errors import AlreadyExists, NotFound, Refused
+from bluegreen.backends.kubernetes.client.errors import Forbidden, NotFound
 from bluegreen.backends.kubernetes.client.kinds import (
     CONFIG_MAP,
     HASH_LABEL,
@@ -22,15 +23,24 @@ from bluegreen.backends.kubernetes.client.kinds import (
     WRITE,
     Object,
     annotations_of,
+    labels_of,
 )
 from bluegreen.backends.kubernetes.configmap_records import ConfigMapRecords, record_name
-from bluegreen.backends.kubernetes.owners import is_live
+from bluegreen.backends.kubernetes.owners import controller_of, is_live, owned_by
 from bluegreen.backends.kubernetes.routers.revision_services import switched_services
 from bluegreen.backends.kubernetes.routers.service_selector import selector_of
-from bluegreen.backends.kubernetes.services import revision_selector, service_names
+from bluegreen.backends.kubernetes.services import (
+    creatable_fields,
+    create_service,
+    declared_fields,
+    is_missing,
+    revision_selector,
+    service_body,
+    service_names,
+)
 from bluegreen.core.record import Record
 from bluegreen.core.snapshot import Observed, Snapshot
-from bluegreen.core.spec import Rollout
+from bluegreen.core.spec import Rollout, Service
 from bluegreen.errors import BackendError, error_text
 from bluegreen.ports import Records
 
@@ -40,6 +50,7 @@ COPIES: Final = "bluegreen.dev/services"
 """The annotation of the record's ConfigMap that has the copies, as a JSON object by name."""
 TIMEOUT_S: Final = 5.0
 """Maximum seconds for which this may delay the next reconcile step."""
+RETRY_S: Final = 5.0
 
 
 class ServiceCopies:
@@ -54,52 +65,87 @@ class ServiceCopies:
         """The versions at which nothing was left to do, so that an idle rollout costs no request."""
         self._last_error = ""
 
-    async def restore(self, rollout: Rollout, record: Record, snapshot: Snapshot) -> bool:
-        """Update the copies, and create the deleted Services. Return True if one was created. API errors are logged."""
+    async def create_missing(self, rollout: Rollout) -> None:
+        """Create the Services in `rollout.services` that do not exist. Existing Services are not changed.
+
+        Without permission, this logs a warning. The router reports the missing Service, and continues once it exists.
+        """
+        for service in rollout.services:
+            try:
+                if await is_missing(self._api, rollout.namespace, service.name, self._owner):
+                    record = (await self._records.load()).record
+                    await self.create(rollout, service, revision_selector(rollout, service.name, record))
+            except Forbidden as error:
+                log.warning("cannot make sure that Service %s/%s exists: %s", rollout.namespace, service.name, error)
+
+    async def create(self, rollout: Rollout, service: Service | Object, label: dict[str, str]) -> None:
+        """Create one of `rollout.services`, which gets the rollout's owner, or another Service of the manifest."""
+        copies, owner = dict[str, Object](), None
+        with suppress(Forbidden):  # a pipeline for the controller needs no ConfigMaps
+            copies, owner = await self._load(rollout)
+        if isinstance(service, Service):
+            metadata, spec = declared_fields(service)
+            if not spec.get("ports") and spec.get("clusterIP") != "None":
+                return  # Kubernetes rejects a Service without ports, so this one is created separately
+            spec["selector"] = dict(service.selector or labels_of(rollout.template))
+            owner, is_whole = self._owner or owner, service.manifest is not None
+        else:
+            metadata, spec = creatable_fields(service)
+            owner, is_whole = None, True
+        copy = copies.get(metadata["name"])
+        if copy and owner and (old := controller_of(copy)) and old["uid"] != owner["metadata"]["uid"]:
+            copy = None
+        body = service_body(metadata, spec, copy, is_whole=is_whole)
+        body["metadata"].update(owned_by(owner, copy))
+        await create_service(self._api, rollout, body, label, spec)
+        log.info("created Service %s/%s", rollout.namespace, metadata["name"])
+
+    async def restore(self, rollout: Rollout, record: Record, snapshot: Snapshot) -> float | None:
+        """Update the copies, and create the deleted Services, as `Backend._restore`. API errors are logged."""
         switched = switched_services(rollout)
         names = {service.name for service in rollout.services} | switched.difference(service_names(rollout))
         states = (layer.seen.value for layer in snapshot.layers if isinstance(layer.seen, Observed))
         versions = (names, record.incarnation, [(state.version, state.preview_version) for state in states])
         is_observed = names <= switched and len(versions[-1]) == len(snapshot.layers)
         if not names or (is_observed and versions == self._checked):
-            return False
+            return None
         self._checked = None
         created = False
         try:
             async with asyncio.timeout(TIMEOUT_S):
                 deleted = await self._update_copies(rollout, names)
                 for copy in deleted:
-                    created |= await self._create(rollout, copy)
+                    created |= await self._recreate(rollout, copy)
             self._checked = None if deleted else versions
             self._last_error = ""
         except (BackendError, TimeoutError) as error:
             if (message := error_text(error, TIMEOUT_S)) != self._last_error:
                 log.warning("cannot make sure that the Services of %s exist: %s", rollout.name, message)
             self._last_error = message
-        return created
+            return 0.0 if created else RETRY_S
+        return 0.0 if created else None
 
     async def _update_copies(self, rollout: Rollout, names: set[str]) -> list[Object]:
         """Copy the Services that bluegreen created. Return the copies of the deleted ones, the active one first."""
-        is_stored = isinstance(self._records, ConfigMapRecords)
-        known = await _load_copies(self._api, rollout) if is_stored else self._copies
+        known, _ = await self._load(rollout)
         copies = dict[str, Object]()
         deleted = list[Object]()
         for name in sorted(names, key=lambda name: name != rollout.strategy.active_service):
             try:
                 service = await self._api.get(SERVICE, rollout.namespace, name)
-                if _is_created_by_bluegreen(service):
+                if _is_bluegreens(service):
                     copies[name] = _copy_of(service, rollout)
             except NotFound:
                 if name in known:
                     copies[name] = known[name]
                     deleted.append(known[name])
-        if not is_stored:
+        if not isinstance(self._records, ConfigMapRecords):
             self._copies = copies
         elif copies != known:
             await save_copies(self._api, rollout.namespace, rollout.name, copies)
         return deleted
 
-    async def _create(self, rollout: Rollout, copy: Object) -> bool:
+    async def _recreate(self, rollout: Rollout, copy: Object) -> bool:
         """Create a Service unless its rollout or owner is being deleted. A terminating namespace rejects it."""
         metadata = copy["metadata"]
         owners = [{**reference, "metadata": reference} for reference in metadata.get("ownerReferences", ())]
@@ -108,23 +154,21 @@ class ServiceCopies:
                 return False
         if (record := (await self._records.load()).record) is None:
             return False
-        selector = {**selector_of(copy), **revision_selector(rollout, metadata["name"], record)}
-        spec = {**copy["spec"], "selector": selector}
-        with suppress(AlreadyExists):
-            try:
-                await self._api.create(SERVICE, rollout.namespace, {**copy, "spec": spec})
-            except Refused:  # clients may have cached the old address, but another Service may have taken it
-                await self._api.create(SERVICE, rollout.namespace, {**copy, "spec": _without_addresses(spec)})
-            log.warning("Service %s/%s was deleted, and has been recreated", rollout.namespace, metadata["name"])
+        await create_service(self._api, rollout, copy, revision_selector(rollout, metadata["name"], record), {})
+        log.warning("Service %s/%s was deleted, and has been recreated", rollout.namespace, metadata["name"])
         return True
 
-
-async def _load_copies(api: Api, rollout: Rollout) -> dict[str, Object]:
-    with suppress(NotFound, json.JSONDecodeError):
-        configmap = await api.get(CONFIG_MAP, rollout.namespace, record_name(rollout.name))
-        if "deletionTimestamp" not in configmap["metadata"]:
-            return dict(json.loads(annotations_of(configmap).get(COPIES, "{}")))
-    return {}
+    async def _load(self, rollout: Rollout) -> tuple[dict[str, Object], Object | None]:
+        """Return the copies, and the owner of the record."""
+        if not isinstance(self._records, ConfigMapRecords):
+            return self._copies, None
+        with suppress(NotFound, json.JSONDecodeError):
+            configmap = await self._api.get(CONFIG_MAP, rollout.namespace, record_name(rollout.name))
+            if "deletionTimestamp" not in configmap["metadata"]:
+                reference = controller_of(configmap)
+                owner = reference and {**reference, "metadata": reference}
+                return dict(json.loads(annotations_of(configmap).get(COPIES, "{}"))), owner
+        return {}, None
 
 
 async def save_copies(api: Api, namespace: str, rollout: str, copies: dict[str, Object]) -> None:
@@ -134,10 +178,16 @@ async def save_copies(api: Api, namespace: str, rollout: str, copies: dict[str, 
         await api.patch(CONFIG_MAP, namespace, record_name(rollout), change)
 
 
-def _is_created_by_bluegreen(service: Object) -> bool:
-    """Return True if bluegreen has written more of the spec than a switch does. That holds for earlier versions too."""
-    entries = (entry for entry in service["metadata"].get("managedFields") or () if entry.get("manager") == MANAGER)
-    return any(set(entry.get("fieldsV1", {}).get("f:spec", ())) - {"f:selector"} for entry in entries)
+def _is_bluegreens(service: Object) -> bool:
+    """Return True if bluegreen has written more of the spec than a switch does, and no other client has applied it."""
+    is_created = False
+    for entry in service["metadata"].get("managedFields") or ():
+        fields = set(entry.get("fieldsV1", {}).get("f:spec", ()))
+        if entry.get("manager") == MANAGER:
+            is_created |= bool(fields - {"f:selector"})
+        elif entry.get("operation") == "Apply" and "f:ports" in fields:
+            return False
+    return is_created and LAST_APPLIED not in annotations_of(service)
 
 
 def _copy_of(service: Object, rollout: Rollout) -> Object:
@@ -150,13 +200,6 @@ def _copy_of(service: Object, rollout: Rollout) -> Object:
     if metadata["name"] in switched_services(rollout):
         selector = _without(selector, HASH_LABEL)
     return {"metadata": metadata, "spec": {**service["spec"], "selector": selector}}
-
-
-def _without_addresses(spec: Object) -> Object:
-    if spec.get("clusterIP") == "None":
-        return spec
-    ports = [_without(port, "nodePort") for port in spec.get("ports", ())]
-    return {**_without(spec, "clusterIP", "clusterIPs", "healthCheckNodePort"), "ports": ports}
 
 
 def _without(fields: Object, *keys: str) -> Object:

@@ -1,18 +1,25 @@
-"""Creates a rollout's missing Services, and looks up their addresses."""
+"""Builds and creates a rollout's Services, and looks up their addresses."""
 
 from __future__ import annotations
 
-import logging
+import json
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
-from typing import Any
+from copy import deepcopy
+from typing import Any, Final
 
+from bluegreen.backends.kubernetes.cache.entry import LAST_APPLIED
 from bluegreen.backends.kubernetes.client.api import Api
-from bluegreen.backends.kubernetes.client.errors import AlreadyExists, Forbidden, NotFound
-from bluegreen.backends.kubernetes.client.kinds import CONFIG_MAP, HASH_LABEL, SERVICE, Object, labels_of
-from bluegreen.backends.kubernetes.configmap_records import record_name
+from bluegreen.backends.kubernetes.client.errors import AlreadyExists, NotFound
+from bluegreen.backends.kubernetes.client.kinds import (
+    HASH_LABEL,
+    SERVICE,
+    Object,
+    annotations_of,
+    labels_of,
+)
 from bluegreen.backends.kubernetes.name_check import active_services
-from bluegreen.backends.kubernetes.owners import controller_of, discard, is_left_over, is_namesake, owned_by
+from bluegreen.backends.kubernetes.owners import controller_of, discard, is_left_over, is_namesake
 from bluegreen.backends.kubernetes.routers.marks import NO_MARK
 from bluegreen.backends.kubernetes.routers.revision_services import switched_services
 from bluegreen.backends.kubernetes.routers.service_selector import NO_PODS
@@ -20,26 +27,13 @@ from bluegreen.core.preview import must_be_closed
 from bluegreen.core.record import Promoting, Record, has_failed, is_frozen
 from bluegreen.core.spec import Rollout, Service
 from bluegreen.errors import BackendError
-from bluegreen.ports import Records
 
-log = logging.getLogger("bluegreen")
-
-
-async def create_missing(api: Api, rollout: Rollout, records: Records, owner: Object | None) -> None:
-    """Create the Services in `rollout.services` that do not exist. Existing Services are not changed.
-
-    Without permission, this logs a warning. The router reports the missing Service, and continues once it exists.
-    """
-    namespace = rollout.namespace
-    for service in rollout.services:
-        try:
-            if await _is_missing(api, namespace, service.name, owner):
-                await create_service(api, rollout, service, records, owner)
-        except Forbidden as error:
-            log.warning("cannot make sure that Service %s/%s exists: %s", namespace, service.name, error)
+DECLARED: Final = "bluegreen.dev/declared"
+"""The annotation with a Service's declaration at its creation, which tells a changed manifest from a later patch."""
 
 
-async def _is_missing(api: Api, namespace: str, name: str, owner: Object | None) -> bool:
+async def is_missing(api: Api, namespace: str, name: str, owner: Object | None) -> bool:
+    """Return True if the Service does not exist. One that a predecessor of `owner` left behind is deleted first."""
     try:
         existing = await api.get(SERVICE, namespace, name)
         if not await is_left_over(api, SERVICE, existing, owner):
@@ -52,22 +46,66 @@ async def _is_missing(api: Api, namespace: str, name: str, owner: Object | None)
     raise BackendError(f"Service {namespace}/{name} is being deleted, and will be recreated", retry_after_s=1)
 
 
-async def create_service(api: Api, rollout: Rollout, service: Service, records: Records, owner: Object | None) -> None:
-    """Create one of the rollout's Services. Without `owner`, it gets the owner of the rollout's record."""
-    metadata, spec = declared_fields(service)
-    if not spec.get("ports") and spec.get("clusterIP") != "None":
-        return  # Kubernetes rejects a Service without ports, so this entry refers to one that is created separately
-    selector = dict(service.selector or labels_of(rollout.template))
-    record = (await records.load()).record
-    selector |= revision_selector(rollout, service.name, record)
-    if owner is None and record is not None:
-        with suppress(Forbidden, NotFound):
-            reference = controller_of(await api.get(CONFIG_MAP, rollout.namespace, record_name(rollout.name)))
-            owner = reference and {**reference, "metadata": reference}
-    body = {"metadata": {**metadata, **owned_by(owner)}, "spec": {**spec, "selector": selector}}
-    with suppress(AlreadyExists):
-        await api.create(SERVICE, rollout.namespace, body)
-        log.info("created Service %s/%s", rollout.namespace, service.name)
+async def create_service(api: Api, rollout: Rollout, body: Object, label: dict[str, str], declared: Object) -> None:
+    """Create a Service with the revision `label` in its selector, unless another process has just created it.
+
+    An address that another Service has taken is given up, unless the `declared` spec asks for it.
+    """
+    spec = dict(body["spec"])
+    if label:
+        spec["selector"] = {**(spec.get("selector") or labels_of(rollout.template)), **label}
+    try:
+        with suppress(AlreadyExists):
+            await api.create(SERVICE, rollout.namespace, {**body, "spec": spec})
+    except BackendError as error:
+        if (rest := _without_taken(spec, str(error), declared)) == spec:
+            raise
+        await create_service(api, rollout, {**body, "spec": rest}, label, declared)
+
+
+def _without_taken(spec: Object, refusal: str, declared: Object) -> Object:
+    """Drop only the addresses that `refusal` names. Clients and firewalls may depend on the others."""
+    names = {"clusterIP": "spec.clusterIP", "clusterIPs": "spec.clusterIP", "healthCheckNodePort": "HealthCheck Node"}
+    taken = {key for key, name in names.items() if name in refusal and not declared.get(key)}
+    rest = {key: deepcopy(value) for key, value in spec.items() if key not in taken}
+    fixed = {port.get("nodePort") for port in declared.get("ports") or ()}
+    for index, port in enumerate(rest.get("ports") or ()):
+        if f"spec.ports[{index}].nodePort" in refusal and port.get("nodePort") not in fixed:
+            port.pop("nodePort", None)
+    return rest
+
+
+def service_body(metadata: Object, spec: Object, copy: Object | None, *, is_whole: bool) -> Object:
+    """Return the declared Service, or the `copy` of a deleted one with the changes that its declaration has had since.
+
+    `is_whole` is False for a stored or Python declaration, which says nothing of fields other than ports and selector.
+    """
+    body = declared = {"metadata": metadata, "spec": spec}
+    if copy is not None:
+        before: Object = {"spec": {}}
+        with suppress(json.JSONDecodeError):  # earlier versions wrote no annotation
+            before = {**before, **json.loads(annotations_of(copy).get(DECLARED, ""))}
+        if not is_whole:
+            declared = {**declared, **before, "spec": {**before["spec"], **spec}}
+        body = _merged(copy, before, declared)
+        if body["spec"].get("type", "ClusterIP") != copy["spec"].get("type"):
+            body["spec"] = spec  # the API server rejects the fields of the old type
+        elif ports := body["spec"].get("ports"):
+            old = {port["port"]: port.get("nodePort") for port in copy["spec"].get("ports", ())}
+            body["spec"] = {**body["spec"], "ports": [{"nodePort": old.get(port["port"]), **port} for port in ports]}
+    annotations = {**annotations_of(body), DECLARED: json.dumps(declared)}
+    return {**body, "metadata": {**body["metadata"], "annotations": annotations}}
+
+
+def _merged(copy: Object, before: Object, after: Object) -> dict[str, Any]:
+    """Apply the differences between `before` and `after` to `copy`. A list counts as one value."""
+    merged = dict(copy)
+    for key in {*before, *after}:
+        if isinstance(copy.get(key), dict):
+            merged[key] = _merged(copy[key], before.get(key) or {}, after.get(key) or {})
+        elif before.get(key) != after.get(key):
+            merged[key] = after.get(key)
+    return {key: value for key, value in merged.items() if value not in (None, {})}
 
 
 def revision_selector(rollout: Rollout, name: str, record: Record | None) -> dict[str, str]:
@@ -108,7 +146,8 @@ def creatable_fields(manifest: Mapping[str, Any]) -> tuple[dict[str, Any], dict[
     if "uid" in metadata and spec.get("clusterIP") != "None":
         spec = {key: value for key, value in spec.items() if key not in ("clusterIP", "clusterIPs")}
     if annotations := metadata.get("annotations"):
-        metadata = {**metadata, "annotations": {key: annotations[key] for key in annotations if key not in NO_MARK}}
+        marks = (*NO_MARK, DECLARED, LAST_APPLIED)
+        metadata = {**metadata, "annotations": {key: annotations[key] for key in annotations if key not in marks}}
     return {key: metadata[key] for key in ("name", "labels", "annotations") if key in metadata}, spec
 
 

@@ -18,24 +18,16 @@ from attrs import evolve
 from bluegreen.backends import kubernetes
 from bluegreen.backends.kubernetes import Connection
 from bluegreen.backends.kubernetes.client.api import Api
-from bluegreen.backends.kubernetes.client.errors import AlreadyExists, Forbidden, NotFound, Refused
-from bluegreen.backends.kubernetes.client.kinds import (
-    HASH_LABEL,
-    POD,
-    ROLLOUT,
-    ROLLOUTS,
-    SERVICE,
-    Kind,
-    Object,
-    labels_of,
-)
+from bluegreen.backends.kubernetes.client.errors import Forbidden, NotFound, Refused
+from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, POD, ROLLOUT, ROLLOUTS, SERVICE, Kind, Object
+from bluegreen.backends.kubernetes.deleted_services import ServiceCopies
 from bluegreen.backends.kubernetes.name_check import active_services, check_names
 from bluegreen.backends.kubernetes.preflight import object_warnings
 from bluegreen.backends.kubernetes.rollout_client import RolloutClient, has_controller
 from bluegreen.backends.kubernetes.routers.marks import WITHOUT_CONTROLLER
 from bluegreen.backends.kubernetes.routers.revision_services import switched_services
 from bluegreen.backends.kubernetes.service_claims import check_claims
-from bluegreen.backends.kubernetes.services import creatable_fields, create_service, revision_selector, service_names
+from bluegreen.backends.kubernetes.services import is_missing, revision_selector, service_names
 from bluegreen.backends.kubernetes.workloads.pod_logs import read_log, shown_containers
 from bluegreen.backends.kubernetes.workloads.workload_ref import KINDS
 from bluegreen.core.snapshot import Key
@@ -165,19 +157,10 @@ class ClusterRolloutStore(RolloutStore):
         for document in objects:
             if document.get("kind") == "Service" and document.get("apiVersion") == "v1":
                 name = document["metadata"]["name"]
-                try:
-                    await api.get(SERVICE, rollout.namespace, name)
-                except NotFound:
-                    stable = await self._controller_stable(rollout) if name in switched_services(rollout) else ""
-                    with suppress(AlreadyExists):  # Another job has just created it.
-                        if name in linked and not stable:
-                            await create_service(api, rollout, linked[name], records, None)
-                        else:
-                            label = {HASH_LABEL: stable} if stable else {}
-                            with suppress(Forbidden):  # a pipeline for the controller needs no ConfigMaps
-                                label = label or revision_selector(rollout, name, (await records.load()).record)
-                            await api.create(SERVICE, rollout.namespace, _new_service(document, rollout, label))
-                        report(f"Created Service {name}")
+                if await is_missing(api, rollout.namespace, name, None):
+                    label = await self._revision_label(rollout, name, records)
+                    await ServiceCopies(api, records, None).create(rollout, linked.get(name, document), label)
+                    report(f"Created Service {name}")
         with suppress(Forbidden):  # a pipeline that hands releases to the controller needs no ConfigMaps
             if stored := (await records.load()).rollout:  # an abort would fail once a misspelled name is stored
                 await check_names(api, rollout, active_services(stored))
@@ -190,11 +173,20 @@ class ClusterRolloutStore(RolloutStore):
                     if warning.problem not in reported:
                         report(f"warning: {warning.problem}")
 
-    async def _controller_stable(self, rollout: Rollout) -> str:
-        """Return the stable revision in the status of the rollout's Rollout object, or "" if there is none."""
+    async def _revision_label(self, rollout: Rollout, name: str, records: Records) -> dict[str, str]:
+        """Return the label that restricts a new Service to one revision, so that a preview gets no live traffic."""
+        if name not in switched_services(rollout):
+            return {}
         client = RolloutClient((await self.connection()).api, rollout)
         status = await client.status() if await client.exists() else None
-        return status.stable if status else ""
+        if status and status.stable:
+            return {HASH_LABEL: status.stable}
+        try:
+            return revision_selector(rollout, name, (await records.load()).record)
+        except Forbidden:
+            if status is None:
+                raise
+            return {}  # a pipeline for the controller needs no ConfigMaps
 
     async def controller_for(
         self, objects: Iterable[ManifestObject], rollout: Rollout, options: JobOptions
@@ -261,22 +253,6 @@ class ClusterRolloutStore(RolloutStore):
         local = evolve(rollout.policy.local, folder="")  # A local directory has no meaning in a cluster.
         rollout = evolve(rollout, policy=evolve(rollout.policy, local=local))
         return evolve(rollout, namespace=await self.namespace()) if rollout.namespace == DEFAULT else rollout
-
-
-def _new_service(declared: ManifestObject, rollout: Rollout, label: dict[str, str]) -> Object:
-    """Return the Service to create. If the manifest was exported from a cluster, drop the server-assigned fields.
-
-    `label` restricts the selector to one revision, so that an unchecked preview gets no live traffic.
-    """
-    metadata, spec = creatable_fields(declared)
-    if label:
-        spec = {**spec, "selector": {**(spec.get("selector") or labels_of(rollout.template)), **label}}
-    return {
-        "apiVersion": "v1",
-        "kind": "Service",
-        "metadata": {**metadata, "namespace": rollout.namespace},
-        "spec": spec,
-    }
 
 
 class ClusterRollout(RolloutHandle):

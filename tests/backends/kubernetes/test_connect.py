@@ -94,6 +94,7 @@ async def test_a_service_is_created_as_its_manifest_declares_it_and_is_not_chang
     async with kubernetes.connect(rollout, kubeconfig=str(cluster.kubeconfig)) as backend:
         await Engine(rollout, backend).apply(rollout)
     created = await api.get(SERVICE, namespace, "shop")
+    del created["metadata"]["annotations"]["bluegreen.dev/declared"]
     assert (created["spec"]["sessionAffinity"], created["metadata"]["annotations"]) == ("ClientIP", {"team": "shop"})
     assert await api.get(SERVICE, namespace, "shop-preview") == existing
 

@@ -3,19 +3,25 @@
 import asyncio
 import json
 import subprocess
-from contextlib import aclosing, asynccontextmanager
+from contextlib import AsyncExitStack, aclosing, asynccontextmanager
 
 import pytest
 from attrs import evolve
 
 from bluegreen import Engine, Healthy, Paused, deploy_async
 from bluegreen.backends import kubernetes
-from bluegreen.backends.kubernetes.client.errors import NotFound
+from bluegreen.backends.kubernetes import deleted_services
+from bluegreen.backends.kubernetes.client.api import Api
+from bluegreen.backends.kubernetes.client.errors import NotFound, Refused
 from bluegreen.backends.kubernetes.client.kinds import CONFIG_MAP, HASH_LABEL, NAMESPACE, SERVICE
 from bluegreen.core.gates import Yes
+from bluegreen.core.spec import RouterSpec
+from bluegreen.deployment.stores.cluster import ClusterRolloutStore
+from bluegreen.errors import BackendError
 from tests.backends.kubernetes import shop
 from tests.backends.kubernetes.embedding import QUICK, declared, names_of
 from tests.backends.kubernetes.test_cli import bluegreen
+from tests.backends.kubernetes.test_engines import engines_of, lease_lasts
 from tests.cli.support import BLUEGREEN, environment
 from tests.support.jobs import judged_after
 
@@ -81,6 +87,7 @@ async def test_services_come_back_as_they_were_during_a_release_and_after_a_rest
         assert after["metadata"]["ownerReferences"][0]["uid"] == owner["metadata"]["uid"]
         assert await first_selected(api, namespace, lambda: engine.apply(second)) == [stable, preview]
         after = await api.get(SERVICE, namespace, "shop")
+        assert (after["spec"], after["metadata"]["labels"]) == (before["spec"], {"team": "a"})
         assert after["metadata"]["ownerReferences"][0]["uid"] == owner["metadata"]["uid"]
 
 
@@ -97,18 +104,171 @@ async def test_a_promoted_revision_keeps_its_traffic_until_it_is_aborted(opened,
         assert await first_selected(api, namespace, engine.step) == [stable, ""]
 
 
-async def test_a_service_whose_address_is_taken_gets_another(opened, api, namespace):
+RANGES = {"loadBalancerSourceRanges": ["192.0.2.0/24"]}
+
+
+def manifest(name="shop", **spec):
+    spec = {"selector": dict(shop.LABELS), "ports": [{"port": 80, "targetPort": 8080}], **spec}
+    return {"apiVersion": "v1", "kind": "Service", "metadata": {"name": name}, "spec": spec}
+
+
+@pytest.fixture
+def run_creates(api, caches):
+    """Return a function that creates a manifest's Service as `run` does, and returns its spec."""
+
+    class Store(ClusterRolloutStore):
+        async def connection(self):
+            return kubernetes.Connection(api, caches)
+
+    async def create(rollout, document):
+        name = document["metadata"]["name"]
+        services = tuple(evolve(service) for service in rollout.services if service.name == name)
+        for service in services:
+            object.__setattr__(service, "manifest", document)
+        await Store(AsyncExitStack()).create_missing([document], evolve(rollout, services=services), print)
+        return (await api.get(SERVICE, rollout.namespace, name))["spec"]
+
+    return create
+
+
+@pytest.fixture
+def patch_and_delete(opened, api):
+    """Return a function that patches Service shop, releases, deletes it while no engine runs, and returns its spec."""
+
+    async def delete(rollout, spec, **options):
+        async with opened(rollout, **options) as engine:
+            await engine.apply(rollout)
+            await api.patch(SERVICE, rollout.namespace, "shop", {"spec": spec}, manager="ann")
+            async with engine:
+                await engine.wait_for(Healthy, timeout_s=60)
+        before = await api.get(SERVICE, rollout.namespace, "shop")
+        await api.delete(SERVICE, rollout.namespace, "shop")
+        return before["spec"]
+
+    return delete
+
+
+async def test_run_keeps_patches_and_follows_a_changed_manifest(patch_and_delete, run_creates, opened, api, namespace):
+    rollout = declared(namespace)
+    public = {"type": "LoadBalancer", "loadBalancerSourceRanges": ["0.0.0.0/0"]}
+    first = manifest(**public, sessionAffinity="ClientIP")
+    await run_creates(rollout, first)
+    before = await patch_and_delete(rollout, RANGES)
+
+    async def created_from(document):
+        spec = await run_creates(rollout, document)
+        await api.delete(SERVICE, namespace, "shop")
+        return spec
+
+    assert await created_from(first) == before
+    after = await created_from(manifest(**public, ports=[{"port": 81}]))
+    assert ([port["port"] for port in after["ports"]], after["sessionAffinity"]) == ([81], "None")
+    assert after.items() >= RANGES.items()
+    after = await created_from(manifest())
+    assert (after["type"], after["selector"]) == ("ClusterIP", before["selector"])
+    async with opened(rollout) as engine:
+        await engine.apply(rollout)  # like a stored rollout, it has no manifest
+    assert (await api.get(SERVICE, namespace, "shop"))["spec"] == before
+
+
+@pytest.mark.nightly
+async def test_a_declared_address_is_never_given_up(patch_and_delete, run_creates, api, namespace):
+    rollout = declared(namespace)
+    await patch_and_delete(rollout, {})
+    other = (await api.create(SERVICE, namespace, manifest("other", type="NodePort")))["spec"]
+    for taken in (manifest(clusterIP=other["clusterIP"]), manifest(type="NodePort", ports=other["ports"])):
+        with pytest.raises(Refused, match="already allocated"):
+            await run_creates(rollout, taken)
+    assert (await run_creates(rollout, manifest(clusterIP="None")))["clusterIP"] == "None"
+
+
+@pytest.mark.nightly
+async def test_a_new_owner_gets_no_copy(patch_and_delete, opened, api, namespace, monkeypatch):
+    old = await api.create(CONFIG_MAP, namespace, {"metadata": {"name": "app"}})
+    await patch_and_delete(declared(namespace), {"type": "NodePort"}, owner=old)
+    record = await api.get(CONFIG_MAP, namespace, "bluegreen-shop")
+    await api.delete(CONFIG_MAP, namespace, "app")
+    new = await api.create(CONFIG_MAP, namespace, {"metadata": {"name": "app"}})
+    get = api.get
+
+    async def before_garbage_collection(kind, namespace, name):
+        return record if (kind, name) == (CONFIG_MAP, "bluegreen-shop") else await get(kind, namespace, name)
+
+    monkeypatch.setattr(api, "get", before_garbage_collection)
+    async with opened(declared(namespace), owner=new) as engine:
+        await engine.backend.prepare(engine.rollout)
+    after = await api.get(SERVICE, namespace, "shop")
+    assert after["spec"]["type"] == "ClusterIP"
+    assert [owner["uid"] for owner in after["metadata"]["ownerReferences"]] == [new["metadata"]["uid"]]
+
+
+@pytest.mark.sampled("clusterIP")
+@pytest.mark.parametrize("taken", ["clusterIP", "http", "admin", "healthCheckNodePort"])
+async def test_only_an_address_that_is_taken_changes(patch_and_delete, opened, api, namespace, taken):
+    def addresses(spec):
+        node_ports = {port["name"]: port["nodePort"] for port in spec["ports"]}
+        return node_ports | {key: spec[key] for key in ("clusterIP", "healthCheckNodePort")}
+
+    ports = [{"name": "http", "port": 80}, {"name": "admin", "port": 81}]
+    patch = {"type": "LoadBalancer", "externalTrafficPolicy": "Local", "ports": ports}
+    before = addresses(await patch_and_delete(declared(namespace), patch))
+    node_port = {"type": "NodePort", "ports": [{"port": 80, "nodePort": before[taken]}]}
+    spec = {taken: before[taken]} if taken == "clusterIP" else node_port
+    await api.create(SERVICE, namespace, manifest("other", **spec))
     async with opened(declared(namespace)) as engine:
-        async with engine:
-            await release(engine, engine.rollout)
-        address = (await api.get(SERVICE, namespace, "shop"))["spec"]["clusterIP"]
+        await engine.step()
+    after = addresses((await api.get(SERVICE, namespace, "shop"))["spec"])
+    assert [key for key in before if before[key] != after[key]] == [taken]
 
-        async def take_address():
-            spec = {"clusterIP": address, "ports": [{"port": 80}]}
-            await api.create(SERVICE, namespace, {"metadata": {"name": "other"}, "spec": spec})
-            await engine.step()
 
-        assert (await recreated(api, namespace, "shop", take_address))["spec"]["clusterIP"] != address
+@pytest.mark.nightly
+@pytest.mark.parametrize("flags", [(), ("--server-side", "--force-conflicts", "--field-manager=gitops")])
+async def test_a_service_that_another_client_applied_is_not_recreated(opened, cluster, api, namespace, flags):
+    async with opened(declared(namespace)) as engine, engine:
+        await release(engine, engine.rollout)
+    command = ["kubectl", f"--kubeconfig={cluster.kubeconfig}", "-n", namespace, "apply", *flags, "-f", "-"]
+    await asyncio.to_thread(subprocess.run, command, input=json.dumps(manifest()), text=True, check=True, timeout=60)
+    async with opened(declared(namespace)) as engine:
+        await engine.step()
+        await api.delete(SERVICE, namespace, "shop")
+        await engine.step()
+    assert await names_of(api, SERVICE, namespace) == []
+
+
+@pytest.mark.nightly
+@pytest.mark.parametrize("name", ["shop", "shop-metrics"])
+async def test_an_idle_engine_repeats_a_failed_recreation(cluster, api, namespace, monkeypatch, name):
+    monkeypatch.setattr(deleted_services, "RETRY_S", 0.1)
+    monkeypatch.setattr(kubernetes.lease, "RENEW_S", 0.3)
+    rollout = declared(namespace)
+    rollout = evolve(rollout, services=(*rollout.services, evolve(rollout.services[0], name="shop-metrics")))
+    create, failures = Api.create, [BackendError("the webhook is down") for _ in range(4)]
+
+    async def fail_at_first(self, kind, *arguments):
+        if kind == SERVICE and failures:
+            raise failures.pop()
+        return await create(self, kind, *arguments)
+
+    async with engines_of(cluster.kubeconfig) as engines:
+        await engines.apply(rollout)
+        await lease_lasts(api, namespace, 120)
+        before = await api.get(SERVICE, namespace, name)
+        monkeypatch.setattr(Api, "create", fail_at_first)
+        assert (await recreated(api, namespace, name))["spec"] == before["spec"]
+
+
+@pytest.mark.nightly
+async def test_run_pins_the_service_of_a_second_router(opened, run_creates, api, namespace):
+    routers = (*QUICK.routers, RouterSpec(name="admin", kind="service", options={"active": "shop-admin"}))
+    options = {"policy": evolve(QUICK, routers=routers), "auto_promotion_enabled": False}
+    first, second = (version(namespace, number, **options) for number in (1, 2))
+    await run_creates(first, manifest("shop-admin"))
+    async with opened(first) as engine, engine:
+        stable = await release(engine, first)
+        await release(engine, second, Paused)
+    await api.delete(SERVICE, namespace, "shop-admin")
+    assert (await run_creates(second, manifest("shop-admin")))["selector"] == {**shop.LABELS, HASH_LABEL: stable}
+    assert (await run_creates(second, manifest("shop-all")))["selector"] == shop.LABELS
 
 
 @pytest.mark.sampled("owner")
