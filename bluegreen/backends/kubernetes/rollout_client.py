@@ -292,7 +292,9 @@ class RolloutClient:
 
     async def retry(self, seen: RolloutStatus) -> None:
         """Request a retry, as `kubectl argo rollouts retry` does. Raises `Conflict` if the object changed since."""
-        await self._patch_status(seen, {"abort": False})
+        # Argo would switch the traffic and then fail on the old run, without measuring again.
+        old_run = {"blueGreen": {"postPromotionAnalysisRunStatus": None}} if seen.record is None else {}
+        await self._patch_status(seen, {"abort": False, **old_run})
 
     async def add_condition(self, seen: RolloutStatus, condition: Object) -> None:
         """Add a condition to the status. Raises `Conflict` if the object changed since."""

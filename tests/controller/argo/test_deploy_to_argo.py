@@ -4,7 +4,7 @@ from uuid import uuid4
 
 import pytest
 
-from bluegreen.backends.kubernetes.client.kinds import ANALYSIS_TEMPLATE, INSTANCE
+from bluegreen.backends.kubernetes.client.kinds import ANALYSIS_RUN, ANALYSIS_TEMPLATE, INSTANCE
 from bluegreen.deployment.stores.calendars import freeze_object
 from tests.cluster.node.pod import PREFIX
 from tests.cluster.process import Processes
@@ -64,6 +64,7 @@ async def test_a_failed_analysis_is_reported_when_the_traffic_is_back(world, tmp
     assert (report.result, report.reason, await shop.traffic()) == ("refused", "gate_failed", ["v1", "v2", "v1"])
     again = await handed_over.deploying(shop, tmp_path, spec, {**analysis, "spec": {"metrics": [metric]}}, retry=True)
     assert (again.reason, await shop.traffic()) == ("gate_failed", ["v1", "v2", "v1", "v2", "v1"])
+    assert len((await world.api.list(ANALYSIS_RUN, world.namespace))[0]) == 2
 
 
 @pytest.mark.nightly
