@@ -32,27 +32,26 @@ async def disconnect(memo: Any, **_: Any) -> None:
     await memo.closing.aclose()
 
 
-async def release(app: kopf.Body, memo: Any) -> None:
+async def release(app: kopf.Body, generation: int, memo: Any) -> None:
     async def report(phase: str, message: str) -> None:
-        seen = {"observedGeneration": app.meta["generation"]}
-        ready = {"type": "Ready", "status": str(phase == "Healthy"), **seen}
-        status = {"phase": phase, "message": message, "conditions": [ready], **seen}
+        ready = {"type": "Ready", "status": str(phase == "Healthy"), "observedGeneration": generation}
+        status = {"phase": phase, "message": message, "conditions": [ready], "observedGeneration": generation}
         kind = Kind("example.com/v1", "WebApp", "webapps")
         await memo.cluster.api.patch(kind, app.meta.namespace, app.meta.name, {"status": status}, part="status")
 
-    while True:
-        try:
-            async for view in (await memo.engines.apply(rollout_of, owner=app)).watch():
-                await report(view.phase if view.declared in (view.current, None) else "Progressing", view.message)
-        except BluegreenError as error:  # the last valid spec keeps running
-            await asyncio.gather(report("Error", str(error)), asyncio.sleep(30), return_exceptions=True)
+    try:
+        async for view in (await memo.engines.apply(rollout_of, owner=app)).watch():
+            await report(view.phase if view.declared in (view.current, None) else "Progressing", view.message)
+    except BluegreenError as error:  # the last valid spec keeps running
+        await asyncio.gather(report("Error", str(error)), asyncio.sleep(30), return_exceptions=True)
 
 
-@kopf.on.event("example.com", "v1", "webapps")
-async def reconcile(event: kopf.RawEvent, body: kopf.Body, memo: Any, **_: Any) -> None:
-    if "task" in memo:  # each object has its own memo
-        memo.task.cancel()
-    if event["type"] == "DELETED":
-        await memo.engines.forget(body.meta.name, body.meta.namespace, owner=body)
-    else:
-        memo.task = asyncio.create_task(release(kopf.Body(event["object"]), memo))
+@kopf.daemon("example.com", "v1", "webapps", cancellation_backoff=5, cancellation_timeout=5)
+async def reconcile(body: kopf.Body, memo: Any, stopped: kopf.DaemonStopped, **_: Any) -> None:
+    while not stopped:
+        generation = body.meta["generation"]  # kopf keeps `body` up to date
+        task = asyncio.create_task(release(body, generation, memo))
+        while not stopped and not task.done() and body.meta["generation"] == generation:
+            await stopped.wait(1)
+        task.cancel()
+    await memo.engines.forget(body.meta.name, body.meta.namespace, owner=body)

@@ -103,6 +103,9 @@ async def test_the_operator_finishes_a_release_after_it_was_killed_and_starts_af
         subprocess.run([*kubectl, "wait", "--for=condition=Ready", "webapp/shop", "--timeout=100s"], check=True)
         assert await image_behind(api, namespace, "shop")() == image
 
+    operator.terminate()
+    assert (operator.wait(60), await shows("Healthy", "shop:v5")) == (0, True)
+    operator = start()
     await api.delete(WEB_APP, namespace, "shop")
     await until(lambda: gone(WEB_APP))
     await create("shop:v3")
