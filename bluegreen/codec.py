@@ -23,7 +23,7 @@ from bluegreen.core.gates import Gate
 from bluegreen.core.python_gates import GatesByName, MissingGate
 from bluegreen.core.record import SCHEMA, Healthy, Paused, Phase, Promoting, Record, schema_1
 from bluegreen.core.spec import Rollout
-from bluegreen.errors import RecordDamaged, RecordFromTheFuture, SpecError
+from bluegreen.errors import Problem, RecordDamaged, RecordFromTheFuture, SpecError
 from bluegreen.plugins import make_gate
 
 _DEPTH_MAX: Final = 150
@@ -68,6 +68,22 @@ def dump_rollout(rollout: Rollout) -> str:
     data = _converter().unstructure(evolve(rollout, gates=()))
     data["gates"] = [gate.name for gate in rollout.gates]
     return json.dumps(data, separators=(",", ":"), sort_keys=True)
+
+
+def dump_readable_rollout(rollout: Rollout) -> str:
+    """Do what `dump_rollout` does, but raise `SpecError` if the result could not be loaded again.
+
+    Python does not enforce the types of a rollout's fields. With a wrong one stored, not even a rollback would work.
+    """
+    remedy = "give each field of the Rollout the type that its annotation names"
+    try:
+        text = dump_rollout(rollout)
+        _structure(_parse(text, "rollout") | {"gates": []}, Rollout, "rollout")
+    except (RecordDamaged, TypeError, AttributeError) as error:
+        raise SpecError(
+            [Problem(("spec",), f"not saved, because it could not be read back: {error}", remedy)]
+        ) from None
+    return text
 
 
 def load_rollout(text: str, gates: Sequence[Gate] = ()) -> Rollout:

@@ -39,8 +39,9 @@ from bluegreen.core.spec import (
     Service,
     ServicePort,
 )
-from bluegreen.errors import RecordDamaged, RecordFromTheFuture
+from bluegreen.errors import RecordDamaged, RecordFromTheFuture, SpecError
 from tests.core.decide.test_retirement_hooks import started
+from tests.support import worlds
 from tests.support.worlds import START, V1, V2, Does, Play, Says, healthy, measuring, released, rollout
 
 
@@ -258,3 +259,10 @@ def test_a_later_schema_is_written_down_so_that_this_version_notices() -> None:
     assert json.loads(dump_record(record))["schema"] == SCHEMA + 1
     with pytest.raises(RecordFromTheFuture):
         load_record(dump_record(record))
+
+
+@pytest.mark.parametrize("wrong", [{"auto_promotion_enabled": "false"}, {"scale_down_delay_seconds": 0.5}])
+def test_a_rollout_that_could_not_be_loaded_again_is_refused(wrong):
+    assert codec.load_rollout(codec.dump_readable_rollout(worlds.rollout())) == worlds.rollout()
+    with pytest.raises(SpecError, match=next(iter(wrong))):
+        codec.dump_readable_rollout(worlds.rollout(**wrong))

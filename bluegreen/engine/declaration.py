@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Callable, Collection
 from datetime import datetime
 
@@ -15,6 +16,8 @@ from bluegreen.engine.driver import Driver
 from bluegreen.errors import IllegalCommand, Problem, RecordConflict, SpecError
 from bluegreen.ports import Backend, Stored
 from bluegreen.ports.abilities import DeclaringWorkloads, RevisionDeclarer, has_ability
+
+log = logging.getLogger("bluegreen")
 
 
 @frozen
@@ -81,6 +84,9 @@ async def declare(
             record = without_routers(record, _router_names(previous) - _router_names(rollout))
         if await try_save(driver, stored, record, rollout):
             break
+    if previous and previous.strategy.active_service != rollout.strategy.active_service:
+        old = previous.strategy.active_service
+        log.warning("%s no longer switches Service %s: move its clients before the next release", name, old)
     if hold and held and rollout != stored.rollout and (await backend.records.load()).rollout in (None, stored.rollout):
         if rollout.strategy.auto_promotion_enabled:
             raise IllegalCommand(

@@ -295,6 +295,8 @@ def _observed_phase(rollout: Rollout, record: Record | None, snapshot: Snapshot)
     missing = [error for error in _errors(snapshot) if missing_services(error)]
     if missing and isinstance(phase, Healthy):
         return Degraded.__name__, "; ".join(filter(None, (*missing, shortfall)))
+    if record.current is None:  # the first release waits until everything can be read
+        missing = list(_errors(snapshot))
     missing += [text for layer in snapshot.layers for text in missing_services(_layer(layer).note)]
     message = "; ".join(filter(None, (message, *(text for text in missing if text not in message))))
     if lost:

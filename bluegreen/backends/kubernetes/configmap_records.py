@@ -26,7 +26,7 @@ from bluegreen.backends.kubernetes.owners import (
 from bluegreen.backends.kubernetes.workloads.restore_evidence import move_stable_mark
 from bluegreen.backends.kubernetes.workloads.revisions import MANAGED_BY
 from bluegreen.backends.last_observed import LastObserved
-from bluegreen.codec import dump_record, dump_rollout, load_record, load_rollout
+from bluegreen.codec import dump_readable_rollout, dump_record, load_record, load_rollout
 from bluegreen.core.gates import Gate
 from bluegreen.core.record import Record
 from bluegreen.core.spec import Rollout
@@ -95,7 +95,7 @@ class ConfigMapRecords:
     async def save(self, record: Record | None, rollout: Rollout | None, *, if_version: str) -> str:
         data = {
             "record": dump_record(record) if record else _NULL,
-            "rollout": dump_rollout(rollout) if rollout else _NULL,
+            "rollout": dump_readable_rollout(rollout) if rollout else _NULL,
         }
         self._check_size(data)
         left_over = self._left_over

@@ -11,7 +11,7 @@ from bluegreen.backends.local.state.faults import damaged
 from bluegreen.backends.local.state.lock import DriverLock
 from bluegreen.backends.local.state.state_dir import Place
 from bluegreen.backends.local.state.watch import DatabaseWatch
-from bluegreen.codec import dump_record, dump_rollout, load_record, load_rollout
+from bluegreen.codec import dump_readable_rollout, dump_record, load_record, load_rollout
 from bluegreen.core.gates import Gate
 from bluegreen.core.record import Record
 from bluegreen.core.spec import Rollout
@@ -55,7 +55,7 @@ class LocalRecords:
 
     async def save(self, record: Record | None, rollout: Rollout | None, *, if_version: str) -> str:
         version = secrets.token_hex(8)
-        texts = dump_record(record) if record else None, dump_rollout(rollout) if rollout else None
+        texts = dump_record(record) if record else None, dump_readable_rollout(rollout) if rollout else None
         cursor = self._connection.execute(
             "UPDATE stored SET version = ?, record = ?, rollout = ? WHERE version = ?", (version, *texts, if_version)
         )

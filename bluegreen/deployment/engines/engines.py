@@ -146,7 +146,7 @@ def _build(function: Callable[[Any], Rollout], owner: object, key: tuple[str, st
     except Exception as error:
         # The text of any other exception may quote a secret value of the object.
         cause = repr(error) if isinstance(error, KeyError) else type(error).__name__
-        invalid = SpecError([Problem((), f"building the rollout raised {cause}", "check the object's fields")])
+        invalid = SpecError([Problem(("spec",), f"building the rollout raised {cause}", "check the object's fields")])
         invalid.__cause__ = error
         return invalid
     message = f"the rollout is {rollout.namespace}/{rollout.name}, but its owner is {'/'.join(key)}"

@@ -150,6 +150,9 @@ class ManagedRollout:
         return engine
 
     async def _store(self, engine: Engine, rollout: Rollout, desired: DesiredRollout) -> None:
+        if self._opener.compare is not None:
+            with suppress(BluegreenError):
+                await self._opener.compare(rollout)
         try:
             await engine.apply(rollout, by=desired.by)
         except Exception as error:

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import inspect
-from collections.abc import Callable
+import logging
+from collections.abc import Awaitable, Callable
 from contextlib import AbstractAsyncContextManager, AsyncExitStack, suppress
 from functools import partial
 from pathlib import Path
@@ -13,13 +14,22 @@ from bluegreen.core.spec import BlueGreen, Rollout
 from bluegreen.errors import CommandError, SpecError
 from bluegreen.ports import Backend
 
+log = logging.getLogger("bluegreen")
+
 Connect: TypeAlias = Callable[..., AbstractAsyncContextManager[Backend]]
 
 
 class BackendOpener:
     """Opens backends with a function like the built-in `connect` ones. It need not take `owner` and `drive`."""
 
-    def __init__(self, connect: Connect, may_exist: Callable[[str, str], bool] | None = None) -> None:
+    def __init__(
+        self,
+        connect: Connect,
+        may_exist: Callable[[str, str], bool] | None = None,
+        compare: Callable[[Rollout], Awaitable[None]] | None = None,
+    ) -> None:
+        self.compare = compare
+        """Warns of what a rollout declares, but `apply` does not update."""
         self._may_exist = may_exist
         """Tells by name and namespace whether anything is stored, for a backend that creates state when it opens."""
         self._connect = connect
@@ -54,6 +64,7 @@ async def opener_for(backend: object, options: dict[str, Any], closing: AsyncExi
     """Return the opener for `backend`. Raises `CommandError` for an option that it would ignore."""
     given = {name: value for name, value in options.items() if value is not None}
     may_exist = None
+    compare = None
     if backend == "local":
         from bluegreen.backends import local  # each backend needs its own extra
 
@@ -61,6 +72,7 @@ async def opener_for(backend: object, options: dict[str, Any], closing: AsyncExi
         may_exist = partial(_has_local_state, given.get("state_dir"))
     if not callable(backend) or isinstance(backend, AbstractAsyncContextManager):
         from bluegreen.backends import kubernetes
+        from bluegreen.deployment.comparison.services import warn_of_services
 
         if backend == "kubernetes":
             opening = kubernetes.connection(context=given.pop("context", None), client=given.pop("client", None))
@@ -69,11 +81,12 @@ async def opener_for(backend: object, options: dict[str, Any], closing: AsyncExi
             shown = repr(backend) if isinstance(backend, str) else f"of type {type(backend).__name__}"
             remedy = "use 'kubernetes', 'local', an open Connection, or a function such as memory.connect"
             raise CommandError(f"unknown backend {shown}: {remedy}")
+        compare = partial(warn_of_services, backend.api, objects=(), warn=log.warning)
         backend = partial(kubernetes.backend_for, opened=backend)
     for name in given:
         if not _accepts(backend, name):
             raise CommandError(f"{name} does not apply to this backend: omit it, or pass another backend")
-    return BackendOpener(partial(backend, **given), may_exist)
+    return BackendOpener(partial(backend, **given), may_exist, compare)
 
 
 def _has_local_state(state_dir: Path | str | None, name: str, namespace: str) -> bool:

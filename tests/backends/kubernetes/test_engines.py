@@ -21,7 +21,7 @@ from bluegreen.backends.kubernetes.configmap_records import stored_in
 from bluegreen.backends.kubernetes.rbac_manifest import RIGHTS, rules_of
 from bluegreen.core.spec import RouterSpec
 from bluegreen.engine.engine import driver_of
-from bluegreen.errors import BackendError
+from bluegreen.errors import BackendError, SpecError
 from examples.custom_controller import SHOP
 from tests.backends.kubernetes import shop
 from tests.backends.kubernetes.embedding import QUICK, allow, declared, names_of
@@ -230,3 +230,18 @@ async def test_the_operator_of_the_manual_survives_an_invalid_object_a_deletion_
         await serves(api, namespace, "shop:v2")
         await api.delete(SHOP, namespace, "shop")
         await all_deleted(api, namespace)
+
+
+async def test_a_wrong_type_is_refused_and_a_service_that_is_left_alone_is_named(cluster, api, namespace, caplog):
+    rollout = declared(namespace)
+    service = rollout.services[0]
+    async with engines_of(cluster.kubeconfig) as engines:
+        await engines.apply(rollout)
+        with pytest.raises(SpecError, match="auto_promotion_enabled"):
+            await engines.apply(evolve(rollout, strategy=evolve(rollout.strategy, auto_promotion_enabled="false")))
+        await serves(api, namespace, "shop:v1")
+        caplog.clear()
+        services = (evolve(service, ports=(evolve(service.ports[0], port=81),)), evolve(service, name="renamed"))
+        strategy = evolve(rollout.strategy, active_service="renamed")
+        await engines.apply(evolve(rollout, services=services, strategy=strategy))
+    assert sum("Service shop" in record.message for record in caplog.records if record.levelname == "WARNING") == 2

@@ -11,8 +11,7 @@ from collections.abc import Iterable
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import Forbidden, NotFound, NotInstalled
 from bluegreen.backends.kubernetes.client.kinds import REPLICA_SET, ROLLOUTS, Object
-from bluegreen.backends.kubernetes.owners import REOPEN, controller_of, is_left_over, is_live
-from bluegreen.errors import PermanentBackendError
+from bluegreen.backends.kubernetes.owners import controller_of, is_left_over, is_live, require_live
 
 
 async def split_by_owner(
@@ -40,9 +39,8 @@ async def split_by_owner(
 
 async def refuse_deleted_owner(api: Api, namespace: str, owner: Object | None) -> None:
     """Raise if the caller's own object has been deleted, because Kubernetes would delete the pods that it adopts."""
-    if owner is not None and not _is_rollout(owner) and await is_live(api, namespace, owner) is False:
-        message = f"cannot adopt the running pods: {owner['kind']} {owner['metadata']['name']} has been deleted"
-        raise PermanentBackendError(message, remedy=REOPEN)
+    if owner is not None and not _is_rollout(owner):
+        await require_live(api, namespace, owner)
 
 
 async def is_deleted(api: Api, namespace: str, owner: Object) -> bool:
