@@ -80,7 +80,8 @@ class ServiceCopies:
 
     async def create(self, rollout: Rollout, service: Service | Object, label: dict[str, str]) -> None:
         """Create one of `rollout.services`, which gets the rollout's owner, or another Service of the manifest."""
-        copies, owner = dict[str, Object](), None
+        copies = dict[str, Object]()
+        owner = None
         with suppress(Forbidden):  # a pipeline for the controller needs no ConfigMaps
             copies, owner = await self._load(rollout)
         if isinstance(service, Service):
@@ -88,12 +89,15 @@ class ServiceCopies:
             if not spec.get("ports") and spec.get("clusterIP") != "None":
                 return  # Kubernetes rejects a Service without ports, so this one is created separately
             spec["selector"] = dict(service.selector or labels_of(rollout.template))
-            owner, is_whole = self._owner or owner, service.manifest is not None
+            owner = self._owner or owner
+            is_whole = service.manifest is not None
         else:
             metadata, spec = creatable_fields(service)
-            owner, is_whole = None, True
+            owner = None
+            is_whole = True
         copy = copies.get(metadata["name"])
-        if copy and owner and (old := controller_of(copy)) and old["uid"] != owner["metadata"]["uid"]:
+        old_owner = controller_of(copy) if copy else None
+        if owner and old_owner and old_owner["uid"] != owner["metadata"]["uid"]:
             copy = None
         body = service_body(metadata, spec, copy, is_whole=is_whole)
         body["metadata"].update(owned_by(owner, copy))

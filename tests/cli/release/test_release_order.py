@@ -218,3 +218,21 @@ def test_nothing_is_changed_if_there_is_a_cycle_or_web_lacks_a_secret(
         assert await machine.all() == []
 
     play(main(), machine)
+
+
+def test_a_failed_run_does_not_wait_for_the_delay_of_an_earlier_release(machine: Machine) -> None:
+    async def main() -> None:
+        deadline = {"progressDeadlineSeconds": 10, "progressDeadlineAbort": True}
+        write(machine, "api", "1", scaleDownDelaySeconds=3600, spec=deadline)
+        await run(machine)
+        first = machine.live("api").id
+        await run(machine, "--image", "api:2", "--until", "healthy")
+        world = machine.worlds["api"]
+        world.set_ready_after("api:3", memory.NEVER)
+        assert (await run(machine, "--image", "api:3")).code is Exit.DEGRADED
+        assert [name for name, revision in world.revisions.items() if revision.wanted] == [
+            first,
+            machine.live("api").id,
+        ]
+
+    play(main(), machine)
