@@ -169,10 +169,13 @@ class HandOver:
         """Request a new attempt if the revision had failed before this job. Return False if it needs none."""
         assert self._declared is not None  # set by `run`
         is_needed = status.aborted and status.current == self._declared.current and not self._is_superseded(status)
-        with suppress(Conflict):  # the next status shows whether to try again
+        try:
             if is_needed:
-                await with_retries(partial(self._client.retry, status))
+                await self._client.retry(status)
             self._is_retry_due = False
+        except BackendError as error:
+            if error.permanent:  # otherwise the next status shows whether to try again
+                raise
         return is_needed
 
     def _note(self, progress: ProgressOutput, status: RolloutStatus) -> None:

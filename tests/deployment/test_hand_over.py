@@ -263,3 +263,12 @@ def test_the_job_waits_a_while_at_an_after_gate_if_reads_time_out(done_at_s, cod
     api.status["conditions"] = [condition_of(dump_record(pair.web.memory), pair.web.now)]
     report = api.release((done_at_s, api.status, {**HEALTHY, "conditions": []}), observe=asyncio.Event().wait)
     assert report.exit_code == code
+
+
+def test_a_retry_is_sent_until_the_timeout_and_its_old_failure_is_not_reported():
+    api = Scripted()
+    api.status |= ABORTED
+    api.errors["patch"] = BackendError("unavailable")
+    assert api.release(retry=True, timeout_s=10).reason == "timed_out"
+    report = api.release((5, api.errors, {"patch": None}), (20, api.status, HEALTHY), retry=True)
+    assert (report.reason, api.status["abort"]) == ("released", False)
