@@ -20,7 +20,7 @@ from bluegreen.backends.kubernetes.client.kinds import Object
 from bluegreen.backends.kubernetes.rollout_client import RolloutClient, RolloutStatus
 from bluegreen.controller.status.command_requests import ABORT_QUEUED, REQUEST_PREFIX, CommandRequest
 from bluegreen.core.gate_names import AFTER_GATE_PREFIX, WINDOW_GATE
-from bluegreen.core.record import Paused, PauseReason, Promoting
+from bluegreen.core.record import Healthy, Paused, PauseReason, Promoting
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.core.standing import Standing
 from bluegreen.deployment.progress import ProgressOutput
@@ -229,6 +229,8 @@ class HandOver:
                 return JobOutcome(ReleaseResult.REFUSED, stop_reason(stopped), _CALLED_OFF, stopped)
             return None
         standing = status.standing
+        if standing is Standing.WAITING and _has_completed_return(status):
+            standing = Standing.RELEASED
         # A stalled release is Degraded before the abort too, so its phase does not show that the controller has acted.
         is_unanswered = status.aborted and self._aborted_at is not None and status.is_stalled
         if standing is Standing.ROLLING_BACK or is_unanswered:
@@ -333,6 +335,14 @@ def paused_line(name: str, phase: Paused | Promoting) -> str:
     """Describe what a release waits for. The message in the status of a paused Rollout does not say."""
     hint = f"\n{WINDOW_HINT}" if phase.gate == WINDOW_GATE and phase.until else ""
     return f"{name}: {type(phase).__name__} ({phase.reason}): {phase.message}{hint}"
+
+
+def _has_completed_return(status: RolloutStatus) -> bool:
+    """Return True if a rollback has completed. With `spec.paused`, Argo's phase stays Paused even then."""
+    record = status.record
+    if record is None or not record.is_return:
+        return False
+    return isinstance(record.phase, Healthy) and status.active == record.current
 
 
 def _has_request(status: RolloutStatus) -> bool:

@@ -244,6 +244,8 @@ class Driver:
 
     async def _observe(self) -> Observation:
         troubles = self._actor.troubles()
+        if self.initial.unchecked is None and self.initial.rejected is None:
+            return await self.reader.observe(troubles)
         stored = await self.backend.records.load()
         self.initial.check(stored, running=self.tasks.is_entered)
         self.initial.require_valid(self.reader.rollout, stored)  # first, because an observation may adopt running pods

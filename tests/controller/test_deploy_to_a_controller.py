@@ -99,6 +99,9 @@ async def test_later_jobs_promote_retry_and_undo(world, cluster, tmp_path, monke
 
     undone = await call(undo)
     assert (undone.reason, undone.revision, await job.shop.live()) == ("gates_waived", first.revision, "v1")
+    job.spec["paused"] = True
+    assert (await job.deploy(image="shop:v3")).exit_code == 4
+    assert (await call(undo)).reason == "already_live"
 
 
 @pytest.mark.nightly

@@ -21,6 +21,7 @@ from bluegreen.backends.kubernetes.service_claims import check_claims, replace_a
 from bluegreen.backends.kubernetes.services import cluster_urls, reachable_urls, service_names
 from bluegreen.backends.kubernetes.workloads.replicasets import ReplicaSets
 from bluegreen.backends.router_plugins import close_all
+from bluegreen.codec import dump_readable_rollout
 from bluegreen.core.record import Record
 from bluegreen.core.snapshot import Snapshot, WorkloadsState
 from bluegreen.core.spec import Rollout
@@ -100,6 +101,7 @@ class Declarations:
         """Create the rollout's missing Services. Raises `SpecError` if this backend cannot run the rollout."""
         if problems := [*errors_of(rollout), *self._fixed_settings(rollout)]:
             raise SpecError(problems)
+        dump_readable_rollout(rollout)  # the save would refuse it only after its Services exist
         if self._drives:
             await check_claims(self._api, rollout, self.marker)
         await self._copies.create_missing(rollout)

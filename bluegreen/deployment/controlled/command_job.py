@@ -48,5 +48,5 @@ async def follow_command(
     release = HandOver(client, before.body, rollout, options, partial(store.observe_object, rollout))
     ending, report = await release.follow_command(revision, progress, stop)
     if answer.code is not Exit.OK and report.result is ReleaseResult.LATE:
-        report = evolve(report, why=f"{report.why}. {answer.reason}")
+        report = evolve(report, why=f"{report.why}. {answer.reason}" if options.abort_on_stop else answer.reason)
     return ending, report

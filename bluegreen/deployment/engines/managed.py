@@ -150,9 +150,6 @@ class ManagedRollout:
         return engine
 
     async def _store(self, engine: Engine, rollout: Rollout, desired: DesiredRollout) -> None:
-        if self._opener.compare is not None:
-            with suppress(BluegreenError):
-                await self._opener.compare(rollout)
         try:
             await engine.apply(rollout, by=desired.by)
         except Exception as error:
@@ -161,6 +158,9 @@ class ManagedRollout:
             raise
         self._run_for(desired)
         self._applied = evolve(rollout, template=deepcopy(dict(rollout.template)))  # the caller may edit its own
+        if self._opener.compare is not None:
+            with suppress(BluegreenError):
+                await self._opener.compare(rollout)
 
     async def _resume(self, desired: DesiredRollout) -> bool:
         """Run the stored rollout for the owner of `desired`, if there is one. Return False to be called again."""
