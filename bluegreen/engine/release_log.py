@@ -17,7 +17,7 @@ from bluegreen.core.events import GateDecided, PhaseChanged, events, reason_and_
 from bluegreen.core.gates import PROMOTION
 from bluegreen.core.json_values import printable
 from bluegreen.core.record import Degraded, GateMemory, Phase, Record
-from bluegreen.core.snapshot import Nothing, Observed, Slot, Snapshot
+from bluegreen.core.snapshot import Nothing, Observed, Slot, Snapshot, Unobserved
 from bluegreen.core.spec import Rollout
 from bluegreen.core.units import plural
 from bluegreen.engine.act import action_text
@@ -74,6 +74,9 @@ class ReleaseLog:
     def _log_phase(self, before: Phase | None, after: Phase) -> None:
         reason, gate = reason_and_gate(after)
         text = transition_text(before, after, with_reason=True)
+        if after.revision is None and self._snapshot:  # the first release waits until every router can be read
+            reads = (layer.seen for layer in self._snapshot.layers)
+            text += "".join(f"; {read.error}" for read in reads if isinstance(read, Unobserved) and read.permanent)
         self._log("transition", text, previous_phase=phase_name(before), reason=str(reason or ""), gate=gate)
 
     def _log_gate(self, record: Record, gate: GateMemory) -> None:

@@ -7,9 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from bluegreen import Healthy, Paused, Rollout
-from bluegreen.backends.memory import World
+from bluegreen import Engine, Healthy, Paused, Rollout
+from bluegreen.backends.memory import World, backend_for
 from bluegreen.core.gates import No, Stage, Yes
+from bluegreen.errors import PermanentBackendError
 from bluegreen.testing.virtual_time import run
 from tests.support.engines import driving
 from tests.support.worlds import V1, V2, V3, Says, rollout
@@ -128,3 +129,17 @@ def test_a_logging_filter_that_raises_does_not_stop_the_release(monkeypatch) -> 
             assert (await engine.wait_for(Healthy, timeout_s=60)).revision == V2
 
     run(scenario())
+
+
+def test_the_log_says_why_a_first_release_cannot_start(caplog) -> None:
+    async def refuse(call: str) -> None:
+        if call == "layer edge observe":
+            raise PermanentBackendError("the Service belongs to cart", remedy="rename it")
+
+    async def scenario() -> None:
+        world = World(rollout())
+        world.before = refuse
+        await Engine(rollout(), backend_for(world)).step()
+
+    run(scenario())
+    assert "belongs to cart" in caplog.text

@@ -187,7 +187,9 @@ def _print_row_notices(
             echo(f"{row['name']} is down: {row['outage']}", err=True)
             needs_supervisor = needs_supervisor or row["driver"] is None
         else:
-            if view.message and (view.phase == "Healthy" or view.reason == "InvalidSpec"):
+            is_blocked = view.current is None and any(router.error for router in view.layers)
+            needs_message = view.phase == "Healthy" or view.reason == "InvalidSpec" or is_blocked
+            if view.message and needs_message:
                 echo(f"{row['name']}: {one_line(view.message)}", err=True)
             if notice := unstarted_notice(view):
                 echo(f"{row['name']}: {notice}", err=True)

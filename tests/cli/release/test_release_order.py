@@ -236,3 +236,19 @@ def test_a_failed_run_does_not_wait_for_the_delay_of_an_earlier_release(machine:
         ]
 
     play(main(), machine)
+
+
+def test_list_says_why_a_first_release_cannot_start(machine: Machine, capsys: pytest.CaptureFixture[str]) -> None:
+    async def refuse(call: str) -> None:
+        if call == "layer service observe":
+            raise PermanentBackendError("the Service belongs to cart", remedy="rename it")
+
+    async def main() -> None:
+        write(machine, "api", "1")
+        machine.worlds["api"].before = refuse
+        await run(machine, "--timeout", "5")
+        capsys.readouterr()
+        await machine("list")
+
+    play(main(), machine)
+    assert "belongs to cart" in capsys.readouterr().err
