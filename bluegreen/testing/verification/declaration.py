@@ -161,7 +161,8 @@ def horizon_s(rollout: Rollout, assumptions: Assumptions, *, deadlines: bool = F
     capped = evolve(rollout, progress_deadline_seconds=deadline_s, policy=evolve(rollout.policy, hooks=hooks))
     waiting_s = 2 * assumptions.ready_s + (promotes_after_s(assumptions) if needs_operator(rollout) else 0.0)
     waiting_s += len(rollout.policy.approvals) * promotes_after_s(assumptions)
-    waiting_s += min(sum(gate.seconds for gate in rollout.gates if isinstance(gate, ClockGate)), LONGEST_S)
+    timed_gates_s = sum(gate.seconds for gate in rollout.gates if isinstance(gate, ClockGate))
+    waiting_s += min(timed_gates_s + rollout.policy.settle_seconds, LONGEST_S)
     if deadlines or too_slow(rollout, assumptions):
         return long_enough_s(capped) + waiting_s
     layers_s = rollout.policy.layer_deadline_seconds * (1 + len(rollout.policy.routers))

@@ -6,6 +6,7 @@ from attrs import evolve
 from bluegreen.core.gates import ClockGate, Stage
 from bluegreen.core.spec import Comparison, Hook, HookPoint
 from bluegreen.testing.verification import Assumptions, Verdict
+from bluegreen.testing.verification.phrases import span
 from tests.testing.verification.analyses import ERRORS, findings, metric, rollout_with
 
 pytestmark = pytest.mark.search
@@ -58,3 +59,13 @@ def test_a_long_hook_between_the_switch_and_the_analysis_is_a_warning(point, dea
     rollout = rollout_with(after=[FAST])
     hook = Hook("warm", point, "command", {"argv": ["warm"]}, deadline_seconds=deadline_s)
     assert len(too_long(evolve(rollout, policy=evolve(rollout.policy, hooks=(hook,))))) == warnings
+
+
+def test_a_long_settle_time_is_a_warning():
+    rollout = rollout_with(after=[FAST])
+    assert too_long(evolve(rollout, policy=evolve(rollout.policy, settle_seconds=3600, layer_deadline_seconds=4000)))
+
+
+def test_a_release_that_outlasts_the_simulation_is_reported_with_that_limit():
+    answers = findings(rollout_with(after=[evolve(ERRORS, initial_delay_seconds=48 * 3600)]), "bad-after-0s")
+    assert [span(24 * 3600) in answer.says for answer in answers if answer.fault == "never-promoted"] == [True]

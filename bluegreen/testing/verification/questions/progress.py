@@ -7,12 +7,13 @@ from collections.abc import Iterator
 
 from bluegreen.core.gate_names import WINDOW_GATE
 from bluegreen.core.gates import ManualGate, OnDeadline, Stage
-from bluegreen.core.record import PauseReason
+from bluegreen.core.record import Degraded, PauseReason
 from bluegreen.core.spec import Hook, HookPoint, OnFailure
 from bluegreen.core.units import plural
 from bluegreen.metrics.load.plan import LoadPlan
 from bluegreen.testing.assumed_dependencies import assumption_text
 from bluegreen.testing.invariants import INVARIANTS
+from bluegreen.testing.simulator.simulation import long_enough_s
 from bluegreen.testing.verification.assumptions import LONGEST_S
 from bluegreen.testing.verification.declaration import limits_of, load_of, too_slow
 from bluegreen.testing.verification.phrases import listed, span, with_verb
@@ -117,10 +118,10 @@ def _good_build(evidence: Evidence) -> Iterator[Answer]:
     )
     if evidence.good.healthy_at_s is None and not explained:
         phase = f"{last.phase} ({last.reason})" if last.reason else last.phase
-        message = (
-            f"Even a healthy revision is never promoted: the release ends in phase {phase}. "
-            f"{_as_sentence(last.message)}"
-        )
+        problem = "is never promoted: the release ends"
+        if long_enough_s(evidence.rollout) >= LONGEST_S and last.phase != Degraded.__name__:
+            problem = f"is not released within the {span(LONGEST_S)} that a simulation covers, and is still"
+        message = f"Even a healthy revision {problem} in phase {phase}. {_as_sentence(last.message)}"
         yield STUCK.fault("never-promoted", message, "replay the scenario to see what the release is waiting for", good)
 
 
