@@ -24,7 +24,8 @@ from bluegreen.testing.simulator.world_spec import Build, ScheduledRelease, Simu
 from bluegreen.testing.trace import Trace
 
 LONGEST_S = 86_400.0
-"""The upper limit, in seconds, on the default time that a simulated rollout gets to finish."""
+"""The upper limit, in seconds, on the default time that a simulated rollout gets to finish, and on the durations
+that `verify` can assume. Simulating virtual time is fast, but not free."""
 WAITS_FOR_CALL_S = 7200.0
 """The maximum number of seconds to wait for the call that triggers a fault."""
 WINDOW_WAIT_MAX_S = 31 * 86_400.0

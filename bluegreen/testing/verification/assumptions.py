@@ -16,6 +16,7 @@ from attrs import evolve, field, fields, frozen
 from bluegreen.core.spec import JSON
 from bluegreen.manifests import UnitError, duration_s
 from bluegreen.testing.simulator.engine_process import START
+from bluegreen.testing.simulator.simulation import LONGEST_S
 from bluegreen.testing.verification.phrases import span
 
 NEVER: Final = "never"
@@ -235,10 +236,6 @@ def _parse_value(name: str, value: str) -> float | datetime | None:
     if name != "capacity" and number > LONGEST_S:
         raise ValueError(f"{name}: {value} is too long; the maximum is {span(LONGEST_S, exactly=True)}")
     return number
-
-
-LONGEST_S: Final = 24 * 3600.0
-"""The longest duration that can be assumed, in seconds. Simulating virtual time is fast, but not free."""
 
 
 def _parse_capacity(value: str) -> float:

@@ -13,8 +13,7 @@ from bluegreen.core.units import plural
 from bluegreen.metrics.load.plan import LoadPlan
 from bluegreen.testing.assumed_dependencies import assumption_text
 from bluegreen.testing.invariants import INVARIANTS
-from bluegreen.testing.simulator.simulation import long_enough_s
-from bluegreen.testing.verification.assumptions import LONGEST_S
+from bluegreen.testing.simulator.simulation import LONGEST_S, long_enough_s
 from bluegreen.testing.verification.declaration import limits_of, load_of, too_slow
 from bluegreen.testing.verification.phrases import listed, span, with_verb
 from bluegreen.testing.verification.questions.thresholds import is_searched_completely, rejects_good
