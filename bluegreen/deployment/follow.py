@@ -13,6 +13,7 @@ from bluegreen.core.python_gates import with_code_of
 from bluegreen.core.record import Rollback
 from bluegreen.core.spec import Rollout
 from bluegreen.core.spec.windows import Calendar
+from bluegreen.deployment.backend_settings import backend_settings
 from bluegreen.deployment.file_calendars import JobCalendars
 from bluegreen.deployment.program_routers import absent_routers, forget_routers, warn_of_removal
 from bluegreen.deployment.progress import ProgressOutput
@@ -250,7 +251,7 @@ class SupervisorSource:
             case Resting() if state:
                 self._screen.show(state.view())
                 self.rested = self.unread = state
-                self.is_outdated |= _settings(state.observation.rollout) != _settings(self._connected)
+                self.is_outdated |= backend_settings(state.observation.rollout) != backend_settings(self._connected)
                 if self.is_outdated or not self._is_endless:
                     self._wake()
             case Failed(_, error, action=None):
@@ -279,8 +280,3 @@ class SupervisorSource:
             await asyncio.wait([self._news], timeout=FOLLOW_S)
             if not await self._handle.is_being_deleted():  # that may have begun before the watch
                 await asyncio.wait([self._news, files.changed], return_when=asyncio.FIRST_COMPLETED)
-
-
-def _settings(rollout: Rollout) -> object:
-    strategy = rollout.strategy
-    return (rollout.policy, rollout.services, strategy.active_service, strategy.preview_service)

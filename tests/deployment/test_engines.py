@@ -157,6 +157,22 @@ async def test_an_apply_that_is_cancelled_while_it_replaces_the_engine_is_comple
 
 
 @virtual
+async def test_a_new_settle_time_reaches_the_backend_whose_probes_keep_it():
+    platform = Platform()
+    opened_with = []
+
+    def connect(spec):
+        opened_with.append(spec.policy.settle_seconds)
+        return platform(spec)
+
+    async with Engines(connect) as engines:
+        for image, seconds in (("v1", 1), ("v2", 1), ("v3", 30)):
+            spec = rollout(image)
+            await released(engines, evolve(spec, policy=evolve(spec.policy, settle_seconds=seconds)))
+    assert opened_with == [1, 30]
+
+
+@virtual
 async def test_an_invalid_spec_with_other_services_does_not_interrupt_the_engine():
     async with Engines(Platform()) as engines:
         engine = await released(engines, rollout())

@@ -100,7 +100,7 @@ class Engines:
     def get(self, name: str, namespace: str = "default") -> Engine | None:
         """Return the rollout's running engine, or None.
 
-        Do not keep it. A new owner, or a change of the routers or Services, replaces the engine and ends its `watch`.
+        Do not keep it. A new owner, or a change of the policy or Services, replaces the engine and ends its `watch`.
         """
         managed = self._rollouts.get((namespace, name))
         return managed.engine if managed else None

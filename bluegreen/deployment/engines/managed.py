@@ -15,6 +15,7 @@ from attrs import evolve, frozen
 from bluegreen.core.python_gates import with_code_of
 from bluegreen.core.spec import Rollout
 from bluegreen.core.units import backoff_s
+from bluegreen.deployment.backend_settings import backend_settings
 from bluegreen.deployment.engines.host import EngineHost
 from bluegreen.deployment.engines.opener import BackendOpener
 from bluegreen.engine.engine import Engine, driver_of
@@ -249,11 +250,6 @@ class ManagedRollout:
 
 def _can_run(opened_with: Rollout, engine: Engine, rollout: Rollout) -> bool:
     """Return False if `rollout` needs a new backend, because it changes what a backend reads only when it is opened."""
-
-    def settings(spec: Rollout) -> object:
-        strategy = spec.strategy
-        return spec.policy.routers, spec.policy.local, spec.services, strategy.active_service, strategy.preview_service
-
     providers = (*engine.backend.metrics, FUNCTION)
     has_providers = all(metric.provider in providers for metric in rollout.strategy.metrics)
-    return has_providers and settings(rollout) == settings(opened_with)
+    return has_providers and backend_settings(rollout) == backend_settings(opened_with)
