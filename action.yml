@@ -31,7 +31,7 @@ inputs:
   secrets:
     description: A directory of secrets for metrics and hooks, with one file per value, as DIRECTORY/NAME/KEY.
   until:
-    description: The point at which the step ends, as for `bluegreen run --until`.
+    description: The point at which the step ends, as for `--until`. The default is `retired` for `run`, else `healthy`.
   timeout:
     description: The maximum time to wait for the release, in seconds. The default is no limit.
   abort-on-stop:

@@ -71,7 +71,7 @@ def promote(
     - `revision`: the ID or number of the revision that was approved, such as an earlier report's `revision`.
 
     The other arguments are those of `deploy`. A revision that is promoted already is only followed. Raises
-    `StaleCommand` if it is not the current revision, and `IllegalCommand` if it had failed before this call.
+    `StaleCommand` if it is not the current revision, and `IllegalCommand` if it failed before any promotion.
     """
     target = _in_namespace_of(name, BackendOptions(backend, context, namespace, state_dir, secrets_dir, metrics))
     options = job_options(by, until, Until.HEALTHY, abort_on_stop, rollback_timeout_s)

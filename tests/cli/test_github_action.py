@@ -19,6 +19,7 @@ from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.program import program
 from tests.cli.support import PATIENCE_S, ROOT, Cli, Manifest, environment
 from tests.cluster import conda
+from tests.support.manual import DOCS, code_blocks
 from tests.support.waiting import until_blocking
 
 ACTION = yaml.safe_load((ROOT / "action.yml").read_text())
@@ -150,6 +151,23 @@ def test_later_jobs_promote_and_undo(runner: Runner, manifest: Manifest) -> None
     assert runner.run(command="undo", name="shop", to_revision="9").code == Exit.BAD_INPUT
     undone = runner.run(command="undo", name="shop")
     assert (undone.code, undone.outputs["revision"], manifest.live()) == (0, first, "shop:v1")
+
+
+@pytest.mark.real
+@pytest.mark.search
+def test_the_rollback_steps_of_the_guide_pass_a_manual_pause(runner: Runner, manifest: Manifest) -> None:
+    files = manifest.write(strategy={"autoPromotionEnabled": False, "scaleDownDelaySeconds": 0})
+    runner.run(files=files)
+    revision = runner.run(files=files, image="shop:v2", until="paused").outputs["revision"]
+    runner.run(command="promote", name="shop", revision=revision, until="retired")
+
+    guide = code_blocks(DOCS / "how-to/github-and-gitlab.md", "yaml")
+    steps = yaml.safe_load(next(block for block in guide if "command: undo" in block))
+    undo, promote = ({name: step["with"][name] for name in ("command", "name", "until")} for step in steps)
+    undone = runner.run(**undo)
+    assert (undone.code, undone.outputs["phase"], manifest.live()) == (0, "Paused", "shop:v2"), undone.log
+    promoted = runner.run(**promote, revision=undone.outputs["revision"])
+    assert (promoted.code, manifest.live()) == (0, "shop:v1"), promoted.log
 
 
 @pytest.mark.real
