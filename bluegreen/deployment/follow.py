@@ -137,6 +137,8 @@ class CommandSession:
                 if not is_endless:  # `serve` must keep restarting replicas
                     raise absent[0].error()
                 engine = Engine(rollout, evolve(backend, routers=(*backend.routers, *absent)), observers=[steps])
+            if self.save is None and not await self.handle.exists():
+                return None  # its deletion has freed the Lease, and a new engine would declare it again
             self._declared_routers.update(router.name for router in backend.routers)
             # This process takes the measurements, so `apply` checks that it has the providers.
             async with engine.tasks:

@@ -18,9 +18,11 @@ from bluegreen.backends.kubernetes.owners import (
     controller_of,
     discard,
     is_left_over,
+    is_live,
     is_namesake,
     may_adopt,
     owned_by,
+    owner_of,
     require_live,
 )
 from bluegreen.backends.kubernetes.workloads.restore_evidence import move_stable_mark
@@ -30,7 +32,7 @@ from bluegreen.codec import dump_readable_rollout, dump_record, load_record, loa
 from bluegreen.core.gates import Gate
 from bluegreen.core.record import Record
 from bluegreen.core.spec import Rollout
-from bluegreen.errors import BackendError, Conflict, PermanentBackendError, RecordConflict, RecordDamaged
+from bluegreen.errors import BackendError, Conflict, PermanentBackendError, RecordConflict, RecordDamaged, RecordError
 from bluegreen.ports import Stored
 
 RECORD_LABEL: Final = "bluegreen.dev/record"
@@ -64,6 +66,8 @@ class ConfigMapRecords:
         owner: Object | None = None,
     ) -> None:
         self._owner = owner
+        self._inherited_owner: Object | None = None
+        """Without `owner`, the owner that the ConfigMap had when it was last seen."""
         self._has_owned = False
         """Whether the ConfigMap has belonged to `owner`. If another owner appears later, that one is the successor."""
         self._left_over: Object | None = None
@@ -123,6 +127,10 @@ class ConfigMapRecords:
         """Wait until another process has written the record's ConfigMap."""
         await self._caches.newer(CONFIG_MAP, self._namespace, self._seen.wait()[1], name=self._name)
 
+    def find_owner(self) -> Object | None:
+        """Return the owner for a new object of the rollout, as `FindOwner`."""
+        return self._owner or self._inherited_owner
+
     async def _mark_stable(self, record: Record) -> None:
         """Mark the stable ReplicaSet in case the ConfigMap is lost. To delay no switch, wait until traffic is on it."""
         stable = record.stable
@@ -134,6 +142,7 @@ class ConfigMapRecords:
         """Return False if the ConfigMap belongs to the owner's predecessor. Raises if any other object owns it."""
         owner = self._owner
         if owner is None:
+            self._inherited_owner = owner_of(configmap)
             return True
         controller = controller_of(configmap)
         if controller is not None and controller["uid"] != owner["metadata"]["uid"]:
@@ -161,10 +170,19 @@ class ConfigMapRecords:
             raise
         raise BackendError(f"{where} belongs to {other}: delete that object, or give this rollout another name")
 
+    async def _require_inherited_owner(self) -> None:
+        """Raise unless the owner of a deleted record is known to exist. An engine would start the rollout again."""
+        if (owner := self._inherited_owner) and not await is_live(self._api, self._namespace, owner):
+            raise RecordError(
+                f"ConfigMap {self._namespace}/{self._name} has been deleted, probably with its owner, "
+                f"{owner['kind']} {owner['metadata']['name']}: leave it to the operator to create the rollout again"
+            )
+
     async def _create(self, data: dict[str, str]) -> Object:
         await require_live(self._api, self._namespace, self._owner)
+        await self._require_inherited_owner()
         labels = {RECORD_LABEL: self._rollout, MANAGED_BY: MANAGER}
-        metadata = {"name": self._name, "labels": labels, "annotations": new_write(), **owned_by(self._owner)}
+        metadata = {"name": self._name, "labels": labels, "annotations": new_write(), **owned_by(self.find_owner())}
         created = await self._api.create(CONFIG_MAP, self._namespace, {"metadata": metadata, "data": data})
         self._has_owned = True
         return created

@@ -26,7 +26,7 @@ from bluegreen.backends.kubernetes.client.kinds import (
     labels_of,
 )
 from bluegreen.backends.kubernetes.configmap_records import ConfigMapRecords, record_name
-from bluegreen.backends.kubernetes.owners import controller_of, is_live, owned_by
+from bluegreen.backends.kubernetes.owners import as_owner, controller_of, is_live, owned_by, owner_of
 from bluegreen.backends.kubernetes.routers.revision_services import switched_services
 from bluegreen.backends.kubernetes.routers.service_selector import selector_of
 from bluegreen.backends.kubernetes.services import (
@@ -152,7 +152,7 @@ class ServiceCopies:
     async def _recreate(self, rollout: Rollout, copy: Object) -> bool:
         """Create a Service unless its rollout or owner is being deleted. A terminating namespace rejects it."""
         metadata = copy["metadata"]
-        owners = [{**reference, "metadata": reference} for reference in metadata.get("ownerReferences", ())]
+        owners = map(as_owner, metadata.get("ownerReferences", ()))
         for owner in filter(None, (*owners, self._owner)):
             if await is_live(self._api, rollout.namespace, owner) is False:
                 return False
@@ -163,16 +163,17 @@ class ServiceCopies:
         return True
 
     async def _load(self, rollout: Rollout) -> tuple[dict[str, Object], Object | None]:
-        """Return the copies, and the owner of the record."""
+        """Return the copies, and the rollout's owner, which may be known only from the record."""
         if not isinstance(self._records, ConfigMapRecords):
             return self._copies, None
         with suppress(NotFound, json.JSONDecodeError):
             configmap = await self._api.get(CONFIG_MAP, rollout.namespace, record_name(rollout.name))
             if "deletionTimestamp" not in configmap["metadata"]:
-                reference = controller_of(configmap)
-                owner = reference and {**reference, "metadata": reference}
-                return dict(json.loads(annotations_of(configmap).get(COPIES, "{}"))), owner
-        return {}, None
+                copies = dict(json.loads(annotations_of(configmap).get(COPIES, "{}")))
+                if owner := self._owner or owner_of(configmap):
+                    return copies, owner
+                return {name: _orphaned(copy) for name, copy in copies.items()}, None
+        return {}, self._records.find_owner()
 
 
 async def save_copies(api: Api, namespace: str, rollout: str, copies: dict[str, Object]) -> None:
@@ -204,6 +205,14 @@ def _copy_of(service: Object, rollout: Rollout) -> Object:
     if metadata["name"] in switched_services(rollout):
         selector = _without(selector, HASH_LABEL)
     return {"metadata": metadata, "spec": {**service["spec"], "selector": selector}}
+
+
+def _orphaned(copy: Object) -> Object:
+    """Remove the controller, as `--cascade=orphan` does from a Service. Kubernetes would delete one that kept it."""
+    if (controller := controller_of(copy)) is None:
+        return copy
+    others = [other for other in copy["metadata"]["ownerReferences"] if other != controller]
+    return {**copy, "metadata": {**copy["metadata"], "ownerReferences": others}}
 
 
 def _without(fields: Object, *keys: str) -> Object:

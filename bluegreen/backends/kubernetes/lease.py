@@ -23,8 +23,8 @@ from typing import Any, Final
 
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import AlreadyExists, Forbidden, NotFound, Refused
-from bluegreen.backends.kubernetes.client.kinds import LEASE, Object
-from bluegreen.backends.kubernetes.owners import may_adopt, owned_by, require_live
+from bluegreen.backends.kubernetes.client.kinds import CONFIG_MAP, LEASE, Object
+from bluegreen.backends.kubernetes.owners import may_adopt, owned_by, owner_of, require_live
 from bluegreen.errors import BackendError, BluegreenError, Conflict, DriverBusy
 from bluegreen.io.version import installed_version
 
@@ -239,8 +239,9 @@ class DriverLease:
         try:
             lease = await self._api.get(LEASE, self._namespace, self._name)
         except NotFound:
-            await require_live(self._api, self._namespace, self._owner)
-            metadata = {"name": self._name, **owned_by(self._owner)}
+            owner = self._owner or await self._inherited_owner()
+            await require_live(self._api, self._namespace, owner)
+            metadata = {"name": self._name, **owned_by(owner)}
             body = {"metadata": metadata, "spec": self._spec()}
             return await self._timed(self._api.create(LEASE, self._namespace, body))
         holder = (lease.get("spec") or {}).get("holderIdentity")
@@ -255,6 +256,12 @@ class DriverLease:
             with suppress(Forbidden, Refused):  # some clusters require the permission to delete it for this
                 return await self._write(version, **owners)
         return await self._write(version)
+
+    async def _inherited_owner(self) -> Object | None:
+        """Return the owner of the record, whose ConfigMap has the Lease's name, or else that of the deleted Lease."""
+        with suppress(Forbidden, NotFound):
+            return owner_of(await self._api.get(CONFIG_MAP, self._namespace, self._name))
+        return owner_of(self._last) if self._last else None
 
     async def _renew(self, version: str) -> None:
         """Keep renewing the Lease. Raises `DriverBusy` if another process has taken it over.

@@ -6,11 +6,14 @@ must leave the new objects alone.
 
 Only the API server can tell the two cases apart: if the owner exists after an object of its namesake was read, that
 namesake came before it. Timestamps cannot, because they count whole seconds and an adopted object predates its owner.
+
+A process that has no owner, such as the CLI while an operator is down, gives the record's owner to what it creates. It
+adopts nothing for that owner, because it may not be allowed to check that the owner still exists.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from operator import itemgetter
 from typing import Any, Final
@@ -22,6 +25,9 @@ from bluegreen.errors import BackendError, Conflict, PermanentBackendError, Prob
 
 REOPEN: Final = "stop this engine, and open a new backend with the new object as its owner"
 """The remedy for an engine whose owner has been replaced."""
+
+FindOwner = Callable[[], Object | None]
+"""Returns the owner for a new object of the rollout, or None."""
 
 
 class OwnerUnknown(BackendError):
@@ -76,6 +82,17 @@ def owned_by(owner: Object | None, existing: Object | None = None) -> dict[str, 
 def controller_of(obj: Object) -> Object | None:
     """Return the reference to the object's controller, or None if it has none."""
     return next((entry for entry in obj["metadata"].get("ownerReferences") or () if entry.get("controller")), None)
+
+
+def owner_of(obj: Object) -> Object | None:
+    """Return the object's controller in the form of an owner, or None if it has none."""
+    reference = controller_of(obj)
+    return reference and as_owner(reference)
+
+
+def as_owner(reference: Object) -> Object:
+    """Return the fields that identify the object that an owner reference names."""
+    return {**reference, "metadata": reference}
 
 
 def is_namesake(reference: Object | None, owner: Object | None) -> bool:

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
+import logging
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from copy import deepcopy
+from itertools import count
 from typing import Any, Final
 
 from bluegreen.backends.kubernetes.cache.entry import LAST_APPLIED
@@ -28,8 +31,20 @@ from bluegreen.core.record import Promoting, Record, has_failed, is_frozen
 from bluegreen.core.spec import Rollout, Service
 from bluegreen.errors import BackendError
 
+log = logging.getLogger("bluegreen")
+
 DECLARED: Final = "bluegreen.dev/declared"
 """The annotation with a Service's declaration at its creation, which tells a changed manifest from a later patch."""
+FREED_S: Final = 0.5
+"""Seconds to wait for a refused address. The API server frees it only after the deletion has become visible."""
+_ASSIGNED: Final = {
+    "spec.clusterIP": ("clusterIP", "clusterIPs"),
+    "spec.ipFamilyPolicy": ("clusterIPs", "ipFamilies"),
+    "spec.externalTrafficPolicy": ("externalTrafficPolicy",),
+    "spec.healthCheckNodePort": ("healthCheckNodePort",),
+    "HealthCheck Node": ("healthCheckNodePort",),
+}
+"""The fields that Kubernetes assigns, by the words of its refusal if they are taken or do not fit a changed spec."""
 
 
 async def is_missing(api: Api, namespace: str, name: str, owner: Object | None) -> bool:
@@ -49,28 +64,35 @@ async def is_missing(api: Api, namespace: str, name: str, owner: Object | None) 
 async def create_service(api: Api, rollout: Rollout, body: Object, label: dict[str, str], declared: Object) -> None:
     """Create a Service with the revision `label` in its selector, unless another process has just created it.
 
-    An address that another Service has taken is given up, unless the `declared` spec asks for it.
+    A value that Kubernetes once assigned and now refuses is given up, unless the `declared` spec asks for it.
     """
     spec = dict(body["spec"])
     if label:
         spec["selector"] = {**(spec.get("selector") or labels_of(rollout.template)), **label}
-    try:
-        with suppress(AlreadyExists):
-            await api.create(SERVICE, rollout.namespace, {**body, "spec": spec})
-    except BackendError as error:
-        if (rest := _without_taken(spec, str(error), declared)) == spec:
-            raise
-        await create_service(api, rollout, {**body, "spec": rest}, label, declared)
+    for refusals in count():
+        try:
+            with suppress(AlreadyExists):
+                await api.create(SERVICE, rollout.namespace, {**body, "spec": spec})
+            return
+        except BackendError as error:
+            if (rest := _without_refused(spec, str(error), declared)) == spec:
+                raise
+            if refusals:
+                log.warning("Service %s cannot keep an earlier value: %s", body["metadata"]["name"], error)
+                spec = rest
+            else:
+                await asyncio.sleep(FREED_S)
 
 
-def _without_taken(spec: Object, refusal: str, declared: Object) -> Object:
-    """Drop only the addresses that `refusal` names. Clients and firewalls may depend on the others."""
-    names = {"clusterIP": "spec.clusterIP", "clusterIPs": "spec.clusterIP", "healthCheckNodePort": "HealthCheck Node"}
-    taken = {key for key, name in names.items() if name in refusal and not declared.get(key)}
-    rest = {key: deepcopy(value) for key, value in spec.items() if key not in taken}
-    fixed = {port.get("nodePort") for port in declared.get("ports") or ()}
-    for index, port in enumerate(rest.get("ports") or ()):
-        if f"spec.ports[{index}].nodePort" in refusal and port.get("nodePort") not in fixed:
+def _without_refused(spec: Object, refusal: str, declared: Object) -> dict[str, Any]:
+    """Drop only the assigned values that `refusal` names. Clients and firewalls may depend on the others."""
+    refused = {key for words, keys in _ASSIGNED.items() if words in refusal for key in keys}
+    rest = {key: deepcopy(value) for key, value in spec.items() if key not in refused or declared.get(key)}
+    ports = rest.get("ports") or ()
+    taken = {port.get("nodePort") for index, port in enumerate(ports) if f"spec.ports[{index}].nodePort" in refusal}
+    taken -= {port.get("nodePort") for port in declared.get("ports") or ()}
+    for port in ports:  # TCP and UDP can share a node port, and the refusal names only the first
+        if port.get("nodePort") in taken:
             port.pop("nodePort", None)
     return rest
 
@@ -91,10 +113,14 @@ def service_body(metadata: Object, spec: Object, copy: Object | None, *, is_whol
         if body["spec"].get("type", "ClusterIP") != copy["spec"].get("type"):
             body["spec"] = spec  # the API server rejects the fields of the old type
         elif ports := body["spec"].get("ports"):
-            old = {port["port"]: port.get("nodePort") for port in copy["spec"].get("ports", ())}
-            body["spec"] = {**body["spec"], "ports": [{"nodePort": old.get(port["port"]), **port} for port in ports]}
+            old = {_port_key(port): port.get("nodePort") for port in copy["spec"].get("ports", ())}
+            body["spec"] = {**body["spec"], "ports": [{"nodePort": old.get(_port_key(port)), **port} for port in ports]}
     annotations = {**annotations_of(body), DECLARED: json.dumps(declared)}
     return {**body, "metadata": {**body["metadata"], "annotations": annotations}}
+
+
+def _port_key(port: Object) -> tuple[int, str]:
+    return port["port"], port.get("protocol") or "TCP"
 
 
 def _merged(copy: Object, before: Object, after: Object) -> dict[str, Any]:

@@ -14,6 +14,7 @@ from bluegreen.backends.kubernetes import deleted_services
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import NotFound, Refused
 from bluegreen.backends.kubernetes.client.kinds import CONFIG_MAP, HASH_LABEL, NAMESPACE, SERVICE
+from bluegreen.backends.kubernetes.services import create_service
 from bluegreen.core.gates import Yes
 from bluegreen.core.spec import RouterSpec
 from bluegreen.deployment.stores.cluster import ClusterRolloutStore
@@ -200,6 +201,61 @@ async def test_a_new_owner_gets_no_copy(patch_and_delete, opened, api, namespace
     after = await api.get(SERVICE, namespace, "shop")
     assert after["spec"]["type"] == "ClusterIP"
     assert [owner["uid"] for owner in after["metadata"]["ownerReferences"]] == [new["metadata"]["uid"]]
+
+
+async def test_the_service_of_an_orphaned_rollout_gets_no_owner(patch_and_delete, opened, api, namespace):
+    owner = await api.create(CONFIG_MAP, namespace, {"metadata": {"name": "app"}})
+    before = await patch_and_delete(declared(namespace), {}, owner=owner)
+    await api.patch(CONFIG_MAP, namespace, "bluegreen-shop", {"metadata": {"ownerReferences": None}})
+    async with opened(declared(namespace)) as engine:
+        await engine.apply(engine.rollout)
+    after = await api.get(SERVICE, namespace, "shop")
+    assert (after["spec"], after["metadata"].get("ownerReferences")) == (before, None)
+
+
+CHANGES = {
+    "traffic policy": ({"type": "LoadBalancer", "externalTrafficPolicy": "Local"}, {"type": "LoadBalancer"}),
+    "external IPs": ({"externalIPs": ["192.0.2.1"]}, {}),
+}
+
+
+@pytest.mark.sampled("traffic policy")
+@pytest.mark.parametrize("change", CHANGES)
+async def test_an_assigned_value_that_no_longer_fits_is_dropped(patch_and_delete, run_creates, namespace, change):
+    old, new = CHANGES[change]
+    await run_creates(declared(namespace), manifest(**old))
+    before = await patch_and_delete(declared(namespace), {})
+    after = await run_creates(declared(namespace), manifest(**new))
+    assert (after["clusterIP"], after["ports"]) == (before["clusterIP"], before["ports"])
+    assert not after.keys() & {"healthCheckNodePort", "externalIPs"}
+
+
+async def test_a_service_that_is_no_longer_dual_stack_keeps_its_first_address(run_creates, api, namespace):
+    spec = await run_creates(declared(namespace), manifest())
+    await api.delete(SERVICE, namespace, "shop")
+    dual = {**spec, "clusterIPs": [spec["clusterIP"], "2001:db8::1"], "ipFamilies": ["IPv4", "IPv6"]}
+    await create_service(api, declared(namespace), manifest(**dual), {}, {"ipFamilyPolicy": "SingleStack"})
+    assert (await api.get(SERVICE, namespace, "shop"))["spec"] == spec
+
+
+@pytest.mark.parametrize("is_freed", [False, True])
+async def test_a_shared_node_port_changes_only_if_it_stays_taken(api, namespace, monkeypatch, is_freed):
+    ports = [{"name": protocol.lower(), "port": 443, "protocol": protocol} for protocol in ("TCP", "UDP")]
+    ports = (await api.create(SERVICE, namespace, manifest("other", type="NodePort", ports=ports)))["spec"]["ports"]
+    create = Api.create
+
+    async def free_after_a_refusal(self, *arguments):
+        try:
+            return await create(self, *arguments)
+        except Refused:
+            await api.delete(SERVICE, namespace, "other")
+            raise
+
+    if is_freed:
+        monkeypatch.setattr(Api, "create", free_after_a_refusal)
+    await create_service(api, declared(namespace), manifest(type="NodePort", ports=ports), {}, {})
+    tcp, udp = (port["nodePort"] for port in (await api.get(SERVICE, namespace, "shop"))["spec"]["ports"])
+    assert (tcp, tcp == ports[0]["nodePort"]) == (udp, is_freed)
 
 
 @pytest.mark.sampled("clusterIP")

@@ -1,6 +1,6 @@
 """A rollout's objects are deleted with their owner, and a new owner with the same name starts afresh."""
 
-from contextlib import suppress
+from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from pathlib import Path
 from types import MappingProxyType
 from typing import Any
@@ -27,9 +27,15 @@ from bluegreen.backends.kubernetes.client.kinds import (
 )
 from bluegreen.backends.kubernetes.jobs.hooks import JobJournal
 from bluegreen.backends.kubernetes.owners import is_live, is_namesake, read_owner
+from bluegreen.backends.kubernetes.rbac_manifest import RIGHTS, rules_of
 from bluegreen.core.spec import Hook, HookPoint
-from bluegreen.errors import BackendError, PermanentBackendError, SpecError
-from tests.backends.kubernetes.embedding import QUICK, declared, names_of
+from bluegreen.deployment.follow import run_or_follow
+from bluegreen.deployment.progress import LoggedProgress
+from bluegreen.deployment.stores.cluster import ClusterRolloutStore
+from bluegreen.engine.job.exit_code import Exit
+from bluegreen.engine.job.signals import StopSignal
+from bluegreen.errors import BackendError, PermanentBackendError, RecordError, SpecError
+from tests.backends.kubernetes.embedding import QUICK, allow, declared, names_of
 from tests.backends.kubernetes.jobs.support import job, marking, times_run
 from tests.support.waiting import until
 
@@ -52,6 +58,13 @@ async def released(rollout: Rollout, opened: Connection, owner: Object | None) -
         await engine.wait_for(Healthy, timeout_s=60)
 
 
+async def all_gone(api: Api, namespace: str) -> None:
+    async def left() -> list[str]:
+        return [f"{kind.name} {name}" for kind in KINDS for name in await names_of(api, kind, namespace)]
+
+    await until(left, holds=lambda names: not names)
+
+
 def test_an_owner_is_a_mapping_or_a_model_object() -> None:
     wanted = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "app", "uid": "1"}}
     model = V1ConfigMap(api_version="v1", kind="ConfigMap", metadata=V1ObjectMeta(name="app", uid="1", namespace="a"))
@@ -71,11 +84,91 @@ async def test_deleting_the_owner_deletes_everything_that_the_rollout_created(
     await released(migrating(namespace, tmp_path / "runs"), Connection(api, caches), owner)
     assert all([await names_of(api, kind, namespace) for kind in KINDS])
     await api.delete(CONFIG_MAP, namespace, "app")
+    await all_gone(api, namespace)
 
-    async def gone() -> bool:
-        return not any([await names_of(api, kind, namespace) for kind in KINDS])
 
-    await until(gone)
+@pytest.mark.real
+@pytest.mark.cluster
+async def test_what_a_process_without_an_owner_creates_is_deleted_with_the_owner_of_the_record(
+    cluster, api, caches, namespace, tmp_path
+):
+    account = Kind("v1", "ServiceAccount", "serviceaccounts")  # the process has no permission on this kind
+    owner = await api.create(account, namespace, {"metadata": {"name": "app"}})
+    await released(declared(namespace), Connection(api, caches), owner)
+    await api.delete(LEASE, namespace, "bluegreen-shop")
+    rollout = migrating(namespace, tmp_path / "runs", "shop:v2")
+    kubeconfig = await allow(cluster, namespace, rules_of(*(RIGHTS[feature] for feature in ("", "alone", "job"))))
+    async with kubernetes.connect(rollout, kubeconfig=kubeconfig) as backend, Engine(rollout, backend) as engine:
+        await engine.apply(rollout)
+        await engine.wait_for(Healthy, timeout_s=60)
+        assert times_run(tmp_path / "runs") == 1
+        await api.delete(account, namespace, "app")
+        await until(lambda: engine.last_error, holds=lambda error: "ServiceAccount app" in error)
+    await all_gone(api, namespace)
+
+
+@pytest.mark.real
+@pytest.mark.cluster
+async def test_the_owner_completes_an_inherited_replicaset_and_a_late_apply_leaves_nothing(api, caches, namespace):
+    opened = Connection(api, caches)
+    owner = await api.create(CONFIG_MAP, namespace, {"metadata": {"name": "app"}})
+    rollout = declared(namespace, "shop:v2")
+    await released(declared(namespace), opened, owner)
+    await released(rollout, opened, None)
+    await released(rollout, opened, owner)
+    replica_sets, _ = await api.list(REPLICA_SET, namespace, labels="app=shop")
+    assert [body["metadata"]["ownerReferences"][0]["blockOwnerDeletion"] for body in replica_sets] == [True, True]
+
+    async with kubernetes.backend_for(rollout, opened) as backend:
+        await backend.records.load()
+        await api.delete(CONFIG_MAP, namespace, "app")
+        await all_gone(api, namespace)
+        with pytest.raises(RecordError):
+            await Engine(rollout, backend).step()
+        with pytest.raises(RecordError):
+            await Engine(rollout, backend).apply(rollout)
+    await all_gone(api, namespace)
+
+
+@pytest.mark.real
+@pytest.mark.cluster
+async def test_a_supervisor_that_takes_over_during_the_deletion_declares_nothing(
+    cluster, api, caches, namespace, monkeypatch
+):
+    rollout = declared(namespace)
+    owner = await api.create(CONFIG_MAP, namespace, {"metadata": {"name": "app"}})
+    await released(rollout, Connection(api, caches), owner)
+    backend_for = kubernetes.backend_for
+
+    @asynccontextmanager
+    async def after_the_deletion(*arguments, **options):
+        await api.delete(CONFIG_MAP, namespace, "app")
+        await all_gone(api, namespace)
+        async with backend_for(*arguments, **options) as backend:
+            yield backend
+
+    monkeypatch.setattr(kubernetes, "backend_for", after_the_deletion)
+    monkeypatch.setenv("KUBECONFIG", str(cluster.kubeconfig))
+    async with AsyncExitStack() as stack:
+        handle = ClusterRolloutStore(stack).handle_for(rollout)
+        with StopSignal(60) as stop:
+            ending = await run_or_follow(handle, rollout, LoggedProgress(), stop, None)
+    assert (ending.code, await names_of(api, REPLICA_SET, namespace)) == (Exit.DEGRADED, [])
+
+
+@pytest.mark.real
+@pytest.mark.cluster
+async def test_a_process_without_an_owner_keeps_an_orphaned_rollout(api, caches, namespace):
+    opened = Connection(api, caches)
+    rollout = declared(namespace)
+    await released(rollout, opened, await api.create(CONFIG_MAP, namespace, {"metadata": {"name": "app"}}))
+    async with kubernetes.backend_for(rollout, opened) as backend, Engine(rollout, backend) as engine:
+        await engine.wait_for(Healthy, timeout_s=60)
+        await api.patch(CONFIG_MAP, namespace, "bluegreen-shop", {"metadata": {"ownerReferences": None}})
+        await engine.apply(rollout.with_image("shop:v2"))
+        await engine.wait_for(Healthy, timeout_s=60)
+        created = await api.get(REPLICA_SET, namespace, f"shop-{(await engine.status()).stable}")
+    assert "ownerReferences" not in created["metadata"]
 
 
 @pytest.mark.real

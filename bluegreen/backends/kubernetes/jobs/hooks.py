@@ -18,7 +18,15 @@ from bluegreen.backends.kubernetes.client.kinds import CONFIG_MAP, JOB, POD, ROL
 from bluegreen.backends.kubernetes.jobs.completion import JOB_NAME, JobWatcher, is_stuck, log_tail, may_create_pods
 from bluegreen.backends.kubernetes.jobs.manifest import check_job, job_object, name_part, with_images
 from bluegreen.backends.kubernetes.jobs.running_pods import running_pods
-from bluegreen.backends.kubernetes.owners import controller_of, discard, is_left_over, is_namesake, may_adopt, owned_by
+from bluegreen.backends.kubernetes.owners import (
+    FindOwner,
+    controller_of,
+    discard,
+    is_left_over,
+    is_namesake,
+    may_adopt,
+    owned_by,
+)
 from bluegreen.core.placeholders import unfilled
 from bluegreen.core.release_variables import hook_variables
 from bluegreen.core.snapshot import Key, Outcome
@@ -61,6 +69,7 @@ class Jobs:
         owner: Object | None = None,
     ) -> None:
         self._owner = owner
+        self.find_owner: FindOwner = lambda: owner
         self._api = api
         self._rollout = rollout
         self._watcher = JobWatcher(api, caches, rollout.namespace)
@@ -190,7 +199,7 @@ class Jobs:
     async def _create_once(self, job: Object) -> bool:
         """Create the Job unless it exists. Return False while a Job of the owner's predecessor has its name."""
         namespace = self._rollout.namespace
-        metadata = {**job["metadata"], **owned_by(self._owner)}
+        metadata = {**job["metadata"], **owned_by(self.find_owner())}
         try:
             await self._api.create(JOB, namespace, {**job, "metadata": metadata})
             return True
@@ -288,6 +297,7 @@ class JobJournal:
 
     def __init__(self, api: Api, namespace: str, rollout: str, owner: Object | None = None) -> None:
         self._owner = owner
+        self.find_owner: FindOwner = lambda: owner
         self._api = api
         self._namespace = namespace
         self._name = f"bluegreen.jobs-{rollout}"
@@ -301,7 +311,7 @@ class JobJournal:
         try:
             journal = await self._api.get(CONFIG_MAP, self._namespace, self._name)
         except NotFound:
-            body = {"metadata": {"name": self._name, "labels": self._labels, **owned_by(self._owner)}}
+            body = {"metadata": {"name": self._name, "labels": self._labels, **owned_by(self.find_owner())}}
             with suppress(AlreadyExists):
                 await self._api.create(CONFIG_MAP, self._namespace, body)
             return {}

@@ -99,7 +99,7 @@ async def claim_orphans(api: Api, revisions: Collection[ReplicaSetRevision], own
     them back would delete their pods. A refused change is ignored, because a release needs no owner.
     """
     own = (revision for revision in revisions if not (revision.referenced or revision.deleting))
-    orphans = [revision for revision in own if _is_orphan(revision.body)]
+    orphans = [revision for revision in own if _is_orphan(revision.body) or _has_inherited(revision.body, owner)]
     if owner is None or not orphans or await is_deleted(api, orphans[0].body["metadata"]["namespace"], owner):
         return False
     changed = False
@@ -124,6 +124,14 @@ def _is_orphan(body: Object) -> bool:
     if manager["kind"] == "Deployment":
         return ORDINAL in annotations_of(body) and _DEPLOYMENT_HASH not in labels_of(body["spec"]["template"])
     return manager is _NO_CONTROLLER
+
+
+def _has_inherited(body: Object, owner: Object | None) -> bool:
+    """Return True if a ReplicaSet got `owner` from the record, so that a foreground deletion would not wait for it."""
+    manager = _controller_of(body)
+    return (
+        owner is not None and manager.get("uid") == owner["metadata"]["uid"] and not manager.get("blockOwnerDeletion")
+    )
 
 
 def may_find_any(caches: Informers, rollout: Rollout) -> bool:

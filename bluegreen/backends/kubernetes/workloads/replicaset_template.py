@@ -17,7 +17,7 @@ from bluegreen.backends.kubernetes.client.kinds import (
     Object,
     new_write,
 )
-from bluegreen.backends.kubernetes.owners import owner_reference
+from bluegreen.backends.kubernetes.owners import owned_by, owner_reference
 from bluegreen.backends.kubernetes.workloads.pod_metadata import ephemeral_metadata, ephemeral_note
 from bluegreen.backends.kubernetes.workloads.pod_template import (
     template_text,
@@ -43,11 +43,13 @@ async def create_replicaset(
     replicas: int,
     others: Collection[ReplicaSetRevision],
     owner: Object | None,
+    *,
+    is_inherited: bool,
 ) -> bool:
     """Create the ReplicaSet of `revision`, with `replicas` replicas. Return False if it already exists.
 
     `declared` is the pod template. `others` are the rollout's existing ReplicaSets. `owner`, if given, becomes the new
-    ReplicaSet's owner in Kubernetes.
+    ReplicaSet's owner in Kubernetes. If it `is_inherited` from the record, the caller needs no permission on it.
     """
     ordinal = str(1 + max((other.ordinal for other in others), default=0))
     number = str(1 + max((max(other.ordinal, other.number) for other in others), default=0))
@@ -67,7 +69,9 @@ async def create_replicaset(
         "labels": replicaset_labels(rollout.name, revision),
         "annotations": {**annotations, **new_write()},
     }
-    if owner is not None:
+    if is_inherited:
+        metadata |= owned_by(owner)
+    elif owner is not None:
         metadata["labels"] = {**labels, **metadata["labels"]}
         metadata["ownerReferences"] = [owner_reference(owner)]
     spec = {

@@ -13,7 +13,7 @@ from bluegreen.backends.kubernetes.cache.informer import Informers, first_of
 from bluegreen.backends.kubernetes.client.api import CALL_TIMEOUT_S, Api
 from bluegreen.backends.kubernetes.client.errors import NotFound
 from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, POD, REPLICA_SET, ROLLOUT_LABEL, Object, new_write
-from bluegreen.backends.kubernetes.owners import is_live
+from bluegreen.backends.kubernetes.owners import FindOwner, is_live
 from bluegreen.backends.kubernetes.workloads.deleted_owners import split_by_owner
 from bluegreen.backends.kubernetes.workloads.deleted_revisions import RevisionMemory
 from bluegreen.backends.kubernetes.workloads.pod_metadata import pod_metadata_problem
@@ -97,6 +97,7 @@ class ReplicaSets:
         self._api = api
         self._caches = caches
         self._owner = owner
+        self.find_owner: FindOwner = lambda: owner
         self._rollout = rollout
         self._workload_ref = ReferencedWorkload(api)
         self._sync = ReplicaSetSync(api, caches, self._workload_ref, owner) if drives else None
@@ -204,7 +205,7 @@ class ReplicaSets:
         deleted: ReplicaSetRevision | None,
     ) -> bool:
         """Create the declared revision, or recreate a `deleted` one. Return False if its ReplicaSet already exists."""
-        owner = self._owner
+        owner = self.find_owner()
         if deleted is None and revision != listing.declared:
             raise Conflict(f"cannot recreate deleted revision {revision}: the pod template has since changed")
         if deleted and owner and await is_live(self._api, rollout.namespace, owner) is False:
@@ -212,7 +213,9 @@ class ReplicaSets:
             raise BackendError(f"revision {revision} is not recreated, because {named} is being deleted")
         template = deleted.template if deleted and revision != listing.declared else listing.template
         others = (*listing.replica_sets, *listing.deleted)
-        return await create_replicaset(self._api, rollout, revision, template, replicas, others, owner)
+        return await create_replicaset(
+            self._api, rollout, revision, template, replicas, others, owner, is_inherited=self._owner is None
+        )
 
     async def retire(self, revision: RevisionId, *, if_version: str, replicas: int = 0) -> None:
         for attempt in range(MAX_WRITE_ATTEMPTS):
@@ -269,7 +272,7 @@ class ReplicaSets:
             bodies, garbage = await split_by_owner(self._api, bodies, self._owner)
         template, referenced = await self._workload_ref.read(rollout, has_revisions=bool(bodies))
         revisions = [*([referenced] if referenced else []), *read_revisions(bodies)]
-        deleted = self._memory.update(revisions, self._owner) if self._memory else ()
+        deleted = self._memory.update(revisions, self.find_owner()) if self._memory else ()
         match = TemplateMatch(template, (*revisions, *deleted))
         if records is not None and match.needs_record:
             with suppress(RecordError, SpecError):  # an undo observes a Rollout even if its spec is invalid
