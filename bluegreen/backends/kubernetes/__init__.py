@@ -53,7 +53,6 @@ from bluegreen.backends.kubernetes.deleted_services import save_copies
 from bluegreen.backends.kubernetes.dependencies import ClusterDependencies
 from bluegreen.backends.kubernetes.hand_back import hand_back
 from bluegreen.backends.kubernetes.jobs import JobMetric, Jobs
-from bluegreen.backends.kubernetes.jobs.hooks import JobJournal
 from bluegreen.backends.kubernetes.lease import DriverLease
 from bluegreen.backends.kubernetes.owners import read_owner
 from bluegreen.backends.kubernetes.preflight import check, check_around, errors_of, in_series
@@ -188,14 +187,9 @@ async def backend_for(
     secrets = secrets or KubernetesSecrets(api, rollout.namespace)
     store = ConfigMapRecords if drive else CommandRecords
     records = records or store(api, caches, name, rollout.namespace, (*rollout.gates, *gates), owner=owning)
-    journal = JobJournal(api, rollout.namespace, name, owning)
-    jobs = Jobs(api, caches, rollout, journal, owner=owning)
-    runner = hooks or jobs
     declarations = Declarations(api, rollout, records, owning, drives=drive)
     workloads = declarations.workloads(caches)
-    if owning is None and isinstance(records, ConfigMapRecords):
-        for adapter in (workloads, jobs, journal):
-            adapter.find_owner = records.find_owner
+    runner = hooks or declarations.jobs(caches)
     lease = DriverLease(api, name, rollout.namespace, owner=owning)
     providers = {} if metrics is None else metrics
     async with AsyncExitStack() as stack:

@@ -11,7 +11,9 @@ from attrs import evolve
 from bluegreen.backends.kubernetes.cache.informer import Informers, first_of
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.kinds import SERVICE, Object
+from bluegreen.backends.kubernetes.configmap_records import ConfigMapRecords
 from bluegreen.backends.kubernetes.deleted_services import ServiceCopies
+from bluegreen.backends.kubernetes.jobs.hooks import JobJournal, Jobs
 from bluegreen.backends.kubernetes.preflight import errors_of
 from bluegreen.backends.kubernetes.routers.factory import routers_of
 from bluegreen.backends.kubernetes.routers.marks import Marker, UnusableService, rollout_kind
@@ -95,7 +97,19 @@ class Declarations:
             records=self._records,
         )
         workloads.follow = self.follow
+        workloads.find_owner = self._find_owner
         return workloads
+
+    def jobs(self, caches: Informers) -> Jobs:
+        """Return the backend's runner of hook Jobs."""
+        journal = JobJournal(self._api, self._first.namespace, self._first.name, self._owner)
+        journal.find_owner = self._find_owner
+        jobs = Jobs(self._api, caches, self._first, journal, owner=self._owner)
+        jobs.find_owner = self._find_owner
+        return jobs
+
+    def _find_owner(self) -> Object | None:
+        return self._owner or (self._records.find_owner() if isinstance(self._records, ConfigMapRecords) else None)
 
     async def prepare(self, rollout: Rollout) -> None:
         """Create the rollout's missing Services. Raises `SpecError` if this backend cannot run the rollout."""

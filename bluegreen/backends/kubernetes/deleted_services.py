@@ -208,9 +208,10 @@ def _copy_of(service: Object, rollout: Rollout) -> Object:
 
 
 def _orphaned(copy: Object) -> Object:
-    """Remove the controller, as `--cascade=orphan` does from a Service. Kubernetes would delete one that kept it."""
-    if (controller := controller_of(copy)) is None:
-        return copy
+    """Remove the rollout's former owner, as `--cascade=orphan` does. Kubernetes would delete a Service that kept it."""
+    controller = controller_of(copy)
+    if controller is None or controller.get("blockOwnerDeletion") is not False:
+        return copy  # `owned_by` has not written this reference
     others = [other for other in copy["metadata"]["ownerReferences"] if other != controller]
     return {**copy, "metadata": {**copy["metadata"], "ownerReferences": others}}
 

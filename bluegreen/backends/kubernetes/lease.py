@@ -239,8 +239,8 @@ class DriverLease:
         try:
             lease = await self._api.get(LEASE, self._namespace, self._name)
         except NotFound:
+            await require_live(self._api, self._namespace, self._owner)
             owner = self._owner or await self._inherited_owner()
-            await require_live(self._api, self._namespace, owner)
             metadata = {"name": self._name, **owned_by(owner)}
             body = {"metadata": metadata, "spec": self._spec()}
             return await self._timed(self._api.create(LEASE, self._namespace, body))

@@ -8,7 +8,8 @@ Only the API server can tell the two cases apart: if the owner exists after an o
 namesake came before it. Timestamps cannot, because they count whole seconds and an adopted object predates its owner.
 
 A process that has no owner, such as the CLI while an operator is down, gives the record's owner to what it creates. It
-adopts nothing for that owner, because it may not be allowed to check that the owner still exists.
+adopts nothing for that owner, because it may not be allowed to check that the owner still exists. A rollback does not
+wait for that check either: Kubernetes deletes what was created for a deleted owner.
 """
 
 from __future__ import annotations

@@ -113,14 +113,17 @@ def service_body(metadata: Object, spec: Object, copy: Object | None, *, is_whol
         if body["spec"].get("type", "ClusterIP") != copy["spec"].get("type"):
             body["spec"] = spec  # the API server rejects the fields of the old type
         elif ports := body["spec"].get("ports"):
-            old = {_port_key(port): port.get("nodePort") for port in copy["spec"].get("ports", ())}
-            body["spec"] = {**body["spec"], "ports": [{"nodePort": old.get(_port_key(port)), **port} for port in ports]}
+            body["spec"] = {**body["spec"], "ports": [{"nodePort": _node_port(copy, port), **port} for port in ports]}
     annotations = {**annotations_of(body), DECLARED: json.dumps(declared)}
     return {**body, "metadata": {**body["metadata"], "annotations": annotations}}
 
 
-def _port_key(port: Object) -> tuple[int, str]:
-    return port["port"], port.get("protocol") or "TCP"
+def _node_port(copy: Object, port: Object) -> int | None:
+    """Return the node port that the copy has for this port's number, if possible with the same protocol."""
+    same = {
+        old["protocol"]: old.get("nodePort") for old in copy["spec"].get("ports", ()) if old["port"] == port["port"]
+    }
+    return same.get(port.get("protocol") or "TCP") or next(iter(same.values()), None)
 
 
 def _merged(copy: Object, before: Object, after: Object) -> dict[str, Any]:

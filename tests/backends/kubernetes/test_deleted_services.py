@@ -14,6 +14,7 @@ from bluegreen.backends.kubernetes import deleted_services
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import NotFound, Refused
 from bluegreen.backends.kubernetes.client.kinds import CONFIG_MAP, HASH_LABEL, NAMESPACE, SERVICE
+from bluegreen.backends.kubernetes.owners import owner_reference
 from bluegreen.backends.kubernetes.services import create_service
 from bluegreen.core.gates import Yes
 from bluegreen.core.spec import RouterSpec
@@ -25,6 +26,7 @@ from tests.backends.kubernetes.test_cli import bluegreen
 from tests.backends.kubernetes.test_engines import engines_of, lease_lasts
 from tests.cli.support import BLUEGREEN, environment
 from tests.support.jobs import judged_after
+from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster]
 BOTH = ("shop", "shop-preview")
@@ -211,6 +213,26 @@ async def test_the_service_of_an_orphaned_rollout_gets_no_owner(patch_and_delete
         await engine.apply(engine.rollout)
     after = await api.get(SERVICE, namespace, "shop")
     assert (after["spec"], after["metadata"].get("ownerReferences")) == (before, None)
+
+
+async def test_a_service_that_is_deleted_with_an_owner_of_its_own_stays_deleted(opened, api, namespace):
+    owner = await api.create(CONFIG_MAP, namespace, {"metadata": {"name": "app"}})
+    async with opened(declared(namespace)) as engine:
+        await engine.apply(engine.rollout)
+        await api.patch(SERVICE, namespace, "shop", {"metadata": {"ownerReferences": [owner_reference(owner)]}})
+        async with engine:
+            await engine.wait_for(Healthy, timeout_s=60)
+        await api.delete(CONFIG_MAP, namespace, "app")
+        await until(lambda: names_of(api, SERVICE, namespace), holds=lambda names: not names)
+        await engine.step()
+    assert await names_of(api, SERVICE, namespace) == []
+
+
+async def test_a_port_keeps_its_node_port_when_its_protocol_changes(patch_and_delete, run_creates, namespace):
+    await run_creates(declared(namespace), manifest(type="NodePort"))
+    (before,) = (await patch_and_delete(declared(namespace), {}))["ports"]
+    after = await run_creates(declared(namespace), manifest(type="NodePort", ports=[{"port": 80, "protocol": "UDP"}]))
+    assert [(port["protocol"], port["nodePort"]) for port in after["ports"]] == [("UDP", before["nodePort"])]
 
 
 CHANGES = {

@@ -158,6 +158,19 @@ async def test_a_supervisor_that_takes_over_during_the_deletion_declares_nothing
 
 @pytest.mark.real
 @pytest.mark.cluster
+async def test_a_command_gets_a_new_lease_while_a_finalizer_holds_the_owner(api, caches, namespace):
+    owner = await api.create(CONFIG_MAP, namespace, {"metadata": {"name": "app", "finalizers": ["example.com/wait"]}})
+    await released(declared(namespace), Connection(api, caches), owner)
+    await api.delete(CONFIG_MAP, namespace, "app")
+    await api.delete(LEASE, namespace, "bluegreen-shop")
+    async with DriverLease(api, "shop", namespace).held():
+        assert await names_of(api, LEASE, namespace) == ["bluegreen-shop"]
+    await api.patch(CONFIG_MAP, namespace, "app", {"metadata": {"finalizers": None}})
+    await all_gone(api, namespace)
+
+
+@pytest.mark.real
+@pytest.mark.cluster
 async def test_a_process_without_an_owner_keeps_an_orphaned_rollout(api, caches, namespace):
     opened = Connection(api, caches)
     rollout = declared(namespace)

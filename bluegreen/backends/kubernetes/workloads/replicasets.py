@@ -205,7 +205,7 @@ class ReplicaSets:
         deleted: ReplicaSetRevision | None,
     ) -> bool:
         """Create the declared revision, or recreate a `deleted` one. Return False if its ReplicaSet already exists."""
-        owner = self.find_owner()
+        owner = self._owner
         if deleted is None and revision != listing.declared:
             raise Conflict(f"cannot recreate deleted revision {revision}: the pod template has since changed")
         if deleted and owner and await is_live(self._api, rollout.namespace, owner) is False:
@@ -214,7 +214,7 @@ class ReplicaSets:
         template = deleted.template if deleted and revision != listing.declared else listing.template
         others = (*listing.replica_sets, *listing.deleted)
         return await create_replicaset(
-            self._api, rollout, revision, template, replicas, others, owner, is_inherited=self._owner is None
+            self._api, rollout, revision, template, replicas, others, self.find_owner(), is_inherited=owner is None
         )
 
     async def retire(self, revision: RevisionId, *, if_version: str, replicas: int = 0) -> None:
