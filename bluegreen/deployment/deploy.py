@@ -18,7 +18,14 @@ from bluegreen.deployment.ci_call import (
     run_blocking,
     run_call,
 )
-from bluegreen.deployment.manifest import only_rollout, read_manifest, select_rollouts, show_warnings, with_image
+from bluegreen.deployment.manifest import (
+    objects_for,
+    only_rollout,
+    read_manifest,
+    select_rollouts,
+    show_warnings,
+    with_image,
+)
 from bluegreen.deployment.progress import LoggedProgress
 from bluegreen.deployment.run import release_manifest
 from bluegreen.deployment.stores.base import RolloutStore
@@ -125,7 +132,8 @@ async def deploy_async(
             await warn_of_image_option(store, rollout, loaded.rollouts, LoggedProgress().echo)
         rollout = await store.with_namespace(rollout)
         checked = with_check(options, check, store, rollout)
-        finished = await release_manifest(store, rollout, loaded.objects, checked, LoggedProgress(), stop)
+        objects = objects_for(store, rollout, loaded)
+        finished = await release_manifest(store, rollout, objects, checked, LoggedProgress(), stop)
         return [await final_report(store, finished, options, stop)]
 
     return (await run_call(target, options, timeout_s, release))[0]

@@ -96,7 +96,7 @@ def deploy_all(
                 await warn_of_image_option(store, rollout, declared, LoggedProgress().echo)
         rollouts = [await store.with_namespace(rollout) for rollout in rollouts]
         checked = [with_check(options, checks.get(index), store, rollout) for index, rollout in enumerate(rollouts)]
-        plan = await plan_releases(store, rollouts, loaded.objects, checked)
+        plan = await plan_releases(store, rollouts, loaded, checked)
         return await _release_plan(store, plan, stop)
 
     reports = run_blocking(lambda: run_call(target, options, timeout_s, release), "deploy_all")

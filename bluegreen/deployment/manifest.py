@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from bluegreen.core import commands
 from bluegreen.core.spec import Rollout
 from bluegreen.deployment.progress import ProgressOutput
-from bluegreen.deployment.stores.base import RolloutStore
+from bluegreen.deployment.stores.base import ManifestObject, RolloutStore
 from bluegreen.deployment.stores.selection import KUBERNETES
 from bluegreen.errors import CommandError
 from bluegreen.manifests import Loaded, read
@@ -49,6 +49,21 @@ def select_rollouts(files: Sequence[str], rollouts: Sequence[Rollout], name: str
         declared = ", ".join(rollout.name for rollout in rollouts)
         raise CommandError(f"no rollout named {name} in {', '.join(files)}; choose from: {declared}")
     return selected
+
+
+def objects_for(store: RolloutStore, rollout: Rollout, loaded: Loaded) -> list[ManifestObject]:
+    """Return the manifest's objects, without the Services of its other rollouts.
+
+    A release creates every missing Service that it is given, and another rollout's would select all of its revisions.
+    """
+    objects: Sequence[ManifestObject] = loaded.objects
+    others = {name for other in loaded.rollouts for name in store.services_of(other)} - store.services_of(rollout)
+    return [
+        document
+        for document in objects
+        if (document.get("apiVersion"), document.get("kind")) != ("v1", "Service")
+        or document["metadata"]["name"] not in others
+    ]
 
 
 def is_named(rollout: Rollout, name: str) -> bool:

@@ -13,6 +13,7 @@ from attrs import evolve, frozen
 from bluegreen.core.restrictions.dependencies import gate_name
 from bluegreen.core.spec import Rollout
 from bluegreen.deployment.file_calendars import check_calendars
+from bluegreen.deployment.manifest import objects_for
 from bluegreen.deployment.stores.base import ManifestObject, RolloutStore
 from bluegreen.engine.job.end_condition import Until
 from bluegreen.engine.job.evidence import JobEvidence
@@ -23,6 +24,7 @@ from bluegreen.engine.job.outcome import JobOutcome
 from bluegreen.engine.job.report import ReleaseReport, ReleaseResult
 from bluegreen.engine.job.signals import StopSignal
 from bluegreen.errors import CommandError
+from bluegreen.manifests import Loaded
 from bluegreen.manifests.dependency_check import (
     RolloutKey,
     cycle_text,
@@ -59,7 +61,7 @@ class PlannedRelease:
 async def plan_releases(
     store: RolloutStore,
     rollouts: Sequence[Rollout],
-    objects: Sequence[ManifestObject],
+    loaded: Loaded,
     job_options: Sequence[JobOptions],
 ) -> list[PlannedRelease]:
     """Return a planned release for each rollout. This changes nothing.
@@ -73,34 +75,18 @@ async def plan_releases(
     by_key = {key_of(rollout): rollout for rollout in rollouts}
     counts = Counter(map(key_of, rollouts))
     awaited = {key for rollout in rollouts for key in dependencies_of(rollout)}
-    services = {name for rollout in rollouts for name in _service_names(rollout)}
     plan = list[PlannedRelease]()
     for rollout, options in zip(rollouts, job_options, strict=True):
         if counts[key_of(rollout)] > 1:
             raise CommandError(f"rollout {rollout.namespace}/{rollout.name} is declared twice: remove one of them")
         after = {key: entry for key, entry in dependencies_of(rollout).items() if key in by_key}
-        passing = (key for key, entry in after.items() if not version_obstacle(entry, by_key[key], objects))
+        passing = (key for key, entry in after.items() if not version_obstacle(entry, by_key[key], loaded.objects))
         gates = frozenset(gate_name(name, namespace, rollout.namespace) for namespace, name in passing)
         place = PlaceInOrder(key_of(rollout) in awaited, gates)
         own_options = evolve(options, order=place, until=Until.RETIRED if place.has_dependents else options.until)
-        own_objects = _without_services(objects, services - _service_names(rollout))
-        plan.append(PlannedRelease(rollout, own_objects, own_options, tuple(after)))
+        plan.append(PlannedRelease(rollout, objects_for(store, rollout, loaded), own_options, tuple(after)))
         await _check(store, plan[-1])
     return plan
-
-
-def _service_names(rollout: Rollout) -> set[str]:
-    return {service.name for service in rollout.services}
-
-
-def _without_services(objects: Sequence[ManifestObject], names: set[str]) -> list[ManifestObject]:
-    """Return the objects without the named Services. A release creates every missing Service that it is given."""
-    return [
-        document
-        for document in objects
-        if (document.get("apiVersion"), document.get("kind")) != ("v1", "Service")
-        or document["metadata"]["name"] not in names
-    ]
 
 
 async def _check(store: RolloutStore, planned: PlannedRelease) -> None:

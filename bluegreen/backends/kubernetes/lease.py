@@ -24,7 +24,7 @@ from typing import Any, Final
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import AlreadyExists, Forbidden, NotFound, Refused
 from bluegreen.backends.kubernetes.client.kinds import CONFIG_MAP, LEASE, Object
-from bluegreen.backends.kubernetes.owners import may_adopt, owned_by, owner_of, require_live
+from bluegreen.backends.kubernetes.owners import controller_of, may_adopt, owned_by, owner_of, require_live
 from bluegreen.errors import BackendError, BluegreenError, Conflict, DriverBusy
 from bluegreen.io.version import installed_version
 
@@ -247,15 +247,20 @@ class DriverLease:
         holder = (lease.get("spec") or {}).get("holderIdentity")
         is_taken = holder and holder != self._identity and not _is_expired(lease["spec"])
         if is_taken and not (takes_idle and _is_held_idle(lease)):
-            self._last = lease
+            self._last = lease if controller_of(lease) else await self._adopted(lease)
             raise self._busy(holder)
-        version = lease["metadata"]["resourceVersion"]
+        lease = await self._adopted(lease)
+        return await self._write(lease["metadata"]["resourceVersion"])
+
+    async def _adopted(self, lease: Object) -> Object:
+        """Give the Lease this instance's owner, if that is allowed, and return it."""
         owners = owned_by(self._owner, lease)
         differs = owners.get("ownerReferences") != lease["metadata"].get("ownerReferences")
         if self._owner is not None and differs and await may_adopt(self._api, lease, self._owner):
+            metadata = {"resourceVersion": lease["metadata"]["resourceVersion"], **owners}
             with suppress(Forbidden, Refused):  # some clusters require the permission to delete it for this
-                return await self._write(version, **owners)
-        return await self._write(version)
+                return await self._api.patch(LEASE, self._namespace, self._name, {"metadata": metadata})
+        return lease
 
     async def _inherited_owner(self) -> Object | None:
         """Return the owner of the record, whose ConfigMap has the Lease's name, or else that of the deleted Lease."""
@@ -293,8 +298,8 @@ class DriverLease:
             raise self._busy(await self.holder())
         return str(lease["metadata"]["resourceVersion"])
 
-    async def _write(self, version: str, **metadata: Any) -> str:
-        body = {"metadata": {"resourceVersion": version, **metadata}, "spec": self._spec()}
+    async def _write(self, version: str) -> str:
+        body = {"metadata": {"resourceVersion": version}, "spec": self._spec()}
         return await self._timed(self._api.patch(LEASE, self._namespace, self._name, body))
 
     async def _timed(self, write: Awaitable[Object]) -> str:

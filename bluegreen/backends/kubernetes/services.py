@@ -8,7 +8,6 @@ import logging
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from copy import deepcopy
-from itertools import count
 from typing import Any, Final
 
 from bluegreen.backends.kubernetes.cache.entry import LAST_APPLIED
@@ -69,19 +68,25 @@ async def create_service(api: Api, rollout: Rollout, body: Object, label: dict[s
     spec = dict(body["spec"])
     if label:
         spec["selector"] = {**(spec.get("selector") or labels_of(rollout.template)), **label}
-    for refusals in count():
+    name = body["metadata"]["name"]
+    has_waited = False
+    while True:
         try:
             with suppress(AlreadyExists):
                 await api.create(SERVICE, rollout.namespace, {**body, "spec": spec})
             return
         except BackendError as error:
-            if (rest := _without_refused(spec, str(error), declared)) == spec:
-                raise
-            if refusals:
-                log.warning("Service %s cannot keep an earlier value: %s", body["metadata"]["name"], error)
+            if "already allocated" in str(error) and not has_waited:
+                has_waited = True
+                await asyncio.sleep(FREED_S)
+                if not await is_missing(api, rollout.namespace, name, None):
+                    return  # the API server checks the addresses before the name
+            elif (rest := _without_refused(spec, str(error), declared)) != spec:
+                changed = ("nodePort" if key == "ports" else key for key in spec if spec[key] != rest.get(key))
+                log.warning("Service %s/%s cannot keep its earlier %s", rollout.namespace, name, " and ".join(changed))
                 spec = rest
             else:
-                await asyncio.sleep(FREED_S)
+                raise
 
 
 def _without_refused(spec: Object, refusal: str, declared: Object) -> dict[str, Any]:
@@ -113,17 +118,18 @@ def service_body(metadata: Object, spec: Object, copy: Object | None, *, is_whol
         if body["spec"].get("type", "ClusterIP") != copy["spec"].get("type"):
             body["spec"] = spec  # the API server rejects the fields of the old type
         elif ports := body["spec"].get("ports"):
-            body["spec"] = {**body["spec"], "ports": [{"nodePort": _node_port(copy, port), **port} for port in ports]}
+            body["spec"] = {**body["spec"], "ports": [_with_node_port(port, ports, copy) for port in ports]}
     annotations = {**annotations_of(body), DECLARED: json.dumps(declared)}
     return {**body, "metadata": {**body["metadata"], "annotations": annotations}}
 
 
-def _node_port(copy: Object, port: Object) -> int | None:
-    """Return the node port that the copy has for this port's number, if possible with the same protocol."""
-    same = {
-        old["protocol"]: old.get("nodePort") for old in copy["spec"].get("ports", ()) if old["port"] == port["port"]
-    }
-    return same.get(port.get("protocol") or "TCP") or next(iter(same.values()), None)
+def _with_node_port(port: Object, ports: Iterable[Object], copy: Object) -> Object:
+    """Give a port the node port that the copy has for its number, unless one of the `ports` now asks for that."""
+    requested = {other.get("nodePort") for other in ports}
+    free = (old for old in copy["spec"].get("ports", ()) if old.get("nodePort") not in requested)
+    by_protocol = {old["protocol"]: old.get("nodePort") for old in free if old["port"] == port["port"]}
+    node_port = by_protocol.get(port.get("protocol") or "TCP") or next(iter(by_protocol.values()), None)
+    return {"nodePort": node_port, **port}
 
 
 def _merged(copy: Object, before: Object, after: Object) -> dict[str, Any]:

@@ -125,7 +125,7 @@ async def run(
     with StopSignal(timeout_s) as stop:
         if image is not None:
             await warn_of_image_option(store_of(common), rollouts[0], loaded.rollouts, screen.echo)
-        return await release(common, screen, rollouts, loaded.objects, options, stop, reports)
+        return await release(common, screen, rollouts, loaded, options, stop, reports)
 
 
 @click.command("serve")

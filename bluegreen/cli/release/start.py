@@ -13,21 +13,22 @@ from bluegreen.cli.release.next_steps import print_next_steps
 from bluegreen.cli.release.report_files import ReportFiles
 from bluegreen.cli.release.retirement_notices import failure_notices
 from bluegreen.core.spec import Rollout
+from bluegreen.deployment.manifest import objects_for
 from bluegreen.deployment.order import PlannedRelease, plan_releases, release_in_order
 from bluegreen.deployment.run import FinishedRelease, await_hooks, is_unchanged, release_manifest
-from bluegreen.deployment.stores.base import ManifestObject
 from bluegreen.engine.job.end_condition import Ending
 from bluegreen.engine.job.job import JobOptions
 from bluegreen.engine.job.report import ReleaseReport, ReleaseResult
 from bluegreen.engine.job.signals import StopSignal
 from bluegreen.errors import BluegreenError
+from bluegreen.manifests import Loaded
 
 
 async def release(
     common: CommonOptions,
     screen: Screen,
     rollouts: Sequence[Rollout],
-    objects: Sequence[ManifestObject],
+    loaded: Loaded,
     options: JobOptions,
     stop: StopSignal,
     reports: ReportFiles,
@@ -52,15 +53,15 @@ async def release(
             hook_codes.append(await _hooks_code(common, output, finished, stop))
         return code
 
+    plan = [PlannedRelease(rollout, objects_for(store, rollout, loaded), options) for rollout in rollouts]
     if not several:
-        code = await release_one(PlannedRelease(rollouts[0], objects, options), screen, reports)
+        code = await release_one(plan[0], screen, reports)
         screen.result(screen.last)
         return worst([code, *hook_codes])
 
-    plan = [PlannedRelease(rollout, objects, options) for rollout in rollouts]
     if any(rollout.policy.after for rollout in rollouts):  # otherwise a refusal stops only its own rollout
         with reports.on_error(", ".join(rollout.name for rollout in rollouts), common.namespace):
-            plan = await plan_releases(store, rollouts, objects, [options] * len(rollouts))
+            plan = await plan_releases(store, rollouts, loaded, [options] * len(rollouts))
     screens = {planned: Screen(common.output, about=planned.rollout.name) for planned in plan}
     files = {planned: reports.for_one_of_several(rollout) for planned, rollout in zip(plan, rollouts, strict=True)}
 

@@ -189,6 +189,10 @@ class RolloutStore(Protocol):
         async with handle.connect(rollout) as backend:
             return is_exempt(stored.record, WorkloadsState(await revision_to_apply(backend, rollout, stored)))
 
+    def services_of(self, rollout: Rollout) -> set[str]:
+        """Return the names of the Services that belong to the rollout."""
+        return {service.name for service in rollout.services}
+
     async def create_missing(
         self, objects: Iterable[ManifestObject], rollout: Rollout, report: Callable[[str], None]
     ) -> None:

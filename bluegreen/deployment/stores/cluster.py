@@ -141,6 +141,9 @@ class ClusterRolloutStore(RolloutStore):
         _, body = await self._rollout_object(rollout.namespace, rollout.name)
         return Revisions(await self.connection(), rollout, body)
 
+    def services_of(self, rollout: Rollout) -> set[str]:
+        return super().services_of(rollout) | switched_services(rollout)
+
     async def create_missing(
         self, objects: Iterable[ManifestObject], rollout: Rollout, report: Callable[[str], None]
     ) -> None:

@@ -6,6 +6,7 @@ import subprocess
 from contextlib import AsyncExitStack, aclosing, asynccontextmanager
 
 import pytest
+import yaml
 from attrs import evolve
 
 from bluegreen import Engine, Healthy, Paused, deploy_async
@@ -233,6 +234,56 @@ async def test_a_port_keeps_its_node_port_when_its_protocol_changes(patch_and_de
     (before,) = (await patch_and_delete(declared(namespace), {}))["ports"]
     after = await run_creates(declared(namespace), manifest(type="NodePort", ports=[{"port": 80, "protocol": "UDP"}]))
     assert [(port["protocol"], port["nodePort"]) for port in after["ports"]] == [("UDP", before["nodePort"])]
+
+
+async def test_a_node_port_can_move_to_another_port(patch_and_delete, run_creates, namespace):
+    await run_creates(declared(namespace), manifest(type="NodePort"))
+    (before,) = (await patch_and_delete(declared(namespace), {}))["ports"]
+    ports = [{"name": "old", "port": 80}, {"name": "new", "port": 81, "nodePort": before["nodePort"]}]
+    after = await run_creates(declared(namespace), manifest(type="NodePort", ports=ports))
+    assert [port["nodePort"] == before["nodePort"] for port in after["ports"]] == [False, True]
+
+
+async def test_two_releases_may_create_one_service_with_a_fixed_node_port(api, namespace):
+    first = await api.create(SERVICE, namespace, manifest(type="NodePort"))
+    second = manifest(type="NodePort", ports=first["spec"]["ports"])
+    await create_service(api, declared(namespace), second, {}, second["spec"])
+    assert await api.get(SERVICE, namespace, "shop") == first
+
+
+def two_rollouts(folder, namespace):
+    """Write a manifest in which each rollout switches two Services, and a fifth Service belongs to neither."""
+    documents = [manifest("shop-all")]
+    for name in ("shop-a", "shop-b"):
+        labels = {"app": name}
+        template = {**declared(namespace).template, "metadata": {"labels": labels}}
+        strategy = {"blueGreen": {"activeService": name}}
+        spec = {"selector": {"matchLabels": labels}, "template": template, "strategy": strategy}
+        routers = [{"service": {}}, {"name": "admin", "service": {"active": f"{name}-admin"}}]
+        policy = {"rolloutRef": {"name": name}, "routers": routers, "settleSeconds": 0}
+        named = {"metadata": {"name": name}}
+        documents += [
+            {"apiVersion": "argoproj.io/v1alpha1", "kind": "Rollout", **named, "spec": spec},
+            {"apiVersion": "bluegreen.dev/v1alpha1", "kind": "RolloutPolicy", **named, "spec": policy},
+            manifest(name, selector=labels),
+            manifest(f"{name}-admin", selector=labels),
+        ]
+    (folder / "both.yaml").write_text(yaml.safe_dump_all(documents))
+    return str(folder / "both.yaml")
+
+
+async def test_a_release_leaves_the_services_of_other_rollouts_to_them(cluster, api, namespace, tmp_path, monkeypatch):
+    monkeypatch.setenv("KUBECONFIG", str(cluster.kubeconfig))
+    file = two_rollouts(tmp_path, namespace)
+    assert (await deploy_async(file, name="shop-a", backend="kubernetes", namespace=namespace)).ok
+    assert await names_of(api, SERVICE, namespace) == ["shop-a", "shop-a-admin", "shop-all"]
+
+    before = await api.get(SERVICE, namespace, "shop-a")
+    await api.delete(SERVICE, namespace, "shop-a")
+    bluegreen(cluster.kubeconfig, namespace, "run", "-f", file, "shop-b")
+    assert await names_of(api, SERVICE, namespace) == ["shop-a-admin", "shop-all", "shop-b", "shop-b-admin"]
+    bluegreen(cluster.kubeconfig, namespace, "run", "-f", file)
+    assert (await api.get(SERVICE, namespace, "shop-a"))["spec"] == before["spec"]
 
 
 CHANGES = {

@@ -26,6 +26,7 @@ from bluegreen.backends.kubernetes.client.kinds import (
     Object,
 )
 from bluegreen.backends.kubernetes.jobs.hooks import JobJournal
+from bluegreen.backends.kubernetes.lease import lease_spec
 from bluegreen.backends.kubernetes.owners import is_live, is_namesake, read_owner
 from bluegreen.backends.kubernetes.rbac_manifest import RIGHTS, rules_of
 from bluegreen.core.spec import Hook, HookPoint
@@ -166,6 +167,17 @@ async def test_a_command_gets_a_new_lease_while_a_finalizer_holds_the_owner(api,
     async with DriverLease(api, "shop", namespace).held():
         assert await names_of(api, LEASE, namespace) == ["bluegreen-shop"]
     await api.patch(CONFIG_MAP, namespace, "app", {"metadata": {"finalizers": None}})
+    await all_gone(api, namespace)
+
+
+@pytest.mark.real
+@pytest.mark.cluster
+async def test_an_owner_adopts_the_lease_that_another_process_holds(api, caches, namespace):
+    await api.create(LEASE, namespace, {"metadata": {"name": "bluegreen-shop"}, "spec": lease_spec("serve", 60)})
+    owner = await api.create(CONFIG_MAP, namespace, {"metadata": {"name": "app"}})
+    await released(declared(namespace), Connection(api, caches), owner)
+    assert await DriverLease(api, "shop", namespace).holder() == "serve"
+    await api.delete(CONFIG_MAP, namespace, "app")
     await all_gone(api, namespace)
 
 
