@@ -78,8 +78,11 @@ class ServiceCopies:
             except Forbidden as error:
                 log.warning("cannot make sure that Service %s/%s exists: %s", rollout.namespace, service.name, error)
 
-    async def create(self, rollout: Rollout, service: Service | Object, label: dict[str, str]) -> None:
-        """Create one of `rollout.services`, which gets the rollout's owner, or another Service of the manifest."""
+    async def create(self, rollout: Rollout, service: Service | Object, label: dict[str, str]) -> bool:
+        """Create one of `rollout.services`, which gets the rollout's owner, or another Service of the manifest.
+
+        Returns False if this call has not created it.
+        """
         copies = dict[str, Object]()
         owner = None
         with suppress(Forbidden):  # a pipeline for the controller needs no ConfigMaps
@@ -87,7 +90,7 @@ class ServiceCopies:
         if isinstance(service, Service):
             metadata, spec = declared_fields(service)
             if not spec.get("ports") and spec.get("clusterIP") != "None":
-                return  # Kubernetes rejects a Service without ports, so this one is created separately
+                return False  # Kubernetes rejects a Service without ports, so this one is created separately
             spec["selector"] = dict(service.selector or labels_of(rollout.template))
             owner = self._owner or owner
             is_whole = service.manifest is not None
@@ -101,8 +104,9 @@ class ServiceCopies:
             copy = None
         body = service_body(metadata, spec, copy, is_whole=is_whole)
         body["metadata"].update(owned_by(owner, copy))
-        await create_service(self._api, rollout, body, label, spec)
-        log.info("created Service %s/%s", rollout.namespace, metadata["name"])
+        if created := await create_service(self._api, rollout, body, label, spec):
+            log.info("created Service %s/%s", rollout.namespace, metadata["name"])
+        return created
 
     async def restore(self, rollout: Rollout, record: Record, snapshot: Snapshot) -> float | None:
         """Update the copies, and create the deleted Services, as `Backend._restore`. API errors are logged."""

@@ -60,8 +60,8 @@ async def is_missing(api: Api, namespace: str, name: str, owner: Object | None) 
     raise BackendError(f"Service {namespace}/{name} is being deleted, and will be recreated", retry_after_s=1)
 
 
-async def create_service(api: Api, rollout: Rollout, body: Object, label: dict[str, str], declared: Object) -> None:
-    """Create a Service with the revision `label` in its selector, unless another process has just created it.
+async def create_service(api: Api, rollout: Rollout, body: Object, label: dict[str, str], declared: Object) -> bool:
+    """Create a Service with the revision `label` in its selector. Return False if another client has created it.
 
     A value that Kubernetes once assigned and now refuses is given up, unless the `declared` spec asks for it.
     """
@@ -72,15 +72,16 @@ async def create_service(api: Api, rollout: Rollout, body: Object, label: dict[s
     has_waited = False
     while True:
         try:
-            with suppress(AlreadyExists):
-                await api.create(SERVICE, rollout.namespace, {**body, "spec": spec})
-            return
+            await api.create(SERVICE, rollout.namespace, {**body, "spec": spec})
+            return True
+        except AlreadyExists:
+            return False
         except BackendError as error:
             if "already allocated" in str(error) and not has_waited:
                 has_waited = True
                 await asyncio.sleep(FREED_S)
                 if not await is_missing(api, rollout.namespace, name, None):
-                    return  # the API server checks the addresses before the name
+                    return False  # the API server checks the addresses before the name
             elif (rest := _without_refused(spec, str(error), declared)) != spec:
                 changed = ("nodePort" if key == "ports" else key for key in spec if spec[key] != rest.get(key))
                 log.warning("Service %s/%s cannot keep its earlier %s", rollout.namespace, name, " and ".join(changed))

@@ -162,8 +162,8 @@ class ClusterRolloutStore(RolloutStore):
                 name = document["metadata"]["name"]
                 if await is_missing(api, rollout.namespace, name, None):
                     label = await self._revision_label(rollout, name, records)
-                    await ServiceCopies(api, records, None).create(rollout, linked.get(name, document), label)
-                    report(f"Created Service {name}")
+                    if await ServiceCopies(api, records, None).create(rollout, linked.get(name, document), label):
+                        report(f"Created Service {name}")
         with suppress(Forbidden):  # a pipeline that hands releases to the controller needs no ConfigMaps
             if stored := (await records.load()).rollout:  # an abort would fail once a misspelled name is stored
                 await check_names(api, rollout, active_services(stored))

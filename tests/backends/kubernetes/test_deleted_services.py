@@ -247,7 +247,7 @@ async def test_a_node_port_can_move_to_another_port(patch_and_delete, run_create
 async def test_two_releases_may_create_one_service_with_a_fixed_node_port(api, namespace):
     first = await api.create(SERVICE, namespace, manifest(type="NodePort"))
     second = manifest(type="NodePort", ports=first["spec"]["ports"])
-    await create_service(api, declared(namespace), second, {}, second["spec"])
+    assert await create_service(api, declared(namespace), second, {}, second["spec"]) is False
     assert await api.get(SERVICE, namespace, "shop") == first
 
 
