@@ -258,10 +258,11 @@ class SupervisorSource:
                     self._wake()
             case Failed(_, error, action=None):
                 self._decided = None  # The last observation is no longer current.
-                self._screen.failure(f"error: {str(error) or type(error).__name__}")
                 if isinstance(error, RecordError) and not isinstance(error, RecordConflict):
-                    self._error = error
+                    self._error = error  # `read` raises it, and the caller prints it
                     self._wake()
+                else:
+                    self._screen.failure(f"error: {str(error) or type(error).__name__}")
 
     def _wake(self) -> None:
         if not self._news.done():

@@ -24,7 +24,7 @@ from typing import Any, Final
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import AlreadyExists, Forbidden, NotFound, Refused
 from bluegreen.backends.kubernetes.client.kinds import CONFIG_MAP, LEASE, Object
-from bluegreen.backends.kubernetes.owners import controller_of, may_adopt, owned_by, owner_of, require_live
+from bluegreen.backends.kubernetes.owners import FindOwner, controller_of, may_adopt, owned_by, owner_of, require_live
 from bluegreen.errors import BackendError, BluegreenError, Conflict, DriverBusy
 from bluegreen.io.version import installed_version
 
@@ -110,6 +110,7 @@ class DriverLease:
     def __init__(self, api: Api, rollout: str, namespace: str, *, owner: Object | None = None) -> None:
         self._api = api
         self._owner = owner
+        self.find_owner: FindOwner = lambda: owner
         self._rollout = rollout
         self._namespace = namespace
         self._name = f"bluegreen-{rollout}"
@@ -263,10 +264,10 @@ class DriverLease:
         return lease
 
     async def _inherited_owner(self) -> Object | None:
-        """Return the owner of the record, whose ConfigMap has the Lease's name, or else that of the deleted Lease."""
+        """Return the owner of the record, whose ConfigMap has the Lease's name, or else the last known one."""
         with suppress(Forbidden, NotFound):
             return owner_of(await self._api.get(CONFIG_MAP, self._namespace, self._name))
-        return owner_of(self._last) if self._last else None
+        return owner_of(self._last) if self._last else self.find_owner()
 
     async def _renew(self, version: str) -> None:
         """Keep renewing the Lease. Raises `DriverBusy` if another process has taken it over.

@@ -266,13 +266,18 @@ class ClusterRollout(RolloutHandle):
         self.namespace = namespace
         self._cluster = cluster
         self._secrets = cluster.secrets
+        self._owner: ManifestObject | None = None
+        """The owner of the record when it was last read. Both may be deleted before the Lease is taken."""
 
     async def driver(self) -> str | None:
         return await kubernetes.DriverLease((await self._cluster.connection()).api, self.plain, self.namespace).holder()
 
     async def stored(self) -> Stored:
         opened = await self._cluster.connection()
-        return await kubernetes.ConfigMapRecords(opened.api, opened.caches, self.plain, self.namespace).load()
+        records = kubernetes.ConfigMapRecords(opened.api, opened.caches, self.plain, self.namespace)
+        stored = await records.load()
+        self._owner = records.find_owner()
+        return stored
 
     async def check_secrets(self, rollout: Rollout) -> None:
         """Check that the rollout's secrets can be read from the --secrets directory, if that option is given.
@@ -297,8 +302,10 @@ class ClusterRollout(RolloutHandle):
         """
         opened = await self._cluster.connection()
         secrets = secrets_in(self._secrets)
+        lease = kubernetes.DriverLease(opened.api, self.plain, self.namespace)
+        lease.find_owner = lambda: self._owner
         async with (
-            kubernetes.DriverLease(opened.api, self.plain, self.namespace).held(),
+            lease.held(),
             kubernetes.backend_for(rollout, opened, metrics=self._cluster.metrics, secrets=secrets) as backend,
         ):
             yield backend
