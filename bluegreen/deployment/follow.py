@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import os
 from collections.abc import Awaitable, Callable
+from contextlib import suppress
 from typing import TypeAlias
 
 from attrs import define, evolve, field
@@ -17,7 +18,7 @@ from bluegreen.deployment.backend_settings import backend_settings
 from bluegreen.deployment.file_calendars import JobCalendars
 from bluegreen.deployment.program_routers import absent_routers, forget_routers, warn_of_removal
 from bluegreen.deployment.progress import ProgressOutput
-from bluegreen.deployment.stores.base import RolloutHandle
+from bluegreen.deployment.stores.base import NoSuchRollout, RolloutHandle
 from bluegreen.deployment.stores.given import GivenBackendRollout
 from bluegreen.deployment.stores.observe import RolloutReader
 from bluegreen.engine.clock import Clock
@@ -180,7 +181,8 @@ class CommandSession:
                 self.screen.echo(f"{name} is already run by {driver_words(driver)}. This command shows its progress.")
                 self._watched = driver
             reader = RolloutReader(self.handle, rollout, backend)
-            await follow(PolledSource(read), judge, self.stop)
+            with suppress(NoSuchRollout):  # the caller reports the deletion
+                await follow(PolledSource(read), judge, self.stop)
 
     async def _save_once(self, engine: Engine) -> None:
         if self.save is not None:

@@ -22,9 +22,9 @@ from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.next_steps import print_how_to_continue
 from bluegreen.cli.release.retirement_notices import hook_notices
 from bluegreen.core.gate_names import APPROVAL_GATE_PREFIX, WINDOW_GATE
-from bluegreen.core.spec import JSON
+from bluegreen.core.spec import JSON, Rollout
 from bluegreen.deployment.lookup import all_rollouts, find, find_any
-from bluegreen.deployment.stores.base import RolloutHandle
+from bluegreen.deployment.stores.base import NoSuchRollout, RolloutHandle
 from bluegreen.deployment.stores.observe import RolloutReader, read_state
 from bluegreen.engine.follow import Countdown, PolledSource, follow
 from bluegreen.engine.job.end_condition import release_failed, status_ending
@@ -56,7 +56,7 @@ _ROLLOUT_KINDS = ("rollout", "rollouts", "ro")
 @click.command("get")
 @click.argument("name", metavar="[rollout] [NAME]", required=False)
 @click.argument("after_kind", metavar="", nargs=-1)
-@click.option("-w", "--watch", is_flag=True, help="Show changes until you press Ctrl-C.")
+@click.option("-w", "--watch", is_flag=True, help="Show changes until you press Ctrl-C, or the rollout is deleted.")
 @command
 async def get(
     common: CommonOptions, screen: Screen, name: str | None, after_kind: tuple[str, ...], watch: bool
@@ -273,7 +273,12 @@ async def status(common: CommonOptions, screen: Screen, name: str | None, timeou
         from bluegreen.cli.release.controlled import report_status  # slow to import
 
         return await report_status(common, screen, handle, timeout_s)
-    state, code = await _wait_for_result(handle, timeout_s)
+    rollout = await handle.declared()
+    try:
+        state, code = await _wait_for_result(handle, rollout, timeout_s)
+    except NoSuchRollout as deleted:
+        screen.echo(str(deleted))
+        return Exit.DEGRADED
     driver = state.driver
     view = state.view(decided=status_ending(state).code is not None)
     Screen(common.output).summary(view)
@@ -289,9 +294,10 @@ async def status(common: CommonOptions, screen: Screen, name: str | None, timeou
     return code
 
 
-async def _wait_for_result(handle: RolloutHandle, timeout_s: float | None) -> tuple[RolloutState, Exit]:
+async def _wait_for_result(
+    handle: RolloutHandle, rollout: Rollout, timeout_s: float | None
+) -> tuple[RolloutState, Exit]:
     """Return the last observation and the exit code of `status`. There is always one observation, however slow."""
-    rollout = await handle.declared()
     with StopSignal(timeout_s) as stop:
         async with handle.connect(rollout) as backend:
             reader = RolloutReader(handle, rollout, backend)

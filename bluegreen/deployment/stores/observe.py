@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from bluegreen.core.record import Record
 from bluegreen.core.spec import Rollout
-from bluegreen.deployment.stores.base import RolloutHandle
+from bluegreen.deployment.stores.base import NoSuchRollout, RolloutHandle
 from bluegreen.engine.clock import Clock
 from bluegreen.engine.job.state import RolloutState
 from bluegreen.engine.observation import Observation, WorldReader
@@ -21,8 +21,13 @@ class RolloutReader:
         self._world = WorldReader(rollout, backend, self._clock, Tasks(backend, self._clock, lambda _outcome: None))
 
     async def read(self) -> RolloutState:
-        """Observe the rollout once, and return its state. An error while loading the record is raised to the caller."""
+        """Observe the rollout once, and return its state. An error while loading the record is raised to the caller.
+
+        Raises `NoSuchRollout` once the rollout is gone. Kubernetes deletes it with its owner, without notice.
+        """
         observation = await self._world.observe()
+        if observation.stored.rollout is None and not await self._handle.exists():
+            raise NoSuchRollout(f"rollout {self._handle.name} was deleted")
         driver = await self._handle.driver()
         return RolloutState(observation, self._clock.now(), driver)
 

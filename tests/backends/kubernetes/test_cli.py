@@ -9,7 +9,11 @@ from typing import Any
 
 import pytest
 import yaml
+from click.testing import CliRunner
 
+from bluegreen.backends.kubernetes.lease import lease_spec
+from bluegreen.cli.program import program
+from bluegreen.deployment.stores.observe import RolloutReader
 from tests.backends.kubernetes.jobs.support import SLEEPS
 from tests.cli.support import BLUEGREEN, environment, read_until
 from tests.cluster.cluster import Cluster
@@ -169,3 +173,25 @@ def test_a_misspelled_active_service_is_refused_so_that_an_abort_still_works(
     assert "shpo" in run("run", "-f", misspelled, "--timeout", "5", code=2)
     run("abort", "shop")
     assert json.loads(run("get", "shop", "-o", "json"))["layers"][0]["active"] == previous
+
+
+@pytest.mark.parametrize(("words", "code"), [(["promote"], 3), (["status"], 3), (["get", "--watch"], 2)])
+def test_a_command_that_watches_reports_the_deletion_of_the_record(cluster, namespace, shop, monkeypatch, words, code):
+    bluegreen(cluster.kubeconfig, namespace, "run", "-f", shop("shop:v1"))
+    waiting = shop("shop:v2", autoPromotionSeconds=600)
+    bluegreen(cluster.kubeconfig, namespace, "run", "-f", waiting, "--until", "paused")
+    held = json.dumps({"spec": lease_spec("operator", 120)})
+    lease = f"/apis/coordination.k8s.io/v1/namespaces/{namespace}/leases/bluegreen-shop"
+    cluster.ask("PATCH", lease, held, content="application/merge-patch+json")
+    read = RolloutReader.read
+
+    async def read_and_delete(reader):
+        state = await read(reader)
+        cluster.ask("DELETE", f"/api/v1/namespaces/{namespace}/configmaps/bluegreen-shop")
+        return state
+
+    monkeypatch.setattr(RolloutReader, "read", read_and_delete)
+    monkeypatch.setenv("KUBECONFIG", str(cluster.kubeconfig))
+    result = CliRunner().invoke(program, [*words, "--backend", "kubernetes", "--namespace", namespace])
+    assert (result.exit_code, "shop was deleted" in result.output) == (code, True), result.output
+    assert "Unknown" not in result.output

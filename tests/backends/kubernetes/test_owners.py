@@ -1,11 +1,9 @@
 """A rollout's objects are deleted with their owner, and a new owner with the same name starts afresh."""
 
-import asyncio
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from pathlib import Path
 from types import MappingProxyType
 from typing import Any
-from unittest.mock import Mock
 from uuid import uuid4
 
 import pytest
@@ -158,27 +156,6 @@ async def test_a_supervisor_that_takes_over_during_the_deletion_declares_nothing
             ending = await run_or_follow(handle, rollout, LoggedProgress(), stop, None)
     assert (ending.code, await names_of(api, REPLICA_SET, namespace)) == (Exit.DEGRADED, [])
     await all_gone(api, namespace)
-
-
-@pytest.mark.real
-@pytest.mark.cluster
-async def test_a_supervisor_leaves_the_error_of_a_deleted_record_to_its_caller(
-    cluster, api, caches, namespace, monkeypatch
-):
-    rollout = declared(namespace)
-    owner = await api.create(CONFIG_MAP, namespace, {"metadata": {"name": "app"}})
-    await released(rollout, Connection(api, caches), owner)
-    monkeypatch.setenv("KUBECONFIG", str(cluster.kubeconfig))
-    screen = Mock()
-    async with AsyncExitStack() as stack:
-        handle = ClusterRolloutStore(stack).handle_for(rollout)
-        with StopSignal(60) as stop:
-            serving = asyncio.create_task(run_or_follow(handle, rollout, screen, stop, None))
-            await until(lambda: screen.show.called)
-            await api.delete(CONFIG_MAP, namespace, "app")
-            with pytest.raises(RecordError) as raised:
-                await serving
-    assert not [call for call in screen.failure.call_args_list if str(raised.value) in call.args[0]]
 
 
 @pytest.mark.real

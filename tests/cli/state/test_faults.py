@@ -68,7 +68,7 @@ async def test_an_unexpected_sql_error_ends_the_command_and_is_not_damage(tmp_pa
     with pytest.raises(RecordError) as ended:
         await observer.read()
     assert ended.value is raised.value
-    screen.failure.assert_called_once_with(f"error: {raised.value}")
+    screen.failure.assert_not_called()  # the caller prints the error
 
 
 async def test_a_restore_ends_the_delay_before_serve_retries(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
