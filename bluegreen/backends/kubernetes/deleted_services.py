@@ -26,7 +26,7 @@ from bluegreen.backends.kubernetes.client.kinds import (
     labels_of,
 )
 from bluegreen.backends.kubernetes.configmap_records import ConfigMapRecords, record_name
-from bluegreen.backends.kubernetes.owners import as_owner, controller_of, is_live, owned_by, owner_of
+from bluegreen.backends.kubernetes.owners import controller_of, is_live, owned_by, owner_of
 from bluegreen.backends.kubernetes.routers.revision_services import switched_services
 from bluegreen.backends.kubernetes.routers.service_selector import selector_of
 from bluegreen.backends.kubernetes.services import (
@@ -103,7 +103,7 @@ class ServiceCopies:
         if owner and old_owner and old_owner["uid"] != owner["metadata"]["uid"]:
             copy = None
         body = service_body(metadata, spec, copy, is_whole=is_whole)
-        body["metadata"].update(owned_by(owner, copy))
+        body["metadata"].update(owned_by(owner))
         if created := await create_service(self._api, rollout, body, label, spec):
             log.info("created Service %s/%s", rollout.namespace, metadata["name"])
         return created
@@ -135,13 +135,13 @@ class ServiceCopies:
 
     async def _update_copies(self, rollout: Rollout, names: set[str]) -> list[Object]:
         """Copy the Services that bluegreen created. Return the copies of the deleted ones, the active one first."""
-        known, _ = await self._load(rollout)
+        known, owner = await self._load(rollout)
         copies = dict[str, Object]()
         deleted = list[Object]()
         for name in sorted(names, key=lambda name: name != rollout.strategy.active_service):
             try:
                 service = await self._api.get(SERVICE, rollout.namespace, name)
-                if _is_bluegreens(service):
+                if _is_bluegreens(service) and not _has_another_owner(service, owner):
                     copies[name] = _copy_of(service, rollout)
             except NotFound:
                 if name in known:
@@ -156,8 +156,7 @@ class ServiceCopies:
     async def _recreate(self, rollout: Rollout, copy: Object) -> bool:
         """Create a Service unless its rollout or owner is being deleted. A terminating namespace rejects it."""
         metadata = copy["metadata"]
-        owners = map(as_owner, metadata.get("ownerReferences", ()))
-        for owner in filter(None, (*owners, self._owner)):
+        for owner in filter(None, (owner_of(copy), self._owner)):
             if await is_live(self._api, rollout.namespace, owner) is False:
                 return False
         if (record := (await self._records.load()).record) is None:
@@ -169,7 +168,7 @@ class ServiceCopies:
     async def _load(self, rollout: Rollout) -> tuple[dict[str, Object], Object | None]:
         """Return the copies, and the rollout's owner, which may be known only from the record."""
         if not isinstance(self._records, ConfigMapRecords):
-            return self._copies, None
+            return self._copies, self._owner
         with suppress(NotFound, json.JSONDecodeError):
             configmap = await self._api.get(CONFIG_MAP, rollout.namespace, record_name(rollout.name))
             if "deletionTimestamp" not in configmap["metadata"]:
@@ -199,6 +198,12 @@ def _is_bluegreens(service: Object) -> bool:
     return is_created and LAST_APPLIED not in annotations_of(service)
 
 
+def _has_another_owner(service: Object, owner: Object | None) -> bool:
+    """Return True if the Service may be deleted with an object other than `owner`. Its copy would be deleted too."""
+    uid = owner["metadata"]["uid"] if owner else None
+    return any(reference["uid"] != uid for reference in service["metadata"].get("ownerReferences") or ())
+
+
 def _copy_of(service: Object, rollout: Rollout) -> Object:
     """Return the fields to create the Service from, without those that change at every switch."""
     metadata = {
@@ -213,11 +218,7 @@ def _copy_of(service: Object, rollout: Rollout) -> Object:
 
 def _orphaned(copy: Object) -> Object:
     """Remove the rollout's former owner, as `--cascade=orphan` does. Kubernetes would delete a Service that kept it."""
-    controller = controller_of(copy)
-    if controller is None or controller.get("blockOwnerDeletion") is not False:
-        return copy  # `owned_by` has not written this reference
-    others = [other for other in copy["metadata"]["ownerReferences"] if other != controller]
-    return {**copy, "metadata": {**copy["metadata"], "ownerReferences": others}}
+    return {**copy, "metadata": _without(copy["metadata"], "ownerReferences")}
 
 
 def _without(fields: Object, *keys: str) -> Object:

@@ -88,12 +88,7 @@ def controller_of(obj: Object) -> Object | None:
 def owner_of(obj: Object) -> Object | None:
     """Return the object's controller in the form of an owner, or None if it has none."""
     reference = controller_of(obj)
-    return reference and as_owner(reference)
-
-
-def as_owner(reference: Object) -> Object:
-    """Return the fields that identify the object that an owner reference names."""
-    return {**reference, "metadata": reference}
+    return reference and {**reference, "metadata": reference}
 
 
 def is_namesake(reference: Object | None, owner: Object | None) -> bool:

@@ -25,9 +25,9 @@ from tests.backends.kubernetes import shop
 from tests.backends.kubernetes.embedding import QUICK, declared, names_of
 from tests.backends.kubernetes.test_cli import bluegreen
 from tests.backends.kubernetes.test_engines import engines_of, lease_lasts
+from tests.backends.kubernetes.test_owners import uncollected
 from tests.cli.support import BLUEGREEN, environment
 from tests.support.jobs import judged_after
-from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster]
 BOTH = ("shop", "shop-preview")
@@ -216,17 +216,18 @@ async def test_the_service_of_an_orphaned_rollout_gets_no_owner(patch_and_delete
     assert (after["spec"], after["metadata"].get("ownerReferences")) == (before, None)
 
 
-async def test_a_service_that_is_deleted_with_an_owner_of_its_own_stays_deleted(opened, api, namespace):
-    owner = await api.create(CONFIG_MAP, namespace, {"metadata": {"name": "app"}})
+async def test_a_service_with_an_owner_of_its_own_comes_back_only_by_apply_and_without_it(opened, api, namespace):
+    owner = uncollected()  # the engine cannot tell whether it exists
     async with opened(declared(namespace)) as engine:
         await engine.apply(engine.rollout)
         await api.patch(SERVICE, namespace, "shop", {"metadata": {"ownerReferences": [owner_reference(owner)]}})
         async with engine:
             await engine.wait_for(Healthy, timeout_s=60)
-        await api.delete(CONFIG_MAP, namespace, "app")
-        await until(lambda: names_of(api, SERVICE, namespace), holds=lambda names: not names)
+        await api.delete(SERVICE, namespace, "shop")
         await engine.step()
-    assert await names_of(api, SERVICE, namespace) == []
+        assert await names_of(api, SERVICE, namespace) == []
+        await engine.apply(engine.rollout)
+    assert "ownerReferences" not in (await api.get(SERVICE, namespace, "shop"))["metadata"]
 
 
 async def test_a_port_keeps_its_node_port_when_its_protocol_changes(patch_and_delete, run_creates, namespace):
