@@ -41,7 +41,7 @@ COMMAND_ENDS: Final[Mapping[str, CommandEnd]] = {
         f"{_LIVE}, and the old revision is scaled down or only open connections keep it running", _RELEASE.others
     ),
     "serve": CommandEnd("it is stopped by SIGTERM or Ctrl-C"),
-    "get": _PRINTED,
+    "get": CommandEnd(_PRINTED.ok, (Exit.DEGRADED,)),
     "list": _PRINTED,
     "status": _RELEASE,
     "promote": _RELEASE,

@@ -10,6 +10,7 @@ from typing import Final
 from attrs import evolve
 
 from bluegreen.backends.kubernetes.client.api import Api
+from bluegreen.backends.kubernetes.client.errors import NotFound
 from bluegreen.backends.kubernetes.client.kinds import LEASE, Object
 from bluegreen.backends.kubernetes.rollout_client import (
     INVALID_SPEC,
@@ -49,6 +50,12 @@ class InspectedRollout(ControlledRollout):
         self._silence = ""
         self._answer: Countdown | None = None
         self._renewed = ""
+
+    async def exists(self) -> bool:
+        with suppress(NotFound):
+            body = await (await self.api()).get(self.kind, self.namespace, self.plain)
+            return "deletionTimestamp" not in body["metadata"]
+        return False
 
     async def check_controller(self, *, wait: bool) -> None:
         """Find out if the controller is not responding. With `wait`, give it the time that it has to answer."""

@@ -74,6 +74,10 @@ async def run_or_follow(
             if session.save is not None and await handle.is_being_deleted():
                 raise
             await session.watch(rollout, busy.driver)
+        except RecordError:
+            if session.save is not None or await handle.exists():
+                raise
+            break
         if await handle.is_being_deleted():
             continue
         stored = await handle.stored()
@@ -89,7 +93,7 @@ async def run_or_follow(
             return Ending(Exit.DEGRADED, session.ending.reason or (_UNFINISHED_ROLLBACK if is_abort else ""))
         if stop.received is not None:
             return Ending(stop.received, session.ending.reason or (_UNCONFIRMED_ROLLBACK if is_abort else ""))
-    return Ending(Exit.DEGRADED, f"{handle.name} was deleted while this command was running")
+    return Ending(Exit.DEGRADED, f"{handle.name} was deleted while this command was running", is_deleted=True)
 
 
 @define

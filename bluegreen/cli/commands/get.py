@@ -129,7 +129,13 @@ async def _watch(handle: RolloutHandle, screen: Screen) -> Exit:
 
     with StopSignal() as stop, screen:
         async with handle.connect(rollout) as backend:
-            await follow(PolledSource(RolloutReader(handle, rollout, backend).read), show, stop)
+            try:
+                await follow(PolledSource(RolloutReader(handle, rollout, backend).read), show, stop)
+            except BluegreenError:
+                if await handle.exists():
+                    raise
+                screen.echo(f"rollout {handle.name} was deleted")
+                return Exit.DEGRADED
     return stop.received or Exit.OK
 
 
@@ -278,6 +284,7 @@ async def status(common: CommonOptions, screen: Screen, name: str | None, timeou
         state, code = await _wait_for_result(handle, rollout, timeout_s)
     except NoSuchRollout as deleted:
         screen.echo(str(deleted))
+        screen.result(None)
         return Exit.DEGRADED
     driver = state.driver
     view = state.view(decided=status_ending(state).code is not None)

@@ -37,6 +37,9 @@ async def print_next_steps(
 
     `has_dependents` is True if the command was to release other rollouts after this one. No supervisor does that.
     """
+    if ending.is_deleted:
+        screen.echo(ending.reason)
+        return
     view = screen.last
     driver = await handle.driver()
     serve = f"bluegreen serve {shlex.quote(handle.name)}{common.flags}"

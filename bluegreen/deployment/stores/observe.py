@@ -9,6 +9,7 @@ from bluegreen.engine.clock import Clock
 from bluegreen.engine.job.state import RolloutState
 from bluegreen.engine.observation import Observation, WorldReader
 from bluegreen.engine.tasks import Tasks
+from bluegreen.errors import RecordError
 from bluegreen.ports import Backend, Stored
 
 
@@ -23,13 +24,21 @@ class RolloutReader:
     async def read(self) -> RolloutState:
         """Observe the rollout once, and return its state. An error while loading the record is raised to the caller.
 
-        Raises `NoSuchRollout` once the rollout is gone. Kubernetes deletes it with its owner, without notice.
+        Raises `NoSuchRollout` if the rollout has been deleted, which would otherwise look like lost or unsaved state.
         """
-        observation = await self._world.observe()
-        if observation.stored.rollout is None and not await self._handle.exists():
-            raise NoSuchRollout(f"rollout {self._handle.name} was deleted")
+        try:
+            observation = await self._world.observe()
+        except RecordError:
+            await self._require_rollout()
+            raise
+        if observation.stored.rollout is None or await self._handle.is_being_deleted():
+            await self._require_rollout()
         driver = await self._handle.driver()
         return RolloutState(observation, self._clock.now(), driver)
+
+    async def _require_rollout(self) -> None:
+        if not await self._handle.exists():
+            raise NoSuchRollout(f"rollout {self._handle.name} was deleted")
 
     async def preview(self, record: Record) -> Observation:
         """Observe the rollout as if `record`, and the rollout that this reader was given, were stored."""

@@ -106,6 +106,8 @@ class Ending:
 
     code: Exit | None
     reason: str = ""
+    is_deleted: bool = False
+    """Whether the rollout was deleted, so that its last status no longer holds."""
 
     def if_final(self) -> Ending | None:
         """Return this ending if the command can exit, and otherwise None, as `follow` expects."""

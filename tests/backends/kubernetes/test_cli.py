@@ -12,6 +12,7 @@ import yaml
 from click.testing import CliRunner
 
 from bluegreen.backends.kubernetes.lease import lease_spec
+from bluegreen.backends.kubernetes.owners import owned_by
 from bluegreen.cli.program import program
 from bluegreen.deployment.stores.observe import RolloutReader
 from tests.backends.kubernetes.jobs.support import SLEEPS
@@ -175,8 +176,8 @@ def test_a_misspelled_active_service_is_refused_so_that_an_abort_still_works(
     assert json.loads(run("get", "shop", "-o", "json"))["layers"][0]["active"] == previous
 
 
-@pytest.mark.parametrize(("words", "code"), [(["promote"], 3), (["status"], 3), (["get", "--watch"], 2)])
-def test_a_command_that_watches_reports_the_deletion_of_the_record(cluster, namespace, shop, monkeypatch, words, code):
+@pytest.mark.parametrize("words", [["promote"], ["status"], ["get", "--watch"]])
+def test_a_command_that_watches_reports_the_deletion_of_the_record(cluster, namespace, shop, monkeypatch, words):
     bluegreen(cluster.kubeconfig, namespace, "run", "-f", shop("shop:v1"))
     waiting = shop("shop:v2", autoPromotionSeconds=600)
     bluegreen(cluster.kubeconfig, namespace, "run", "-f", waiting, "--until", "paused")
@@ -193,5 +194,21 @@ def test_a_command_that_watches_reports_the_deletion_of_the_record(cluster, name
     monkeypatch.setattr(RolloutReader, "read", read_and_delete)
     monkeypatch.setenv("KUBECONFIG", str(cluster.kubeconfig))
     result = CliRunner().invoke(program, [*words, "--backend", "kubernetes", "--namespace", namespace])
-    assert (result.exit_code, "shop was deleted" in result.output) == (code, True), result.output
+    assert (result.exit_code, "shop was deleted" in result.output) == (3, True), result.output
     assert "Unknown" not in result.output
+
+
+def test_a_command_that_supervises_reports_the_deletion_of_the_owner(cluster, namespace, shop):
+    bluegreen(cluster.kubeconfig, namespace, "run", "-f", shop("shop:v1", autoPromotionSeconds=600))
+    configmaps = f"/api/v1/namespaces/{namespace}/configmaps"
+    owner = cluster.ask("POST", configmaps, json.dumps({"metadata": {"name": "app"}}))
+    owned = json.dumps({"metadata": owned_by(owner)})
+    cluster.ask("PATCH", f"{configmaps}/bluegreen-shop", owned, content="application/merge-patch+json")
+    place = ("--backend", "kubernetes", "--namespace", namespace)
+    words = [*BLUEGREEN, "set", "image", "shop", "shop:v2", "--timeout", "100", *place]
+    env = {**environment(), "KUBECONFIG": str(cluster.kubeconfig)}
+    with subprocess.Popen(words, env=env, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as command:
+        read_until(command, "Paused")
+        cluster.ask("DELETE", f"{configmaps}/app")
+        said = command.stdout.read()
+    assert (command.returncode, said.count("deleted"), "error" in said) == (3, 1, False), said

@@ -5,9 +5,12 @@ import json
 import sys
 
 import pytest
+from click.testing import CliRunner
 
 from bluegreen.backends import local
 from bluegreen.cli.exit_codes import Exit
+from bluegreen.cli.program import program
+from bluegreen.deployment.stores.observe import RolloutReader
 from tests.cli.support import APP, PATIENCE_S, Cli, Manifest, ask, read_until
 from tests.metrics.servers.running import free_port
 from tests.support.waiting import until_blocking
@@ -44,6 +47,21 @@ def test_a_rollout_is_deleted_while_somebody_drives_it_and_others(cli: Cli, mani
     assert local.DriverLock(places["till"]).holder() == serve.pid
     cli("run", "-f", manifest.write("shop:v3"))
     assert manifest.live() == "shop:v3", "its name is free again"
+
+
+@pytest.mark.parametrize("words", [["status"], ["get", "--watch"]])
+def test_a_command_that_watches_does_not_take_a_deletion_for_lost_state(cli, manifest, monkeypatch, words):
+    cli("run", "-f", manifest.write())
+    read = RolloutReader.read
+
+    async def delete_and_read(reader):
+        cli("delete", "shop", "--yes")
+        return await read(reader)
+
+    monkeypatch.setattr(RolloutReader, "read", delete_and_read)
+    result = CliRunner().invoke(program, [*words, "-o", "json", "--state-dir", str(cli.state_dir)])
+    assert (result.exit_code, "shop was deleted" in result.stderr) == (Exit.DEGRADED, True), result.output
+    assert result.stdout == ("null\n" if words == ["status"] else "")
 
 
 def test_list_reports_an_interrupted_deletion_and_delete_finishes_it(cli: Cli, manifest: Manifest) -> None:
