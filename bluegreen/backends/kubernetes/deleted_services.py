@@ -142,7 +142,7 @@ class ServiceCopies:
             try:
                 service = await self._api.get(SERVICE, rollout.namespace, name)
                 if _is_bluegreens(service) and not _has_another_owner(service, owner):
-                    copies[name] = _copy_of(service, rollout)
+                    copies[name] = _copy_of(service, rollout, owner)
             except NotFound:
                 if name in known:
                     copies[name] = known[name]
@@ -204,11 +204,11 @@ def _has_another_owner(service: Object, owner: Object | None) -> bool:
     return any(reference["uid"] != uid for reference in service["metadata"].get("ownerReferences") or ())
 
 
-def _copy_of(service: Object, rollout: Rollout) -> Object:
+def _copy_of(service: Object, rollout: Rollout, owner: Object | None) -> Object:
     """Return the fields to create the Service from, without those that change at every switch."""
-    metadata = {
-        key: value for key, value in service["metadata"].items() if key in ("name", "labels", "ownerReferences")
-    }
+    metadata = {key: value for key, value in service["metadata"].items() if key in ("name", "labels")}
+    if service["metadata"].get("ownerReferences"):
+        metadata |= owned_by(owner)  # another client's form of the reference may need more permissions
     metadata["annotations"] = _without(annotations_of(service), WRITE)
     selector = selector_of(service)
     if metadata["name"] in switched_services(rollout):

@@ -81,6 +81,7 @@ async def test_services_come_back_as_they_were_during_a_release_and_after_a_rest
         assert await first_selected(api, namespace) == [stable, stable]
         restricted = {"type": "LoadBalancer", "loadBalancerSourceRanges": ["192.0.2.0/24"]}
         edit = {"metadata": {"labels": {"team": "a"}, "annotations": {"internal": "true"}}, "spec": restricted}
+        edit["metadata"]["ownerReferences"] = [owner_reference(owner)]
         before = await api.patch(SERVICE, namespace, "shop", edit, manager="ann")
         preview = await release(engine, second, Paused)
         assert await first_selected(api, namespace) == [stable, preview]
@@ -88,7 +89,7 @@ async def test_services_come_back_as_they_were_during_a_release_and_after_a_rest
         after = await recreated(api, namespace, "shop", engine.step)
         assert (after["spec"], after["metadata"]["labels"]) == (before["spec"], {"team": "a"})
         assert after["metadata"]["annotations"]["internal"] == "true"
-        assert after["metadata"]["ownerReferences"][0]["uid"] == owner["metadata"]["uid"]
+        assert after["metadata"]["ownerReferences"] == [{**owner_reference(owner), "blockOwnerDeletion": False}]
         assert await first_selected(api, namespace, lambda: engine.apply(second)) == [stable, preview]
         after = await api.get(SERVICE, namespace, "shop")
         assert (after["spec"], after["metadata"]["labels"]) == (before["spec"], {"team": "a"})
