@@ -26,7 +26,7 @@ from tests.support.waiting import until
 pytestmark = [pytest.mark.real, pytest.mark.servers]
 ROLLOUT = evolve(
     SHOP,
-    replicas=2,
+    replicas=1,  # a second one that became ready a moment later would add a reload
     template={"spec": {"containers": [{"name": "shop", "image": "shop:v1"}]}},
     strategy=evolve(SHOP.strategy, scale_down_delay_seconds=0),
     policy=RolloutPolicy(settle_seconds=0, drain_min_seconds=0),
