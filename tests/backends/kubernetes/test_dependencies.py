@@ -2,8 +2,6 @@
 
 import asyncio
 from contextlib import AsyncExitStack
-from functools import partial
-from types import SimpleNamespace
 
 import pytest
 from attrs import evolve
@@ -18,6 +16,7 @@ from bluegreen.backends.kubernetes.lease import lease_spec
 from bluegreen.backends.kubernetes.workloads.revisions import ReplicaSetRevision
 from bluegreen.backends.kubernetes.workloads.terminating import TerminatingPods
 from bluegreen.core.spec import BlueGreen, Dependency, Rollout, RolloutPolicy, ScaleDown, WorkloadRef
+from bluegreen.deployment.stores.given import GivenBackendRollout
 from bluegreen.deployment.stores.observe import RolloutReader
 from bluegreen.engine.job.end_condition import Goal
 from bluegreen.engine.job.exit_code import Exit
@@ -143,7 +142,7 @@ def test_a_job_waits_at_the_gate_only_while_the_dependency_makes_progress(scene,
             began_s = loop.time()
             async with backend_for(web, opened) as backend, Engine(web, backend) as engine:
                 place = PlaceInOrder()
-                reader = RolloutReader(SimpleNamespace(driver=partial(asyncio.sleep, 0)), web, backend)
+                reader = RolloutReader(GivenBackendRollout(web, backend), web, backend)
                 while True:
                     await asyncio.sleep(10)
                     state = await reader.read()
