@@ -166,3 +166,22 @@ def test_close_preview_is_refused_for_preview_rules_that_use_pools() -> None:
     read(closing(ROUTE + "pools: [a, b], mirror: {percentage: 5}"))
     with pytest.raises(SpecError, match="previewRules: closePreview cannot close these rules"):
         read(closing(f"{rules}, pools: [a, b, c]"))
+
+
+@pytest.mark.parametrize(
+    ("parent", "reported", "is_same"),
+    [
+        ({"namespace": "internal"}, {"namespace": "public"}, False),
+        ({}, {"namespace": "public"}, False),
+        ({"group": "networking.istio.io"}, {}, False),
+        ({"namespace": "public"}, {"namespace": "public"}, True),
+        ({}, {"namespace": "default", "group": "gateway.networking.k8s.io", "kind": "Gateway"}, True),
+        ({"group": "", "kind": "Service"}, {"group": "core", "kind": "Service", "namespace": "default"}, True),
+    ],
+)
+def test_a_parent_is_identified_with_its_namespace_and_group(parent: Any, reported: Any, is_same: bool) -> None:
+    parents = [{"name": "edge", **fields} for fields in (reported, parent)]
+    status = {"parents": [a_report(**GOOD) | {"parentRef": parents[0]}]}
+    problem = acceptance_problem(a_route("{}") | {"spec": {"parentRefs": parents}, "status": status})
+    assert (problem == "") == is_same
+    assert is_same or parent.get("namespace", "edge") in problem

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
-from bluegreen.backends.kubernetes.client.kinds import Object
+from bluegreen.backends.kubernetes.client.kinds import GATEWAY, Object
 
-_IDENTITY: Final = ("kind", "name", "sectionName", "port")
+_IDENTITY: Final = ("group", "kind", "namespace", "name", "sectionName", "port")
 
 
 def acceptance_problem(route: Object, *, needs_references: bool = True) -> str:
@@ -23,9 +23,10 @@ def acceptance_problem(route: Object, *, needs_references: bool = True) -> str:
 
 
 def _problems(route: Object, parent: Object, types: tuple[str, ...]) -> Iterator[str]:
-    name = f"{parent.get('kind', 'Gateway')} {parent['name']}"
+    prefix = f"{parent['namespace']}/" if parent.get("namespace") else ""
+    name = f"{parent.get('kind', 'Gateway')} {prefix}{parent['name']}"
     reports = (route.get("status") or {}).get("parents") or ()
-    own_reports = [report for report in reports if _identity(report["parentRef"]) == _identity(parent)]
+    own_reports = [report for report in reports if _identity(route, report["parentRef"]) == _identity(route, parent)]
     if not own_reports:
         yield f"no controller has accepted the route for {name} yet"
     generation = route["metadata"]["generation"]
@@ -43,5 +44,9 @@ def _problems(route: Object, parent: Object, types: tuple[str, ...]) -> Iterator
                 yield f"{name} reports {condition['type']}={condition['status']}, {details}"
 
 
-def _identity(parent: Object) -> tuple[object, ...]:
-    return tuple(parent.get(key) or {"kind": "Gateway"}.get(key) for key in _IDENTITY)
+def _identity(route: Object, parent: Object) -> tuple[object, ...]:
+    """Return what identifies a parent. A controller's report may spell out a default that the route omits."""
+    fields = {"group": GATEWAY.group, "kind": GATEWAY.name, "namespace": route["metadata"]["namespace"], **parent}
+    if fields["group"] == "core":  # Linkerd's name for the empty group
+        fields["group"] = ""
+    return tuple(fields.get(key) for key in _IDENTITY)
