@@ -41,7 +41,7 @@ from bluegreen.controller.reconcilers.analysis_run import StandaloneRun, needs_n
 from bluegreen.controller.reconcilers.context import Dependencies, ObjectKey, OnEvent
 from bluegreen.controller.reconcilers.dependents import Dependents
 from bluegreen.controller.reconcilers.deployment_cleanup import DeploymentCleanup, watch_paused_deployments
-from bluegreen.controller.reconcilers.instance_cleanup import AnyCleanup, InstanceCleanup, cached_owner, owner_of
+from bluegreen.controller.reconcilers.instance_cleanup import AnyCleanup, InstanceCleanup, cached_owner, owners_of
 from bluegreen.controller.reconcilers.rollout.dry_run import DryRun
 from bluegreen.controller.reconcilers.rollout.expectations import EXPECTED_DELAY_S, NONE, Expectations
 from bluegreen.controller.reconcilers.rollout.next_move import STALE_CACHE_S
@@ -305,7 +305,7 @@ class Controller:
 
     def _owns(self, kind: Kind, body: Object) -> bool:
         if kind in CLEANUPS:
-            return bool(owner_of(kind, body))
+            return bool(owners_of(kind, body))
         if "deletionTimestamp" in body["metadata"]:
             return False
         labels = body["metadata"].get("labels") or {}

@@ -81,13 +81,15 @@ class ObjectIndex:
         for index, obj in enumerate(self._objects):
             if not Part(obj).at("metadata", "namespace").text:
                 self._without_namespace.add(index)
-            for word in _words(obj):
+            words = [f"Namespace {name_of(Part(obj))}"] if obj["kind"] == "Namespace" else _words(obj)
+            for word in words:
                 self._by_word.setdefault(word, set()).add(index)
 
     def around(self, rollout: Rollout) -> list[JSON]:
         """Return the indexed objects that mention the rollout, its Services, routers, workload or images by name.
 
-        An object in another namespace must also mention the rollout's namespace. The objects keep their order.
+        An object in another namespace must also mention the rollout's namespace. The rollout's Namespace and the
+        Services that are hosts of its VirtualServices are included. The objects keep their order.
         """
         strategy = rollout.strategy
         reference = rollout.workload_ref
@@ -95,7 +97,9 @@ class ObjectIndex:
         names.update(_words([router.options for router in rollout.policy.routers]))
         context = Surroundings(rollout, self._mentioning(names, rollout.namespace))
         images = (container.at("image").text.rpartition("/")[2].partition(":")[0] for container in context.containers())
-        return self._mentioning(names.union(images), rollout.namespace)
+        hosts = (host for obj in context.beside("VirtualService") for host in obj.at("spec", "hosts").items())
+        names.update(images, (context.service(host.text) for host in hosts), [f"Namespace {rollout.namespace}"])
+        return self._mentioning(names, rollout.namespace)
 
     def _mentioning(self, names: Iterable[str], namespace: str) -> list[JSON]:
         scopes = self._without_namespace, self._by_word.get(namespace, set())

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from bluegreen.lint import analyses, dependencies, hooks, load_balancers, pods, policies, traffic, workloads
+from bluegreen.lint import ambient, analyses, dependencies, hooks, load_balancers, pods, policies, traffic, workloads
 from bluegreen.lint.reader_rules import READER_RULES
 from bluegreen.lint.rule import Rule
 
@@ -155,6 +155,14 @@ RULES: Final = (
         "proxies see only the subsets of the newer one",
         "set the same exportTo in both DestinationRules",
         traffic.not_merged,
+    ),
+    Rule(
+        "no-waypoint",
+        "the labels of the namespace, the pod template and the hosts of an Istio router's VirtualService",
+        "the pods are in Istio's ambient mode, but Service {name} uses no waypoint: clients in the mesh ignore "
+        "{object}, and reach all pods of that Service",
+        "deploy a waypoint, and name it in the label istio.io/use-waypoint of the Service or the namespace",
+        ambient.no_waypoint,
     ),
     Rule(
         "left-behind",

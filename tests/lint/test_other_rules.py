@@ -131,6 +131,7 @@ def test_no_shape_of_an_object_makes_a_rule_fail():
         *STICKY,
         *COPIES,
         binding(""),
+        "{kind: Namespace, metadata: {name: default, labels: {istio.io/dataplane-mode: ambient}}}",
         *map(workload, ("CronJob", "Deployment"), "ab"),
         scaler("name: shop"),
         "{kind: RolloutPolicy, spec: {rolloutRef: {name: shop}, after: [{name: api}]}}",

@@ -18,6 +18,7 @@ from bluegreen.backends.kubernetes.client.kinds import (
     GATEWAY_CLASS,
     GRPC_ROUTE,
     HTTP_ROUTE,
+    ISTIO_GATEWAY,
     JOB,
     LEASE,
     NAMESPACE,
@@ -64,6 +65,7 @@ RIGHTS: Final[Mapping[str, Rights]] = {
     "istio": {
         VIRTUAL_SERVICE: "list watch patch: route to a revision",
         DESTINATION_RULE: "list watch patch: keep a subset for each revision",
+        ISTIO_GATEWAY: "get: find a gateway's pods, to check that they get the subsets",
         SERVICE: "create delete: with rootService, keep a Service for each revision",
     },
     "gatewayApi": {

@@ -81,8 +81,6 @@ class CalendarCache:
             raise CacheMiss("the release calendars have not been read")
         if error := self._error(self._listed):
             return Unobserved(now, str(error), permanent=True)
-        if self._namespaced and self._listed.needs_labels(rollout.namespace):
-            raise CacheMiss("a Role allows no watch on namespaces")
         return await _selected(self._listed, cache, rollout.namespace)
 
     @asynccontextmanager

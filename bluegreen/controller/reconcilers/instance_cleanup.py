@@ -16,12 +16,19 @@ from bluegreen.backends.kubernetes.client.kinds import (
     DEPLOYMENT,
     INSTANCE,
     ROLLOUTS,
+    VIRTUAL_SERVICE,
     Kind,
     Object,
     annotations_of,
     labels_of,
 )
-from bluegreen.backends.kubernetes.routers.marks import ARGO_MARK, OWN_MARK, marked_rollout
+from bluegreen.backends.kubernetes.routers.marks import (
+    ARGO_MARK,
+    OWN_MARK,
+    ROUTE_OWNERS,
+    marked_rollout,
+    route_owner_names,
+)
 from bluegreen.backends.kubernetes.workloads.workload_ref import PAUSED_BY
 from bluegreen.controller.reconcilers.context import Dependencies, ObjectKey
 from bluegreen.controller.reconcilers.deployment_cleanup import DeploymentCleanup
@@ -31,20 +38,22 @@ from bluegreen.controller.reconcilers.service_cleanup import ServiceCleanup
 AnyCleanup: TypeAlias = ServiceCleanup | RouteCleanup | DeploymentCleanup
 
 
-def owner_of(kind: Kind, body: Object) -> str:
-    """Return the name of the Rollout that has changed a Service, a route or a Deployment, or an empty string."""
-    return annotations_of(body).get(PAUSED_BY, "") if kind is DEPLOYMENT else marked_rollout(body)
+def owners_of(kind: Kind, body: Object) -> set[str]:
+    """Return the names of the rollouts that have changed a Service, a VirtualService or a Deployment."""
+    if kind is VIRTUAL_SERVICE:
+        return route_owner_names(body)
+    return {annotations_of(body).get(PAUSED_BY, "") if kind is DEPLOYMENT else marked_rollout(body)} - {""}
 
 
 def cached_owner(kind: Kind, cached: CachedObject) -> str:
-    """Return the annotation that `owner_of` reads. Searching the JSON text is faster than parsing it."""
-    keys = (PAUSED_BY,) if kind is DEPLOYMENT else (ARGO_MARK, OWN_MARK)
+    """Return one owner in the annotations that `owners_of` reads. Searching the JSON text is faster than parsing it."""
+    keys = (PAUSED_BY,) if kind is DEPLOYMENT else (ARGO_MARK, OWN_MARK, ROUTE_OWNERS)
     values = (cached.text.partition(f'"{key}":"')[2].partition('"')[0] for key in keys)
-    return next(filter(None, values), "")
+    return next(filter(None, values), "").rpartition("=")[2]
 
 
 class InstanceCleanup:
-    """Runs the cleanup of one object, unless the object's Rollout belongs to another controller.
+    """Runs the cleanup of one object, unless all of the object's Rollouts belong to other controllers.
 
     `create` makes the reconciler that does the cleanup. `instance` is this controller's instance ID.
     """
@@ -65,10 +74,10 @@ class InstanceCleanup:
         informers = self._shared.informers
         namespace = self._key.namespace
         body = informers.of(self._key.kind).get(namespace, self._key.name)
-        owner = owner_of(self._key.kind, body) if body else ""
-        if owner and not any(informers.of(kind).has(namespace, owner) for kind in ROLLOUTS):
-            self.marks = {informers.of(kind).mark(namespace, owner) for kind in ROLLOUTS}
-            if await self._belongs_to_another(owner):
+        owners = owners_of(self._key.kind, body) if body else ()
+        if owners and not any(informers.of(kind).has(namespace, owner) for kind in ROLLOUTS for owner in owners):
+            self.marks = {informers.of(kind).mark(namespace, owner) for kind in ROLLOUTS for owner in owners}
+            if all([await self._belongs_to_another(owner) for owner in owners]):
                 self._cleanup = None  # what it remembers about the Rollout would go out of date
                 return None
         self._cleanup = self._cleanup or self._create(self._key, self._shared)

@@ -1,4 +1,4 @@
-"""Cleans up an Istio VirtualService that no Rollout uses any more, so that it routes to all revisions again.
+"""Resets the routes of an Istio VirtualService that no Rollout uses any more, so that they reach all revisions again.
 
 The cleanup is postponed as long as it would send traffic to pods of a revision that the routes currently exclude.
 `service_cleanup` does the same for Services. Unlike that module, this one never scales anything down.
@@ -7,107 +7,146 @@ The cleanup is postponed as long as it would send traffic to pods of a revision 
 from __future__ import annotations
 
 import logging
-from collections.abc import Iterable
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Mapping
 from contextlib import suppress
 
+from attrs import evolve
+
+from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import NotFound
 from bluegreen.backends.kubernetes.client.kinds import (
+    DESTINATION_RULE,
     HASH_LABEL,
     POD,
     REPLICA_SET,
     ROLLOUT_LABEL,
     ROLLOUTS,
     VIRTUAL_SERVICE,
+    Kind,
     Object,
     labels_of,
 )
-from bluegreen.backends.kubernetes.routers.istio import PointedRoutes
-from bluegreen.backends.kubernetes.routers.marks import marked_rollout
+from bluegreen.backends.kubernetes.routers import marks
+from bluegreen.backends.kubernetes.routers.istio.client import IstioClient
+from bluegreen.backends.kubernetes.routers.istio.destinations import Root
+from bluegreen.backends.kubernetes.routers.istio.release import PointedRoutes, read_roots
+from bluegreen.backends.kubernetes.routers.istio.routes import SlotRoutes
 from bluegreen.controller.declaration.spec_reader import rollout_name
 from bluegreen.controller.reconcilers.cleanup import AGAIN_S, SOON_S, CleanupReconciler
 from bluegreen.controller.reconcilers.context import Dependencies, ObjectKey
+from bluegreen.controller.reconcilers.shared_listing import Declared
 from bluegreen.errors import Conflict
 
 log = logging.getLogger("bluegreen")
 
 
 class RouteCleanup(CleanupReconciler):
-    """Reconciles one Istio VirtualService that a Rollout has marked with its managed-by annotation.
+    """Reconciles one Istio VirtualService that rollouts have marked.
 
-    Once no Rollout uses the VirtualService, its routes are reset to reach all revisions. The controller calls this
-    class through the same methods as a Rollout's `Reconciler`.
+    The routes to one root Service have one owner. Once that Rollout stops using the VirtualService, they pass to
+    another rollout of that Service, or are reset. The controller calls this class like a Rollout's `Reconciler`.
     """
 
-    __slots__ = ("_has_seen_owner",)
+    __slots__ = ("_seen_owners",)
 
     def __init__(self, key: ObjectKey, shared: Dependencies) -> None:
         super().__init__(key, shared)
-        self._has_seen_owner = False
-        """If False, the VirtualService may have been restored from a backup before its Rollout."""
+        self._seen_owners: set[str] = set()
+        """The VirtualService may have been restored from a backup before any other owner."""
 
     async def reconcile(self) -> float | None:
-        """Clean up the routes if no Rollout uses them.
+        """Update the owners of the routes, and reset the routes that no Rollout uses.
 
         Returns the seconds until the next reconcile, or None to wait for a change. Raises `BackendError` if the API
         server rejects a request or does not respond.
         """
         cache = self._cache()
         body = self._shared.informers.of(VIRTUAL_SERVICE).get(self._key.namespace, self._key.name)
-        if body is None or not (owner := marked_rollout(body)):
+        if body is None:
             return None
-        for kind in ROLLOUTS:
-            with suppress(NotFound):
-                declared = await cache.get(kind, self._key.namespace, owner)
-                self._has_seen_owner = True
-                if uses_virtual_service(declared, self._key.name, await self._policies(cache)):
-                    return None
-        name = self._key.name
-        if await self._is_used_by_owner(owner, lambda rollout, policies: uses_virtual_service(rollout, name, policies)):
+        owners = {owner for owner in marks.route_owners(body).values() if not owner.startswith(marks.STANDALONE)}
+        users = {name for name in marks.route_owner_names(body) if await self._is_cached_user(name, cache)}
+        users |= {name for name in owners - users if await self._is_used_by_owner(name, self._uses)}
+        if users == owners and not marks.marked_name(body):
             return None
         try:
-            return await self._clean_up(body)
+            return await self._clean_up()
         except (Conflict, NotFound):
             return SOON_S
 
-    async def _clean_up(self, body: Object) -> float | None:
-        namespace = self._key.namespace
-        name = self._key.name
-        routes = await PointedRoutes.read(self._api, namespace, name)
-        declared = await self._declared()
-        rollouts = declared.rollouts
-        users = [
-            rollout["metadata"]["name"]
-            for rollout in rollouts
-            if uses_virtual_service(rollout, name, declared.policies)
-        ]
-        if not routes.owner or routes.owner in users or await self._has_configmap_record(routes.owner):
-            return None
-        successor = min(users or await self._standalone_users(routes), default="")
-        if not (successor or self._has_seen_owner) and (wait_s := self._restore_wait_s(body)):
-            return wait_s
-        if not successor and await self._is_needed(routes, rollouts):
-            return AGAIN_S
-        await routes.release(to=successor)
-        if successor:
-            log.info("VirtualService %s passes from Rollout %s to Rollout %s", self._key, routes.owner, successor)
-        else:
-            log.info(
-                "VirtualService %s now routes to all revisions, because Rollout %s no longer uses it",
-                self._key,
-                routes.owner,
-            )
-        return None
+    def _uses(self, rollout: Object, policies: Collection[Object]) -> bool:
+        return bool(_routers(rollout, self._key.name, policies))
 
-    async def _standalone_users(self, routes: PointedRoutes) -> list[str]:
-        """Return the rollouts without a Rollout object that have a revision in the routes."""
+    async def _is_cached_user(self, name: str, cache: Api) -> bool:
+        """Return True if the cache has a Rollout with this name that uses the VirtualService."""
+        for kind in ROLLOUTS:
+            with suppress(NotFound):
+                rollout = await cache.get(kind, self._key.namespace, name)
+                self._seen_owners.add(name)
+                if self._uses(rollout, await self._policies(cache)):
+                    return True
+        return False
+
+    async def _clean_up(self) -> float | None:
+        """Do the work of `reconcile` with uncached reads."""
+        client = IstioClient(self._api, self._key.namespace)
+        body = await client.get(VIRTUAL_SERVICE, self._key.name)
+        roots = await read_roots(client)
+        declared = await self._declared()
+        users = _users(declared, self._key.name, roots)
+        pinned = _pinned_routes(client, body, roots.values())
+        owners = dict[str, str]()
+        for service, routes in pinned.items():
+            if owner := await self._owner(body, service, routes, users):
+                owners[service] = owner
+        if owners != marks.route_owners(body) or marks.marked_name(body):
+            await client.patch(VIRTUAL_SERVICE, body, notes=marks.NO_MARK | marks.route_marks(owners))
+            return SOON_S
+        waits_s = list[float]()
+        for service, owner in owners.items():
+            if owner in users or owner.startswith(marks.STANDALONE):
+                continue
+            if owner not in self._seen_owners and (wait_s := self._restore_wait_s(body)):
+                waits_s.append(wait_s)
+            elif await self._is_needed(pinned[service], owner, declared.rollouts):
+                waits_s.append(AGAIN_S)
+            else:
+                del owners[service]
+                await client.patch(VIRTUAL_SERVICE, body, *pinned[service].steps(), notes=marks.route_marks(owners))
+                text = "VirtualService %s now routes to all pods of Service %s, because Rollout %s no longer uses it"
+                log.info(text, self._key, service, owner)
+                return SOON_S  # one route can have several owners, so the next reset needs the patched object
+        return min(waits_s, default=None)
+
+    async def _owner(self, body: Object, service: str, routes: PointedRoutes, users: Mapping[str, set[str]]) -> str:
+        """Return who owns the routes to this root Service now, or an empty string if that is unknown."""
+        deployed_by = await self._rollouts_behind(routes)
+        owner = marks.route_owners(body).get(service, "")
+        if not owner and deployed_by <= {marks.marked_name(body)}:  # an earlier version has marked the whole object
+            owner = (marks.STANDALONE if marks.is_standalone(body) else "") + marks.marked_name(body)
+        name = owner.removeprefix(marks.STANDALONE)
+        if service in users.get(name, ()):
+            return name
+        if owner.startswith(marks.STANDALONE):
+            return owner
+        if successors := [user for user, services in users.items() if service in services]:
+            return min(successors)
+        for rollout in sorted({name, *deployed_by} - {"", *users}):
+            if await self._has_configmap_record(rollout):
+                return marks.STANDALONE + rollout
+        return owner
+
+    async def _rollouts_behind(self, routes: PointedRoutes) -> set[str]:
+        """Return the names of the rollouts that have a ReplicaSet for a revision in the routes."""
         names = set[str]()
         for revision in sorted(routes.revisions):
             labels = f"{ROLLOUT_LABEL},{HASH_LABEL}={revision}"
             replica_sets, _ = await self._api.list(REPLICA_SET, self._key.namespace, labels=labels)
             names.update(labels_of(replica_set)[ROLLOUT_LABEL] for replica_set in replica_sets)
-        return [name for name in names - {routes.owner} if await self._has_configmap_record(name)]
+        return names
 
-    async def _is_needed(self, routes: PointedRoutes, rollouts: list[Object]) -> bool:
+    async def _is_needed(self, routes: PointedRoutes, owner: str, rollouts: list[Object]) -> bool:
         """Return True if the routes must stay pinned to their revisions for now.
 
         That is the case if both of these hold:
@@ -115,22 +154,47 @@ class RouteCleanup(CleanupReconciler):
         - Another revision has pods or wants replicas, which would get traffic after a cleanup.
         - A revision that the routes point to has a ReplicaSet that wants replicas and is not about to be deleted.
         """
-        if not any([await self._is_kept(revision, routes.owner, rollouts) for revision in routes.revisions]):
+        if not any([await self._is_kept(revision, owner, rollouts) for revision in routes.revisions]):
             return False
         listed, _ = await self._api.list(POD, self._key.namespace, labels=HASH_LABEL)
-        pods = [pod for pod in listed if _belongs_to(pod, routes.owner) and "deletionTimestamp" not in pod["metadata"]]
-        running = {labels_of(pod)[HASH_LABEL] for pod in pods} | await self._kept_revisions(routes.owner, rollouts)
+        pods = [pod for pod in listed if _belongs_to(pod, owner) and "deletionTimestamp" not in pod["metadata"]]
+        running = {labels_of(pod)[HASH_LABEL] for pod in pods} | await self._kept_revisions(owner, rollouts)
         return not running.issubset(routes.revisions)
 
 
-def uses_virtual_service(declared: Object, name: str, policies: Iterable[Object]) -> bool:
-    """Return True if a router in the Rollout's policy uses this VirtualService. A terminating Rollout uses none."""
-    metadata = declared["metadata"]
-    spec = declared.get("spec") or {}
+def _pinned_routes(client: IstioClient, body: Object, roots: Iterable[Root]) -> dict[str, PointedRoutes]:
+    """Return the VirtualService's routes that point to revisions or have an owner, by root Service."""
+    owned = marks.route_owners(body)
+    by_service = defaultdict[str, list[Root]](list)
+    for root in roots:
+        by_service[root.service].append(root)
+    for service in owned.keys() - by_service:  # its DestinationRule may have been deleted with its Rollout
+        root = Root(service, client.namespace, subsets=True)
+        by_service[service].append(evolve(root, revisions=SlotRoutes(body, root, (), ()).used()))
+    candidates = {service: PointedRoutes(client, body, own) for service, own in by_service.items()}
+    return {service: routes for service, routes in candidates.items() if service in owned or any(routes.steps())}
+
+
+def _users(declared: Declared, name: str, roots: Mapping[tuple[Kind, str], Root]) -> dict[str, set[str]]:
+    """Return the names of the Rollouts that use this VirtualService, each with its root Services."""
+    users = dict[str, set[str]]()
+    for rollout in declared.rollouts:
+        for router in _routers(rollout, name, declared.policies):
+            rule = roots.get((DESTINATION_RULE, (router.get("destinationRule") or {}).get("name", "")))
+            services = users.setdefault(rollout["metadata"]["name"], set())
+            services.add(rule.service if rule else router.get("rootService", ""))
+    return users
+
+
+def _routers(rollout: Object, name: str, policies: Iterable[Object]) -> list[Object]:
+    """Return the options of the Rollout's routers for this VirtualService. A terminating Rollout has none."""
+    metadata = rollout["metadata"]
+    if "deletionTimestamp" in metadata:
+        return []
+    spec = rollout.get("spec") or {}
     specs = [spec.get("policy"), *(body.get("spec") for body in policies if rollout_name(body) == metadata["name"])]
     routers = [router.get("istio") or {} for policy in specs if policy for router in policy.get("routers") or ()]
-    names = ((router.get("virtualService") or {}).get("name") for router in routers)
-    return "deletionTimestamp" not in metadata and name in names
+    return [router for router in routers if (router.get("virtualService") or {}).get("name") == name]
 
 
 def _belongs_to(pod: Object, rollout: str) -> bool:

@@ -9,7 +9,7 @@ from bluegreen.backends.kubernetes.cache.informer import CacheLags, CacheMiss, I
 from bluegreen.backends.kubernetes.cache.label_selector import parse_selector
 from bluegreen.backends.kubernetes.client.api import Api, keep_all
 from bluegreen.backends.kubernetes.client.errors import NotFound
-from bluegreen.backends.kubernetes.client.kinds import Kind, Object
+from bluegreen.backends.kubernetes.client.kinds import NAMESPACE, Kind, Object
 from bluegreen.backends.kubernetes.client.request_info import ApiRequest
 
 
@@ -66,6 +66,8 @@ class CachedClient(Api):
             raise CacheLags(f"the cache of {informer.kind.plural} is behind the API server")
 
     def _synced_informer(self, kind: Kind) -> Informer:
+        if kind is NAMESPACE and self._informers.is_namespaced:
+            raise CacheMiss("a Role allows no watch on namespaces")
         informer = self._informers.of(kind)
         if informer.refusal:
             raise informer.refusal.with_traceback(None)

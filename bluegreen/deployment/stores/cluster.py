@@ -28,6 +28,7 @@ from bluegreen.backends.kubernetes.routers.marks import WITHOUT_CONTROLLER
 from bluegreen.backends.kubernetes.routers.revision_services import switched_services
 from bluegreen.backends.kubernetes.service_claims import check_claims
 from bluegreen.backends.kubernetes.services import is_missing, revision_selector, service_names
+from bluegreen.backends.kubernetes.waypoints import waypoint_warnings
 from bluegreen.backends.kubernetes.workloads.pod_logs import read_log, shown_containers
 from bluegreen.backends.kubernetes.workloads.workload_ref import KINDS
 from bluegreen.core.snapshot import Key
@@ -169,12 +170,14 @@ class ClusterRolloutStore(RolloutStore):
                 await check_names(api, rollout, active_services(stored))
         declared = next((document for document in objects if _is_declaration(document, rollout)), None)
         reported = {warning.problem for warning in object_warnings(rollout, declared, objects)}
+        warnings = await waypoint_warnings(api, rollout, declared)
         for name in service_names(rollout):
             with suppress(NotFound):  # The router reports a missing Service, and continues once it exists.
                 live = {**await api.get(SERVICE, rollout.namespace, name), "kind": SERVICE.name}
-                for warning in object_warnings(rollout, declared, [live]):
-                    if warning.problem not in reported:
-                        report(f"warning: {warning.problem}")
+                warnings += object_warnings(rollout, declared, [live])
+        for warning in warnings:
+            if warning.problem not in reported:
+                report(f"warning: {warning.problem}")
 
     async def _revision_label(self, rollout: Rollout, name: str, records: Records) -> dict[str, str]:
         """Return the label that restricts a new Service to one revision, so that a preview gets no live traffic."""

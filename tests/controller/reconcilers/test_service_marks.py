@@ -15,7 +15,6 @@ from bluegreen.backends.kubernetes.client.kinds import (
     REPLICA_SET,
     ROLLOUT,
     SERVICE,
-    VIRTUAL_SERVICE,
     annotations_of,
 )
 from bluegreen.backends.kubernetes.routers.marks import ARGO_MARK, NO_MARK, OWN_MARK
@@ -150,8 +149,7 @@ def test_the_controller_leaves_a_programs_service_alone_until_it_is_handed_over(
 
 def test_the_controller_leaves_a_programs_routes_alone():
     async def scene(cluster):
-        destination = pointed(cluster, "cart")
-        set_mark(cluster, "edge", OWN_MARK, "standalone/cart", VIRTUAL_SERVICE)
+        destination = pointed(cluster, "standalone/cart")
         await asyncio.sleep(700)
         assert seen(cluster)[0] == destination
 

@@ -291,6 +291,7 @@ class Informers:
         self._api = api
         self._selectors = selectors or {}
         self._namespace = namespace
+        self.is_namespaced = bool(namespace)
         self._handler = heard
         self._informers: dict[tuple[Kind, str], Informer] = {}
         api.on_answer = self._on_answer

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import math
 from collections.abc import AsyncGenerator, Awaitable, Callable, Iterator
-from contextlib import aclosing, asynccontextmanager, contextmanager
+from contextlib import aclosing, asynccontextmanager, contextmanager, suppress
 from functools import partial
 from itertools import count
 from typing import TYPE_CHECKING, Any, ClassVar, Final, TypeVar, overload
@@ -21,11 +21,12 @@ from bluegreen.backends.kubernetes.client.errors import (
     CacheNotReady,
     DisruptionBudgetExceeded,
     Gone,
+    NotInstalled,
     ServerFailure,
     Unauthorized,
 )
 from bluegreen.backends.kubernetes.client.flow_control import FlowControl, RateLimiter
-from bluegreen.backends.kubernetes.client.kinds import POD, Kind, Object
+from bluegreen.backends.kubernetes.client.kinds import OLDER_VERSIONS, POD, Kind, Object
 from bluegreen.backends.kubernetes.client.readiness import ServerReadiness
 from bluegreen.backends.kubernetes.client.request_info import JSON_PATCH, MERGE, ApiRequest, RequestInterceptor
 from bluegreen.backends.kubernetes.client.responses import (
@@ -111,6 +112,8 @@ class Api:
         self._limit = limit
         self._readiness = ServerReadiness(self._transport)
         self._interceptor = interceptor or RequestInterceptor()
+        self._served: dict[Kind, Kind] = {}
+        """For a kind with two API versions, the one that the cluster has last served."""
 
     def server_time_s(self) -> float | None:
         """Return the API server's clock at its latest response, in whole seconds since 1970, or None if unknown."""
@@ -270,7 +273,7 @@ class Api:
         while True:
             generation = await self._log_in()
             try:
-                return await self._send(request, read)
+                return await self._send_in_served_version(request, read)
             except Unauthorized:
                 logins += 1
                 if not await self._log_in_again(generation, logins):
@@ -295,6 +298,19 @@ class Api:
         """Renew credentials of this generation after a 401. Return True if the request should be sent again."""
         return rejections <= MAX_LOGINS and self._credentials is not None and await self._credentials.renew(generation)
 
+    async def _send_in_served_version(self, request: ApiRequest, read: Callable[[bytes], Awaitable[_Read]]) -> _Read:
+        """Send a request. If the cluster does not serve its API version, try the kind's other one and remember that."""
+        kind = request.kind
+        if kind.version not in OLDER_VERSIONS:
+            return await self._send(request, read)
+        served = self._served.get(kind, kind)
+        with suppress(NotInstalled):
+            return await self._send(evolve(request, kind=served), read)
+        other = evolve(kind, version=OLDER_VERSIONS[kind.version]) if served == kind else kind
+        result = await self._send(evolve(request, kind=other), read)
+        self._served[kind] = other
+        return result
+
     async def _send(self, request: ApiRequest, read: Callable[[bytes], Awaitable[_Read]]) -> _Read:
         """Send a request once, when flow control and the rate limit allow it, unless the interceptor rejects it."""
         timeout_s = LIST_TIMEOUT_S if request.verb == "list" else transports.TIMEOUT_S
@@ -315,6 +331,7 @@ class Api:
     @asynccontextmanager
     async def _stream(self, request: ApiRequest) -> AsyncGenerator[ClientResponse]:
         """Yield the unread response to a watch, or raise the error for its status. Always releases the connection."""
+        request = evolve(request, kind=self._served.get(request.kind, request.kind))  # a watch follows a list
         for rejections in count(1):
             generation = await self._log_in()
             with self._translating_errors(request):

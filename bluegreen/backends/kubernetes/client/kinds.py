@@ -23,6 +23,8 @@ MANAGER: Final = "bluegreen"
 """The field manager name for all of bluegreen's writes."""
 WRITE: Final = "bluegreen.dev/write"
 """An annotation that gets a new value with each write, so that even an unchanged object gets a new resourceVersion."""
+OLDER_VERSIONS: Final = {"networking.istio.io/v1": "networking.istio.io/v1beta1"}
+"""The API version with the same schema that `Api` uses if a cluster lacks the newer one, as Istio before 1.22 does."""
 
 
 @frozen(cache_hash=True)
@@ -81,6 +83,7 @@ JOB: Final = Kind("batch/v1", "Job", "jobs")
 ENDPOINT_SLICE: Final = Kind("discovery.k8s.io/v1", "EndpointSlice", "endpointslices")
 VIRTUAL_SERVICE: Final = Kind("networking.istio.io/v1", "VirtualService", "virtualservices")
 DESTINATION_RULE: Final = Kind("networking.istio.io/v1", "DestinationRule", "destinationrules")
+ISTIO_GATEWAY: Final = Kind("networking.istio.io/v1", "Gateway", "gateways")
 HTTP_ROUTE: Final = Kind("gateway.networking.k8s.io/v1", "HTTPRoute", "httproutes")
 GATEWAY: Final = Kind("gateway.networking.k8s.io/v1", "Gateway", "gateways")
 GATEWAY_CLASS: Final = Kind("gateway.networking.k8s.io/v1", "GatewayClass", "gatewayclasses", namespaced=False)

@@ -2,10 +2,14 @@
 
 Argo's controller removes the revision from a Service that has Argo's annotation, unless the strategy of that
 `argoproj.io` Rollout names the Service. So only those Services get Argo's annotation. Earlier versions wrote it on all.
+
+Rollouts can share a VirtualService, so it has an owner for the routes to each root Service. Earlier versions marked it
+like a Service, which named only the last rollout that switched it.
 """
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from typing import Final
 
 from attrs import frozen
@@ -20,6 +24,8 @@ STANDALONE: Final = "standalone/"
 """The prefix of the name in `OWN_MARK` for a rollout that has no Rollout object."""
 NO_MARK: Final = dict[str, str | None].fromkeys((ARGO_MARK, OWN_MARK))
 """The merge patch for annotations that removes the mark."""
+ROUTE_OWNERS: Final = "bluegreen.dev/route-owners"
+"""A VirtualService's root Services, each with a value of `OWN_MARK`: `cart-all=standalone/cart,shop-all=shop`."""
 
 
 class UnusableService(PermanentBackendError):
@@ -43,6 +49,22 @@ def is_standalone(body: Object) -> bool:
 def marked_rollout(body: Object) -> str:
     """Return the name of the Rollout object that has marked the object, or an empty string."""
     return "" if is_standalone(body) else marked_name(body)
+
+
+def route_owners(body: Object) -> dict[str, str]:
+    """Return the owners in the annotation `ROUTE_OWNERS`, by root Service."""
+    entries = (entry.strip().partition("=") for entry in annotations_of(body).get(ROUTE_OWNERS, "").split(","))
+    return {service: owner for service, _, owner in entries if owner}
+
+
+def route_owner_names(body: Object) -> set[str]:
+    """Return the names of all rollouts that have marked a VirtualService, with or without a Rollout object."""
+    return {marked_name(body), *(owner.removeprefix(STANDALONE) for owner in route_owners(body).values())} - {""}
+
+
+def route_marks(owners: Mapping[str, str]) -> dict[str, str | None]:
+    """Return the merge patch for annotations after which `route_owners` returns `owners`."""
+    return {ROUTE_OWNERS: ",".join(f"{service}={owner}" for service, owner in sorted(owners.items())) or None}
 
 
 def mark_patch(body: Object, annotations: Object) -> dict[str, Object]:

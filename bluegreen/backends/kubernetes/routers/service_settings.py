@@ -15,7 +15,14 @@ from typing import Any, Final
 
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import Forbidden, NotInstalled
-from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, Kind, Object, annotations_of, labels_of
+from bluegreen.backends.kubernetes.client.kinds import (
+    DESTINATION_RULE,
+    HASH_LABEL,
+    Kind,
+    Object,
+    annotations_of,
+    labels_of,
+)
 from bluegreen.errors import Problem
 
 log = logging.getLogger("bluegreen")
@@ -60,8 +67,6 @@ _SPEC_FIELDS: Final = (
     *("sessionAffinity", "sessionAffinityConfig"),
     *("internalTrafficPolicy", "trafficDistribution", "publishNotReadyAddresses"),
 )
-ANY_DESTINATION_RULE: Final = Kind("networking.istio.io/v1beta1", "DestinationRule", "destinationrules")
-"""Istio's DestinationRule, in the API version that both old and new releases of Istio serve."""
 POLICY_KINDS: Final = (
     Kind("gateway.networking.k8s.io/v1", "BackendTLSPolicy", "backendtlspolicies"),
     Kind("gateway.networking.k8s.io/v1alpha3", "BackendTLSPolicy", "backendtlspolicies"),
@@ -71,7 +76,7 @@ POLICY_KINDS: Final = (
     Kind("networking.gke.io/v1", "GCPSessionAffinityPolicy", "gcpsessionaffinitypolicies"),
     Kind("networking.gke.io/v1", "GCPTrafficDistributionPolicy", "gcptrafficdistributionpolicies"),
     Kind("networking.gke.io/v1", "HealthCheckPolicy", "healthcheckpolicies"),
-    ANY_DESTINATION_RULE,
+    DESTINATION_RULE,
 )
 """The kinds of policy that apply to a Service by its name."""
 

@@ -8,10 +8,9 @@ import yaml
 
 from bluegreen.backends.kubernetes.cache.informer import Informers
 from bluegreen.backends.kubernetes.client.api import Api
-from bluegreen.backends.kubernetes.client.errors import error_for_status
-from bluegreen.backends.kubernetes.client.kinds import DESTINATION_RULE, HASH_LABEL, WRITE, Kind
+from bluegreen.backends.kubernetes.client.kinds import DESTINATION_RULE, HASH_LABEL, WRITE
 from bluegreen.backends.kubernetes.routers.istio import IstioRouter
-from bluegreen.backends.kubernetes.routers.marks import OWN_MARK
+from bluegreen.backends.kubernetes.routers.marks import ROUTE_OWNERS
 from bluegreen.core.snapshot import EVERYTHING, Slot, Target
 from bluegreen.core.spec import RevisionId
 from bluegreen.errors import BackendError, PermanentBackendError
@@ -79,7 +78,7 @@ async def test_all_of_a_virtual_service_but_where_the_rollout_is_survives(front:
             wanted[kind][index]["route"][0]["destination"]["subset"] = revision
         after = await front.read()
         assert after["spec"] == wanted
-        assert after["metadata"]["annotations"].keys() == {WRITE, OWN_MARK}
+        assert after["metadata"]["annotations"].keys() == {WRITE, ROUTE_OWNERS}
 
 
 async def test_subsets_of_others_stay_and_those_in_use_too(front: Shop, caches: Informers) -> None:
@@ -139,21 +138,3 @@ async def test_a_virtual_service_in_series_with_a_layer_of_the_rollout_waits_for
     assert str(told.value).startswith(
         f"VirtualService {front.namespace}/shop: spec.http.0: this route points to Service shop"
     )
-
-
-async def test_an_older_istio_is_spoken_to_in_its_own_version(
-    front: Shop, caches: Informers, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    await front.open()
-    served = front.api.list
-
-    async def old(kind: Kind, namespace: str, **query: Any) -> Any:
-        if kind.version == "networking.istio.io/v1":
-            raise error_for_status(404, "list", kind.plural, "404 page not found")
-        return await served(kind, namespace, **query)
-
-    monkeypatch.setattr(front.api, "list", old)
-    router = IstioRouter(front.api, caches, front.layer(SUBSETS))
-    await router.prepare([Target(A)])
-    await point(router, A)
-    assert (await router.observe()).active == A

@@ -5,7 +5,8 @@ destinations and waits for the proxies to learn of them. `point` then changes th
 
 Read the modules `options`, `destinations`, `routes` and `router` in this order. The module `validation` reports why a
 VirtualService cannot be switched. It needs only manifests, not a cluster:
-`problems(virtual_service, rollout, read(layer), root_of(destination_rule, namespace))`.
+`problems(virtual_service, rollout, read(layer), root_of(destination_rule, namespace))`. The module `gateways` checks
+that the gateways get the subsets, and `release` resets the routes.
 """
 
 from __future__ import annotations

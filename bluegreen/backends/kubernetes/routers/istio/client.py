@@ -1,50 +1,33 @@
-"""Reads and patches Istio objects, in whichever API version the cluster serves."""
+"""Reads and patches Istio objects."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 from typing import Final
 
-from attrs import evolve
-
 from bluegreen.backends.kubernetes.client.api import Api
-from bluegreen.backends.kubernetes.client.errors import NotFound, NotInstalled
-from bluegreen.backends.kubernetes.client.kinds import VIRTUAL_SERVICE, Kind, Object, new_write
+from bluegreen.backends.kubernetes.client.errors import NotFound
+from bluegreen.backends.kubernetes.client.kinds import Kind, Object, new_write
 from bluegreen.core.spec import JSON
 
-_OLD: Final = "networking.istio.io/v1beta1"
 _NO_ANNOTATIONS: Final[Mapping[str, str | None]] = {}
 
 
 class IstioClient:
-    """Reads and patches the Istio objects in one namespace.
-
-    It uses API version v1, and falls back to v1beta1 for Istio before 1.22. Both versions have the same schema.
-    """
+    """Reads and patches the Istio objects in one namespace."""
 
     def __init__(self, api: Api, namespace: str) -> None:
         self.api = api
         self.namespace = namespace
-        self._old = False
-
-    def kind(self, kind: Kind) -> Kind:
-        """Return `kind` with the Istio API version to use: v1, or v1beta1 if the cluster turned out not to serve v1."""
-        return evolve(kind, version=_OLD) if self._old and kind.version == VIRTUAL_SERVICE.version else kind
 
     async def find(self, kind: Kind, name: str) -> tuple[Object | None, str]:
         """Return the named Istio object (None if it does not exist), and the resourceVersion at which it was read."""
-        try:
-            objects, version = await self.api.list(self.kind(kind), self.namespace, fields=f"metadata.name={name}")
-        except NotInstalled:
-            self._old = not self._old
-            if not self._old:  # neither version is served, perhaps because the API server has just started
-                raise
-            return await self.find(kind, name)
+        objects, version = await self.api.list(kind, self.namespace, fields=f"metadata.name={name}")
         return (objects[0] if objects else None), version
 
     async def all(self, kind: Kind) -> list[Object]:
-        """Return all objects of a kind. Call `find` first: it detects which Istio API version the cluster serves."""
-        return (await self.api.list(self.kind(kind), self.namespace))[0]
+        """Return all objects of a kind."""
+        return (await self.api.list(kind, self.namespace))[0]
 
     async def get(self, kind: Kind, name: str) -> Object:
         """Return an object. Raises `NotFound`."""
@@ -71,7 +54,7 @@ class IstioClient:
             set_field("/metadata/annotations", written),
             *steps,
         ]
-        await self.api.patch(self.kind(kind), self.namespace, meta["name"], body)
+        await self.api.patch(kind, self.namespace, meta["name"], body)
 
 
 def set_field(pointer: str, value: JSON) -> Object:

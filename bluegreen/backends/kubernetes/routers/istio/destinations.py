@@ -16,7 +16,7 @@ from bluegreen.backends.kubernetes.routers.revision_services import (
     revision_behind,
     revision_named,
 )
-from bluegreen.backends.kubernetes.routers.service_settings import ANY_DESTINATION_RULE, policy_problems, service_of
+from bluegreen.backends.kubernetes.routers.service_settings import policy_problems, service_of
 from bluegreen.core.snapshot import EVERYTHING, Foreign, Nothing, Shown
 from bluegreen.core.spec import RevisionId
 from bluegreen.errors import Problem
@@ -169,7 +169,7 @@ class SubsetDestinations:
         return [Problem((), message, "give these DestinationRules the same exportTo, so that Istio merges them")]
 
     async def changed(self, caches: Informers, version: str) -> None:
-        await caches.newer(self._client.kind(DESTINATION_RULE), self._client.namespace, version, name=self._rule)
+        await caches.newer(DESTINATION_RULE, self._client.namespace, version, name=self._rule)
 
 
 class ServiceDestinations(RevisionServices):
@@ -186,6 +186,4 @@ class ServiceDestinations(RevisionServices):
         remedy = (
             "set the router's `destinationRule` option instead of `rootService`, because subsets inherit the policy"
         )
-        return await policy_problems(
-            self._api, self._namespace, (ANY_DESTINATION_RULE,), root=self._root, remedy=remedy
-        )
+        return await policy_problems(self._api, self._namespace, (DESTINATION_RULE,), root=self._root, remedy=remedy)

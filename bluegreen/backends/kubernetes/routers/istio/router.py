@@ -10,19 +10,20 @@ from attrs import evolve
 
 from bluegreen.backends.kubernetes.cache.informer import Informers, first_of
 from bluegreen.backends.kubernetes.client.api import CALL_TIMEOUT_S, Api
-from bluegreen.backends.kubernetes.client.kinds import VIRTUAL_SERVICE, Object
+from bluegreen.backends.kubernetes.client.kinds import DESTINATION_RULE, VIRTUAL_SERVICE, Object
 from bluegreen.backends.kubernetes.routers.istio.client import IstioClient
 from bluegreen.backends.kubernetes.routers.istio.destinations import (
     RevisionDestinations,
     ServiceDestinations,
     SubsetDestinations,
 )
+from bluegreen.backends.kubernetes.routers.istio.gateways import gateway_problems
 from bluegreen.backends.kubernetes.routers.istio.options import read
 from bluegreen.backends.kubernetes.routers.istio.routes import SlotRoutes, routes_of
 from bluegreen.backends.kubernetes.routers.istio.validation import other_service_problems, problems
-from bluegreen.backends.kubernetes.routers.marks import WITHOUT_CONTROLLER, Marker
+from bluegreen.backends.kubernetes.routers.marks import WITHOUT_CONTROLLER, Marker, route_marks, route_owners
 from bluegreen.backends.kubernetes.routers.release_guard import ReleaseGuard
-from bluegreen.backends.kubernetes.routers.service_settings import ANY_DESTINATION_RULE, list_if_allowed
+from bluegreen.backends.kubernetes.routers.service_settings import list_if_allowed
 from bluegreen.backends.last_observed import LastObserved
 from bluegreen.backends.router_context import RouterContext
 from bluegreen.core.snapshot import Nothing, RouterState, Slot, Target
@@ -110,15 +111,14 @@ class IstioRouter:
         steps = slots.pointed(slot, revision)
         if not steps:
             raise BackendError(f"{self._where} has no preview route that points to the rollout: restore it")
-        annotations = self._marker.mark(self._rollout.name)  # tells the controller whether to clean up the routes
-        await self._client.patch(VIRTUAL_SERVICE, slots.virtual_service, *steps, notes=annotations)
+        owners = route_owners(slots.virtual_service) | {slots.root.service: self._marker.value(self._rollout.name)}
+        await self._client.patch(VIRTUAL_SERVICE, slots.virtual_service, *steps, notes=route_marks(owners))
 
     async def changed(self) -> None:
-        kind = self._client.kind(VIRTUAL_SERVICE)
         name = self._options.virtual_service
         seen = self._seen.wait()
         await first_of(
-            self._caches.newer(kind, self._rollout.namespace, seen, name=name),
+            self._caches.newer(VIRTUAL_SERVICE, self._rollout.namespace, seen, name=name),
             self._destinations.changed(self._caches, seen),
         )
 
@@ -139,17 +139,22 @@ class IstioRouter:
             raise self._guard.refusal(errors)
         return slots
 
-    async def _problems(self, slots: SlotRoutes, *, with_others: bool = False) -> list[Problem]:
-        """Return the problems of the VirtualService, and optionally of the namespace's other VirtualServices."""
+    async def _problems(self, slots: SlotRoutes, *, with_others: bool = False, is_new: bool = False) -> list[Problem]:
+        """Return the problems of the VirtualService, and optionally of its gateways and the other VirtualServices."""
         errors = problems(slots.virtual_service, self._rollout, self._options, slots.root)
-        others = await self._client.all(VIRTUAL_SERVICE) if with_others else []
+        if not with_others:
+            return errors
+        others = await self._client.all(VIRTUAL_SERVICE)
+        if name := self._options.destination_rule:
+            rule = await self._client.get(DESTINATION_RULE, name)
+            errors += await gateway_problems(self._client.api, rule, slots, others, is_new=is_new)
         return errors + other_service_problems(others, self._rollout, self._options, slots.root)
 
     async def _release_problems(self, slots: SlotRoutes) -> list[Problem]:
         """Return every reason to refuse a new revision."""
-        rules = await list_if_allowed(self._client.api, ANY_DESTINATION_RULE, self._client.namespace)
+        rules = await list_if_allowed(self._client.api, DESTINATION_RULE, self._client.namespace)
         slots = evolve(slots, root=slots.root.merged_with(rules))
-        return await self._problems(slots, with_others=True) + await self._destinations.problems()
+        return await self._problems(slots, with_others=True, is_new=True) + await self._destinations.problems()
 
     @property
     def _where(self) -> str:
