@@ -12,15 +12,22 @@ from bluegreen.core.spec.notify import notify_secrets
 from bluegreen.ports.abilities import secret_refs_of
 
 
+def required_secrets(rollout: Rollout) -> Iterator[SecretKeyRef]:
+    """Yield the secrets of the rollout's analysis arguments and hooks, without which a release must not start."""
+    strategy = rollout.strategy
+    for analysis in filter(None, (strategy.pre_promotion_analysis, strategy.post_promotion_analysis)):
+        yield from filter(None, (arg.secret for arg in analysis.args))
+    for hook in rollout.policy.hooks:
+        yield from hook.secrets.values()
+
+
 def rollout_secrets(rollout: Rollout) -> Iterator[SecretKeyRef]:
     """Yield the secrets that the rollout's hooks, notifications, analyses and routers read."""
     yield from notify_secrets(rollout.policy.notify)
-    for hook in rollout.policy.hooks:
-        yield from hook.secrets.values()
+    yield from required_secrets(rollout)
     for router in rollout.policy.routers:
         yield from secret_refs(router.options)
     for analysis in filter(None, (rollout.strategy.pre_promotion_analysis, rollout.strategy.post_promotion_analysis)):
-        yield from filter(None, (arg.secret for arg in analysis.args))
         for metric in analysis.metrics:
             yield from secret_refs(metric.query)
             with suppress(plugins.NoSuchPlugin):

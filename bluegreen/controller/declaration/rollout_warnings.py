@@ -39,8 +39,11 @@ class RolloutWarnings:
         self._fingerprints: tuple[str, ...] = ()
         self._related_warnings = ""
 
-    async def read(self, api: Api, declared: Object, loaded: Loaded) -> str | None:
-        """Return all warnings on one line (empty if there are none), or None if a related object cannot be read."""
+    async def read(self, api: Api, declared: Object, loaded: Loaded, secrets_warning: str) -> str | None:
+        """Return all warnings on one line (empty if there are none), or None if a related object cannot be read.
+
+        A `secrets_warning` comes first, and does not wait for the related objects.
+        """
         rollout = loaded.rollouts[0]
         related = list[Object]()
         for kind, name in _related_objects(rollout):
@@ -49,14 +52,17 @@ class RolloutWarnings:
             except NotFound:
                 continue  # the router reports this, or the code that reads the template
             except BackendError:
-                return None
+                return self._joined(loaded, secrets_warning) if secrets_warning else None
         fingerprints = tuple(map(_fingerprint, (declared, *related)))
         if self._fingerprints != fingerprints:
             findings = object_warnings(rollout, declared, related)
             self._fingerprints = fingerprints
             self._related_warnings = format_problems(finding.problem for finding in findings)
+        return self._joined(loaded, secrets_warning)
+
+    def _joined(self, loaded: Loaded, secrets_warning: str) -> str:
         spec_warnings = format_problems(warning for warning in loaded.warnings if warning.rule not in _CLI_ONLY_RULES)
-        return shortened("; ".join(filter(None, (spec_warnings, self._related_warnings))), LENGTH_MAX)
+        return shortened("; ".join(filter(None, (secrets_warning, spec_warnings, self._related_warnings))), LENGTH_MAX)
 
 
 def _related_objects(rollout: Rollout) -> Iterator[tuple[Kind, str]]:

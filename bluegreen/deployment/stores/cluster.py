@@ -41,12 +41,13 @@ from bluegreen.deployment.hand_over import HandOver
 from bluegreen.deployment.stores.base import ManifestObject, PrintedLine, RolloutHandle, RolloutStore
 from bluegreen.deployment.stores.cluster_calendars import ClusterCalendarStore
 from bluegreen.deployment.stores.observe import read_state
-from bluegreen.deployment.stores.secrets import check_secrets, required_secrets, secrets_in, warn_about_notify_secrets
+from bluegreen.deployment.stores.secrets import check_secrets, secrets_in, warn_about_notify_secrets
 from bluegreen.engine.job.job import JobOptions
 from bluegreen.engine.job.state import RolloutState
 from bluegreen.errors import BackendError, CommandError, PermanentBackendError, SpecError
 from bluegreen.manifests import Check, CheckAround
 from bluegreen.ports import Backend, Records, Stored
+from bluegreen.ports.secret_references import required_secrets
 from bluegreen.views.rollout import CONTROLLER
 
 DEFAULT = "default"

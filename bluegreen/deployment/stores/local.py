@@ -19,10 +19,11 @@ from bluegreen.core.snapshot import Key
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.deployment.stores.base import ManifestObject, PrintedLine, RolloutHandle, RolloutStore
 from bluegreen.deployment.stores.calendars import LocalCalendarStore
-from bluegreen.deployment.stores.secrets import required_secrets, secrets_in, warn_about_notify_secrets
+from bluegreen.deployment.stores.secrets import secrets_in, warn_about_notify_secrets
 from bluegreen.errors import PermanentBackendError
 from bluegreen.ports import Backend, Stored
 from bluegreen.ports.functions import MetricSource
+from bluegreen.ports.secret_references import required_secrets
 
 SUPERVISOR_STOP_S = 15.0
 """How long, in seconds, a deletion waits for the supervisor to finish its current write and stop."""

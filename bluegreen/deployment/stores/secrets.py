@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Awaitable, Callable, Iterable, Iterator
+from collections.abc import Awaitable, Callable, Iterable
 from pathlib import Path
 
 from bluegreen.backends import local
@@ -16,15 +16,6 @@ from bluegreen.ports import Secrets
 def secrets_in(directory: Path | None) -> Secrets | None:
     """Return a reader for the secrets in `directory`, or None if `directory` is None."""
     return local.DirectorySecrets(directory) if directory else None
-
-
-def required_secrets(rollout: Rollout) -> Iterator[SecretKeyRef]:
-    """Yield the secrets of the rollout's analysis arguments and hooks, without which a release must not start."""
-    strategy = rollout.strategy
-    for analysis in filter(None, (strategy.pre_promotion_analysis, strategy.post_promotion_analysis)):
-        yield from filter(None, (arg.secret for arg in analysis.args))
-    for hook in rollout.policy.hooks:
-        yield from hook.secrets.values()
 
 
 async def warn_about_notify_secrets(rollout: Rollout, check: Callable[[SecretKeyRef], Awaitable[object]]) -> None:

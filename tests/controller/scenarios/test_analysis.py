@@ -6,7 +6,8 @@ from typing import Any
 
 import pytest
 
-from bluegreen.backends.kubernetes.client.kinds import ANALYSIS_TEMPLATE, CLUSTER_ANALYSIS_TEMPLATE, SECRET
+from bluegreen.backends.kubernetes.client.kinds import ANALYSIS_TEMPLATE, CLUSTER_ANALYSIS_TEMPLATE, ROLLOUT, SECRET
+from tests.controller.declaration.test_rollout_warnings import warned
 from tests.controller.meter import meter
 from tests.controller.world import World
 
@@ -98,6 +99,15 @@ async def test_arguments_come_from_the_rollout_its_revisions_and_secrets(world: 
     asked = f"/good?word=hello&new={hashes['v2']}&old={hashes['v1']}&where={world.namespace}&key=open-sesame"
     assert service.asked == [asked]
     assert "open-sesame" not in str(await shop.get())
+
+
+async def test_a_metric_without_credentials_gets_a_warning_before_any_release(world: World) -> None:
+    provider = {"datadog": {"query": "avg:errors{*}", "secretRef": {"name": "shared"}}}
+    metric = {"name": "errors", "successCondition": "result < 1", "provider": provider}
+    await world.make(ANALYSIS_TEMPLATE, "measured", spec={"metrics": [metric]})
+    shop = await world.deploy(strategy={"prePromotionAnalysis": MEASURED})
+    await shop.until(ROLLOUT, lambda found: "DD_API_KEY" in warned(found["shop"]["status"]), "the status warns")
+    assert f"{world.namespace}/shared" in warned((await shop.becomes("Healthy"))["status"])
 
 
 async def test_a_template_may_take_in_others_of_the_whole_cluster(world: World) -> None:

@@ -20,11 +20,13 @@ from bluegreen.controller.analysis_runs.definitions import StartedAnalysis
 from bluegreen.controller.approvals.rules import AttemptRules
 from bluegreen.controller.argo.canary import is_canary, rollout_for_handoff
 from bluegreen.controller.declaration.fallback_rollout import fallback_rollout
+from bluegreen.controller.declaration.missing_secrets import MissingSecrets
 from bluegreen.controller.declaration.object_names import ObjectNames, stored_names
 from bluegreen.controller.declaration.policy_defaults import AttemptDefaults, Defaults
 from bluegreen.controller.declaration.rollout_warnings import RolloutWarnings
 from bluegreen.controller.declaration.spec_reader import SpecReader, format_problems
 from bluegreen.controller.runtime.cached_client import CachedClient
+from bluegreen.controller.status import status_in
 from bluegreen.core.record import Record
 from bluegreen.core.spec import Rollout
 from bluegreen.engine.clock import Clock
@@ -72,6 +74,7 @@ class SpecResolver:
         "_read_rules",
         "_specs",
         "_warnings",
+        "secrets",
     )
 
     def __init__(
@@ -93,6 +96,7 @@ class SpecResolver:
         self._clock = clock
         self._analysis = StartedAnalysis()
         self._linter = RolloutWarnings()
+        self.secrets = MissingSecrets()
         self._problems = ""
         self._warnings: str | None = None
         self._invalid_since_s: float | None = None
@@ -147,6 +151,10 @@ class SpecResolver:
             return await fallback_rollout(self._cache, self._specs, body, record)
         self._problems = ""
         self._invalid_since_s = None
-        self._warnings = await self._linter.read(self._cache, body, loaded)
         rollout = loaded.rollouts[0]
+        status = status_in(body)
+        is_stable_live = (status.get("blueGreen") or {}).get("activeSelector") == status.get("stableRS")
+        if is_stable_live or not status.get("abort"):  # an abort must not wait for a Secret to move traffic back
+            await self.secrets.check(self._api, rollout, self._clock.uptime_s())
+        self._warnings = await self._linter.read(self._cache, body, loaded, self.secrets.warning)
         return evolve(rollout, replicas=2) if surge and rollout.replicas == 1 else rollout
