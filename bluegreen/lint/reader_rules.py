@@ -142,7 +142,7 @@ READER_RULES: Final = (
     Rule(
         "notification-template",
         "the `template.*` keys, rendered for an example of a blue-green Rollout",
-        "the template fails, prints `<no value>`, or has a webhook part for an unknown service",
+        "the template fails, prints `<no value>`, reads an unknown name, or has a webhook part for an unknown service",
         "correct the template",
     ),
     Rule(

@@ -27,12 +27,11 @@ from bluegreen.notifications.argo.subscriptions import (
     unknown_names,
 )
 from bluegreen.notifications.argo.values import VALUES_MAX, InvalidEntry
+from bluegreen.notifications.templates.top_names import top_names
 
 _NOW: Final = datetime(2026, 1, 15, 9, 35, tzinfo=UTC)
 _CANARY_TRIGGERS: Final = ("on-rollout-step-completed", "on-experiment-", "on-traffic-weight-updated", "on-skip-steps")
 """The starts of the triggers that only a canary has. Argo's default configuration includes one, so they are ignored."""
-_TOP_NAMES: Final = ("rollout", "rollouts", "analysisrun", "analysisruns", "app", "context", "secrets", "time")
-"""The names, right and wrong, that show that a path starts at the top of a template's values."""
 _PLAIN_PATH: Final = re.compile(r"\$?((?:\.\w+)+)")
 
 
@@ -121,6 +120,10 @@ def _template_problems(key: str, template: MessageTemplate, config: Notification
         yield ConfigProblem(key, f"webhook.{name} is for an unknown service", remedy)
     types = {"message", "slack", *(service.type.lower() for service in config.services.values() if service)}
     paths: list[FieldPath] = [(part,) for part in template.parts if part in types - {"webhook"}]
+    for path, text in template.parsed.items():
+        for name in dict.fromkeys(top_names(text.tree)) if path[0] in {*types, "webhook"} else ():
+            if hint := unknown_path([name]):
+                yield ConfigProblem(key, f"{dotted(path)} reads .{name}, which templates do not have", hint)
     for path in (*paths, *(("webhook", name) for name in names)):
         if any(broken[: len(path)] == path for broken in template.errors):
             continue
@@ -142,7 +145,7 @@ def _missing_remedy(source: str) -> str | None:
     """
     path = _PLAIN_PATH.fullmatch(source.strip())
     keys = path[1].split(".")[1:] if path else [""]
-    return unknown_path(keys) if keys[0].lower() in _TOP_NAMES else None
+    return unknown_path(keys) if keys[0] in ("rollout", "analysisRuns") else None
 
 
 def _report(parent: Field, problem: ConfigProblem) -> None:

@@ -27,10 +27,10 @@ class MessageTemplate:
             raise InvalidEntry("expected a mapping", "write message: TEXT")
         self.parts: dict[str, JSON] = {key.lower(): part for key, part in value.items()}
         self.errors = dict[FieldPath, str]()
-        self._parsed = {}
+        self.parsed = {}
         for path, text in _texts(self.parts, ()):
             try:
-                self._parsed[path] = parse(text)
+                self.parsed[path] = parse(text)
             except TemplateError as error:
                 self.errors[path] = str(error)
 
@@ -62,7 +62,7 @@ class MessageTemplate:
         if path in self.errors:
             raise InvalidEntry(f"{dotted(path)}: {self.errors[path]}")
         must_be_json = path[0] == "slack" and str(path[-1]).lower() in ("attachments", "blocks")
-        template = self._parsed[path]
+        template = self.parsed[path]
         try:
             text = template.render(values, now, missing)
         except TemplateError as error:

@@ -23,7 +23,7 @@ from bluegreen.notifications.templates.syntax import SyntaxTree
 class Template:
     """A parsed template. It can be rendered any number of times."""
 
-    _tree: SyntaxTree
+    tree: SyntaxTree
 
     def render(self, values: Mapping[str, JSON], now: datetime, missing: list[str] | None = None) -> str:
         """Return the text for `values`. Raises `TemplateError` if an action fails or exceeds a limit.
@@ -31,7 +31,7 @@ class Template:
         `now` is the result of the function `now`. Each expression that is printed as `<no value>` is appended to
         `missing` once, as it is written in the template, such as `.rollout.name`.
         """
-        return Rendering(self._tree, now, [] if missing is None else missing).run(dict(values))
+        return Rendering(self.tree, now, [] if missing is None else missing).run(dict(values))
 
 
 def parse(text: str) -> Template:

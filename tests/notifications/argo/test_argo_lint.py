@@ -1,6 +1,7 @@
 """`bluegreen lint` on Argo's notification ConfigMap."""
 
 import json
+import re
 from pathlib import Path
 
 import pytest
@@ -84,6 +85,32 @@ def test_a_common_mistake_is_reported_once_at_its_key(key, text, expected):
     (problem,) = config_problems(read_config({**GOOD, key: text}, None))
     assert problem.key == key
     assert expected in str(problem)
+
+
+@pytest.mark.parametrize(
+    ("text", "unknown"),
+    [
+        ("{{.secrets.key | toString}}", ["secrets"]),
+        ("{{.cluster}} {{.cluster.name}} {{.Rollout}}", ["cluster", "Rollout"]),
+        ('{{printf "%v" (.context.url | default "none")}}', ["context"]),
+        ("{{if .a}}{{.b}}{{else if .c}}{{else}}{{.d}}{{end}}", ["a", "b", "c", "d"]),
+        ("{{range .analysisRuns}}{{.status.phase}}{{$.a}}{{else}}{{.b}}{{end}}", ["a", "b"]),
+        ("{{with .rollout}}{{.kind}}{{else}}{{.a}}{{end}}{{with $}}{{.b}}{{end}}", ["a", "b"]),
+        ('{{index . "secrets" | toString}} {{index .rollout "kind"}} {{(.).a}}', ["secrets", "a"]),
+        ("{{$top := .}}{{with .rollout}}{{$top.a}}{{$top := .}}{{$top.kind}}{{end}}{{$top.b}}", ["a", "b"]),
+        ("{{$v := .}}{{if true}}{{$v = .rollout}}{{end}}{{$v.kind}}", []),
+        ("{{range $v := .}}{{if false}}{{$v.kind}}{{.kind}}{{end}}{{end}}", []),
+        ('{{define "t"}}{{if .a}}{{template "t" $}}{{end}}{{end}}{{template "t" .}}', ["a"]),
+        ('{{define "t"}}{{$.kind}}{{end}}{{template "t" .rollout}} {{.recipient}} {{.serviceType}}', []),
+    ],
+)
+def test_each_unknown_top_level_name_fails_a_strict_lint(tmp_path, text, unknown):
+    data = {**GOOD, "template.x": json.dumps({"webhook": {"ci": {"body": text}}})}
+    result = lint(tmp_path, data, options=("--strict", "-ojson"))
+    warnings = json.loads(result.stdout)["warnings"]
+    found = [(item["rule"], *re.findall(r"(?<!\w)\.(\w+)", item["message"])) for item in warnings]
+    assert sorted(found) == sorted(("notification-template", name) for name in unknown)
+    assert bool(result.exit_code) == bool(unknown)
 
 
 @pytest.mark.parametrize(("send", "warns"), [("[plain]", True), ("[done, plain]", False), ("[missing]", False)])
