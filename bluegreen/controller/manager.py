@@ -22,7 +22,7 @@ from bluegreen.controller.observability.metrics import ControllerMetrics
 from bluegreen.controller.observability.notification_configs import ConfigLocation
 from bluegreen.controller.observability.notifications import STOP_S, ArgoNotifications
 from bluegreen.controller.observability.release_durations import DurationTracker
-from bluegreen.controller.observability.rollout_events import RolloutTracker
+from bluegreen.controller.observability.rollout_events import RolloutEvent, RolloutTracker
 from bluegreen.controller.reconcilers.context import ObjectKey
 from bluegreen.controller.runtime.leader_election import LASTS_S, LeaderElector
 from bluegreen.controller.runtime.workqueue import WorkTiming
@@ -120,6 +120,12 @@ class ControllerObserver:
             for rollout_event in rollout_events:
                 self._recorder.record(declared, rollout_event)
 
+    def record_event(self, declared: Object, event: RolloutEvent) -> None:
+        """Count and record a Kubernetes Event that does not come from the engine."""
+        self._metrics.count_event((declared["metadata"]["namespace"], declared["metadata"]["name"]), event)
+        if self._recorder:
+            self._recorder.record(declared, event)
+
     def on_reconciled(self, key: ObjectKey, timing: WorkTiming, error: Exception | None) -> None:
         """Record a finished reconcile in the metrics."""
         self._metrics.on_reconciled(key.kind, (key.namespace, key.name), timing, failed=error is not None)
@@ -161,7 +167,7 @@ async def run_manager(options: ManagerOptions) -> None:
             on_reconciled=observer.on_reconciled,
         )
         controller.on_forgotten = observer.on_forgotten
-        argo = _argo_notifications(options, controller, opened.api, api, writes, metrics)
+        argo = _argo_notifications(options, controller, opened.api, api, writes, metrics, observer)
         observer.argo_notifications = None if options.dry_run else argo
         server = serve(
             options.metrics_port,
@@ -188,6 +194,7 @@ def _argo_notifications(
     events_api: Api,
     writes: LeaderOnlyWrites,
     metrics: ControllerMetrics,
+    observer: ControllerObserver,
 ) -> ArgoNotifications:
     """Return the sender of Argo's notifications, and have `controller` report each status to it."""
     location = ConfigLocation.of(
@@ -203,6 +210,7 @@ def _argo_notifications(
         location,
         leads=lambda: writes.leads(),  # noqa: PLW0108 - leader election replaces `writes.leads` later
         on_sent=metrics.on_notification,
+        record_event=observer.record_event,
     )
     controller.on_status = notifications.on_status
     return notifications

@@ -105,6 +105,9 @@ CONSTANTS = {
     "Concurrent requests to the API server, apart from aborts and slow writes": (
         "backends.kubernetes.client.flow_control.MAX_IN_FLIGHT"
     ),
+    "Characters in the notification ConfigMap, or in a Rollout's `subscriptions` annotations, after expansion": (
+        "notifications.argo.values.CHARACTERS_MAX"
+    ),
     "Values in one key of the notification ConfigMap, after YAML aliases are expanded": (
         "notifications.argo.values.VALUES_MAX"
     ),

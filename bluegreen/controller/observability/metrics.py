@@ -134,6 +134,10 @@ class ControllerMetrics:
             case _:
                 pass
 
+    def count_event(self, name: Name, event: RolloutEvent) -> None:
+        """Count a Kubernetes Event of the rollout `name` that does not come from its engine."""
+        self._rollouts.counters(name).add_event(event)
+
     def on_notification(self, name: Name, event: RolloutEvent | None, result: DeliveryResult) -> None:
         """Count one of Argo's notifications for the rollout `name`. `event` is the Event that caused it, if any."""
         self._rollouts.counters(name).add_notification(event, result.duration_s, failed=bool(result.error))

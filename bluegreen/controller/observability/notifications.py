@@ -41,6 +41,7 @@ from bluegreen.notifications.argo.subscriptions import (
     annotated_subscriptions,
     subscriptions_of,
     unknown_names,
+    unusable_names,
 )
 from bluegreen.notifications.argo.triggers import DueMessage, due_messages, format_notified, parse_notified
 from bluegreen.notifications.delivery import DeliveryQueue, DeliveryResult, Message
@@ -103,11 +104,13 @@ class ArgoNotifications:
         *,
         leads: Callable[[], bool],
         on_sent: OnSent,
+        record_event: Callable[[Object, RolloutEvent], None],
     ) -> None:
         self._api = api
         self._informers = informers
         self._leads = leads
         self._on_sent = on_sent
+        self._record_event = record_event
         self._executor = ThreadPoolExecutor(1, "notifications")
         self._configs = NotificationConfigs(config_api, location, self._executor)
         self._queue = DeliveryQueue()
@@ -211,8 +214,11 @@ class ArgoNotifications:
         if not configs:
             return
         subscribed, problems = await self._in_thread(_subscribed, configs, body)
-        for problem in problems:
-            self._warn(key, str(problem))
+        text = printable("; ".join(dict.fromkeys(map(str, problems))))
+        # Events expire, so this one is repeated whenever the Rollout has others.
+        if text and (self._warn(key, text) or version.events):
+            event = RolloutEvent("RolloutSubscriptionIgnored", f"Some notifications are not sent: {text}", warning=True)
+            self._record_event({**body, "apiVersion": key.kind.version}, event)
         if not any(subscriptions for _, subscriptions in subscribed):
             return
         values = await template_values(self._informers, key.kind, body)
@@ -297,21 +303,24 @@ class ArgoNotifications:
     async def _in_thread(self, function: Callable[..., T], *arguments: object) -> T:
         return await asyncio.get_running_loop().run_in_executor(self._executor, function, *arguments)
 
-    def _warn(self, key: ObjectKey, text: str) -> None:
-        """Log a warning about a Rollout's notifications, unless it has been logged before."""
+    def _warn(self, key: ObjectKey, text: str) -> bool:
+        """Log a warning about a Rollout's notifications, unless it has been logged before. Return True if new."""
         line = f"{key}: notifications: {printable(text)}"
-        if line not in self._logged:
+        if is_new := line not in self._logged:
             log.warning("%s", line)
         self._logged.keep(line, None)
+        return is_new
 
 
 def _subscribed(
     configs: Sequence[NotificationConfig], body: Object
 ) -> tuple[list[tuple[NotificationConfig, list[Subscription]]], list[ConfigProblem]]:
-    """Return a Rollout's subscriptions in each configuration, and the mistakes in its annotations."""
+    """Return a Rollout's subscriptions in each configuration, and the reasons why any of them get nothing."""
     annotated, problems = annotated_subscriptions(annotations_of(body))
     subscribed = [(config, subscriptions_of(config, labels_of(body), annotated)) for config in configs]
-    return subscribed, [*problems, *unknown_names(annotated, configs)]
+    used = [*annotated, *(item for _, subscriptions in subscribed for item in subscriptions)]
+    problems += [problem for item in used for problem in unusable_names(item, configs)]
+    return subscribed, [*problems, *unknown_names(used, configs)]
 
 
 def _receiver(config: NotificationConfig, service: str, recipient: str) -> str:

@@ -19,6 +19,7 @@ from bluegreen.notifications.argo.names import SECRET_NAME
 from bluegreen.notifications.argo.values import (
     SUBSCRIPTIONS_MAX,
     InvalidEntry,
+    SizeBudget,
     load_yaml,
     map_strings,
     mappings,
@@ -86,6 +87,7 @@ class NotificationConfig:
     """The values of the Secret that the services use."""
     self_service_namespace: str = ""
     """The namespace of a self-service configuration. It is empty for the central one."""
+    budget: SizeBudget = field(factory=SizeBudget, repr=False)
 
 
 def read_config(
@@ -132,17 +134,17 @@ def _read_key(config: NotificationConfig, key: str, text: str, secrets: Mapping[
         _read_service(config, key, text, secrets)
     elif section == "template" and name:
         config.templates[name] = None
-        config.templates[name] = template = MessageTemplate(load_yaml(text))
+        config.templates[name] = template = MessageTemplate(load_yaml(text, config.budget))
         if template.errors:
             raise InvalidEntry("; ".join(f"{dotted(path)}: {error}" for path, error in template.errors.items()))
     elif section == "trigger" and name:
         config.triggers[name] = None
-        items = mappings(load_yaml(text), "- send: [TEMPLATE]")
+        items = mappings(load_yaml(text, config.budget), "- send: [TEMPLATE]")
         config.triggers[name] = tuple(_condition(index, item) for index, item in enumerate(items))
     elif section == "defaultTriggers":
-        config.default_triggers[name] = names(load_yaml(text), "the value")
+        config.default_triggers[name] = names(load_yaml(text, config.budget), "the value")
     elif key == "subscriptions":
-        items = mappings(load_yaml(text), "- {recipients: [slack:CHANNEL], triggers: [TRIGGER]}")
+        items = mappings(load_yaml(text, config.budget), "- {recipients: [slack:CHANNEL], triggers: [TRIGGER]}")
         config.subscriptions = [_subscription(item) for item in items]
 
 
@@ -153,12 +155,14 @@ def _read_service(config: NotificationConfig, key: str, text: str, secrets: Mapp
     service_type = parts[1]
     name = parts[-1]
     config.services[name] = None
-    options = load_yaml(text) or {}
+    options = load_yaml(text, config.budget) or {}
     if not isinstance(options, dict):
         raise InvalidEntry("expected a mapping of options", "write one option on each line, as NAME: VALUE")
     if service_type == "slack" and not text_of(options, "token").strip():
         remedy = f"write token: $slack-token, and add the key slack-token to the Secret {SECRET_NAME}"
         config.problems.append(ConfigProblem(key, "the option token is missing, so Slack rejects each message", remedy))
+    if secrets:
+        config.budget.spend(sum(len(secrets.get(used, "")) for used in _SECRET_REFERENCE.findall(str(options))))
     options = map_strings(options, lambda value: _with_secrets(value, secrets, key, config))
     try:
         config.services[name] = NotificationService(service_type, make_notifier(service_type, name, options))

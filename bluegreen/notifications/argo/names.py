@@ -18,7 +18,7 @@ EVENT_REASONS: Final = (
     *("RolloutApproved", "RolloutRejected", "RolloutApprovalIgnored", "RolloutRequestIgnored", "DependencyUnmet"),
     "RolloutRestrictionRemoved",
 )
-"""The reasons of the Events that the controller records on a Rollout."""
+"""The reasons of the Events on a Rollout that can trigger a notification."""
 
 
 def trigger_name(reason: str) -> str:

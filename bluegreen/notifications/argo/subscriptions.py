@@ -14,6 +14,7 @@ from bluegreen.notifications.argo.values import (
     SUBSCRIPTIONS_MAX,
     VALUES_MAX,
     InvalidEntry,
+    SizeBudget,
     load_yaml,
     mappings,
     names_at,
@@ -38,6 +39,7 @@ def annotated_subscriptions(annotations: Mapping[str, str]) -> tuple[list[Subscr
     """Return the subscriptions in a Rollout's annotations, and the annotations that cannot be read."""
     subscriptions = list[Subscription]()
     problems = list[ConfigProblem]()
+    budget = SizeBudget()
     for key, value in annotations.items():
         if key.startswith(SUBSCRIBE):
             parts = key.removeprefix(SUBSCRIBE).split(".")
@@ -46,7 +48,7 @@ def annotated_subscriptions(annotations: Mapping[str, str]) -> tuple[list[Subscr
             subscriptions += [Subscription(trigger, service, recipient, key) for recipient in recipients]
         elif key.startswith(SUBSCRIPTIONS):
             try:
-                subscriptions += list(islice(_listed(key, value), SUBSCRIPTIONS_MAX + 1))
+                subscriptions += list(islice(_listed(key, value, budget), SUBSCRIPTIONS_MAX + 1))
             except InvalidEntry as error:
                 problems.append(ConfigProblem(key, str(error), error.remedy, invalid=True))
         if len(subscriptions) > SUBSCRIPTIONS_MAX:
@@ -56,9 +58,9 @@ def annotated_subscriptions(annotations: Mapping[str, str]) -> tuple[list[Subscr
     return subscriptions[:SUBSCRIPTIONS_MAX], problems
 
 
-def _listed(key: str, text: str) -> Iterator[Subscription]:
+def _listed(key: str, text: str, budget: SizeBudget) -> Iterator[Subscription]:
     example = "- {trigger: [TRIGGER], destinations: [{service: slack, recipients: [CHANNEL]}]}"
-    for item in mappings(load_yaml(text), example):
+    for item in mappings(load_yaml(text, budget), example):
         triggers = names_at(item, "trigger") or ("",)
         for destination in mappings(field_of(item, "destinations"), example):
             recipients = names_at(destination, "recipients")
@@ -110,6 +112,18 @@ def unknown_names(subscriptions: Iterable[Subscription], configs: Sequence[Notif
             remedy = did_you_mean(service, services, f"add the key service.TYPE.{service} to the ConfigMap")
             problems.append(ConfigProblem(subscription.key, f"unknown service {service}", remedy))
     return list(dict.fromkeys(problems))
+
+
+def unusable_names(subscription: Subscription, configs: Sequence[NotificationConfig]) -> Iterator[ConfigProblem]:
+    """Yield a problem if the service or trigger is declared but unusable. Its private text is never quoted."""
+    for what, name, tables in (
+        ("service", subscription.service, [config.services for config in configs]),
+        ("trigger", subscription.trigger, [config.triggers for config in configs]),
+    ):
+        declared = [table[name] for table in tables if name in table]
+        if declared and all(entry is None for entry in declared):
+            remedy = "run `bluegreen lint` on the notification ConfigMap, or see the controller's log"
+            yield ConfigProblem(subscription.key, f"the {what} {name} is unsupported or invalid", remedy)
 
 
 def default_subscription_problems(config: NotificationConfig) -> list[ConfigProblem]:

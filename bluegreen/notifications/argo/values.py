@@ -14,6 +14,8 @@ from bluegreen.notifications.services.fields import field_of
 
 VALUES_MAX: Final = 10_000
 """Maximum number of values in one key or annotation, after YAML aliases are expanded."""
+CHARACTERS_MAX: Final = 256 * 1024
+"""Maximum number of characters in one ConfigMap, or in a Rollout's annotations, with aliases and secrets expanded."""
 SUBSCRIPTIONS_MAX: Final = 100
 """Maximum number of a Rollout's subscriptions in one configuration. Each pair of a trigger and a recipient is one."""
 
@@ -26,12 +28,26 @@ class InvalidEntry(BluegreenError):
         self.remedy = remedy
 
 
-def load_yaml(text: str) -> JSON:
+class SizeBudget:
+    """The characters that the remaining keys of one ConfigMap, or annotations of one Rollout, may expand to."""
+
+    def __init__(self) -> None:
+        self._left = CHARACTERS_MAX
+
+    def spend(self, characters: int) -> None:
+        """Count characters. Raises `InvalidEntry` if they do not fit, and then leaves the rest to other keys."""
+        if characters > self._left:
+            message = f"all keys together exceed {CHARACTERS_MAX:,} characters, after aliases and secrets are expanded"
+            raise InvalidEntry(message, "use fewer YAML aliases, or remove unused keys")
+        self._left -= characters
+
+
+def load_yaml(text: str, budget: SizeBudget) -> JSON:
     """Parse YAML to JSON values. Raises `InvalidEntry`, without quoting the text."""
     try:
         # Count before constructing: merge keys (`<<`) are expanded during construction, and can double at each level.
         node = yaml.compose(text, yaml.SafeLoader)
-        _count_values(node, count(1))
+        budget.spend(_expanded_length(node, count(1), budget))
         return None if node is None else _as_json(yaml.SafeLoader("").construct_document(node))
     except (yaml.YAMLError, ValueError, LookupError, AttributeError, RecursionError) as error:
         mark = getattr(error, "problem_mark", None)
@@ -39,17 +55,17 @@ def load_yaml(text: str) -> JSON:
         raise InvalidEntry(f"invalid YAML{place}", "correct the YAML; quote a text that starts with {{") from None
 
 
-def _count_values(node: yaml.Node | None, counter: Iterator[int]) -> None:
+def _expanded_length(node: yaml.Node | None, counter: Iterator[int], budget: SizeBudget) -> int:
+    budget.spend(1)  # counting takes time, even if the key is then refused
     if next(counter) > VALUES_MAX:
         raise InvalidEntry(f"more than {VALUES_MAX:,} values, after YAML aliases are expanded", "use fewer aliases")
     if isinstance(node, yaml.SequenceNode):
-        for item in node.value:
-            _count_values(item, counter)
-    elif isinstance(node, yaml.MappingNode):
-        for key, item in node.value:
-            if not isinstance(key, yaml.ScalarNode):
-                _count_values(key, counter)
-            _count_values(item, counter)
+        return sum(_expanded_length(item, counter, budget) for item in node.value)
+    length = len(node.value) if isinstance(node, yaml.ScalarNode) else 0
+    for key, item in node.value if isinstance(node, yaml.MappingNode) else ():
+        length += len(key.value) if isinstance(key, yaml.ScalarNode) else _expanded_length(key, counter, budget)
+        length += _expanded_length(item, counter, budget)
+    return length
 
 
 def _as_json(value: Any) -> JSON:
@@ -57,7 +73,8 @@ def _as_json(value: Any) -> JSON:
         return {str(key): _as_json(item) for key, item in value.items()}
     if isinstance(value, list):
         return [_as_json(item) for item in value]
-    return value if value is None or isinstance(value, str | int | float) else str(value)
+    text = str(value)  # an integer that is too long to print raises ValueError here, and not where it is used
+    return value if value is None or isinstance(value, int | float) else text
 
 
 def mappings(value: JSON, example: str) -> list[Mapping[str, JSON]]:

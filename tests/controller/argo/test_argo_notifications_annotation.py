@@ -1,4 +1,4 @@
-"""What the controller sends when it cannot write the annotation that lists the sent messages."""
+"""What the controller sends when it cannot write the annotation of sent messages, or use a subscription."""
 
 import asyncio
 import json
@@ -14,7 +14,7 @@ from bluegreen.controller.observability.notifications import ArgoNotifications
 from bluegreen.controller.observability.rollout_events import RolloutEvent
 from bluegreen.controller.reconcilers.context import ObjectKey
 from bluegreen.errors import PermanentBackendError
-from bluegreen.notifications.argo.names import NOTIFIED
+from bluegreen.notifications.argo.names import NOTIFIED, SUBSCRIBE
 from tests.controller.argo.receiver import Receiver, receiving
 
 pytestmark = pytest.mark.real
@@ -28,6 +28,7 @@ class StubCluster:
         self.leads = True
         self.refuses = False
         self.annotations: list[str] = []
+        self.events: list[tuple[dict, RolloutEvent]] = []
         self.data = {
             "service.webhook.ci": f"url: {url}",
             "template.healthy": "message: healthy",
@@ -59,15 +60,22 @@ async def sending() -> AsyncGenerator[tuple[StubCluster, ArgoNotifications, Rece
         cluster = StubCluster(receiver.url)
         location = ConfigLocation(("own",), ("own",))
         notifications = ArgoNotifications(
-            cluster, cluster, cluster, location, leads=lambda: cluster.leads, on_sent=lambda *_: None
+            cluster,
+            cluster,
+            cluster,
+            location,
+            leads=lambda: cluster.leads,
+            on_sent=lambda *_: None,
+            record_event=lambda *event: cluster.events.append(event),
         )
         async with notifications.running():
             yield cluster, notifications, receiver
 
 
-def report(notifications: ArgoNotifications, version: int, *reasons: str) -> None:
+def report(notifications: ArgoNotifications, version: int, *reasons: str, subscribe: str = "") -> None:
     """Report a Healthy Rollout that lacks the annotation, after Events with these reasons."""
     metadata = {"namespace": "shop", "name": "shop", "uid": "u", "resourceVersion": str(version)}
+    metadata["annotations"] = {SUBSCRIBE + subscribe: ""} if subscribe else {}
     body = {"metadata": metadata, "status": {"phase": "Healthy"}}
     notifications.on_events(body, [RolloutEvent(reason, "") for reason in reasons])
     notifications.on_status(KEY, body)
@@ -105,3 +113,38 @@ async def test_a_former_leader_sends_its_events_and_leaves_conditions_to_the_nex
         await receiver.until(lambda: receiver.requests, "the Event's message arrives")
     assert receiver.texts("GET /") == ["paused"]
     assert not cluster.annotations
+
+
+@pytest.mark.parametrize(
+    ("subscribe", "recipient", "named"),
+    [
+        ("on-healthy.pagerduty", "ci", "pagerduty"),
+        ("on-healthy.undeclared", "ci", "undeclared"),
+        ("on-healthy.broken", "ci", "broken"),
+        ("on-broken.ci", "ci", "on-broken"),
+        ("on-undeclared.ci", "ci", "on-undeclared"),
+        ("", "pagerduty", "pagerduty"),
+        ("", "undeclared", "undeclared"),
+        ("on-healthy.ci", "ci", ""),
+    ],
+)
+async def test_an_unusable_subscription_gets_an_event_at_first_and_with_later_events(subscribe, recipient, named):
+    async with sending() as (cluster, notifications, receiver):
+        cluster.data["service.pagerduty"] = "token: hunter2"
+        cluster.data["service.webhook.broken"] = "url: hunter2"
+        cluster.data["trigger.on-broken"] = "["
+        cluster.data["subscriptions"] += f"\n- {{recipients: [{recipient}], triggers: [on-healthy]}}"
+        for version, reasons in enumerate([(), (), ("RolloutPaused",)]):
+            report(notifications, version + 1, *reasons, subscribe=subscribe)
+            notifications.on_reconciled(KEY)
+        await receiver.until(lambda: receiver.texts("GET /", "paused"), "the last message arrives")
+    assert receiver.texts("GET /") == ["healthy", "paused"]
+    assert len(cluster.events) == (2 if named else 0)
+    for owner, event in cluster.events:
+        assert (owner["apiVersion"], event.reason, event.warning) == (
+            ROLLOUT.version,
+            "RolloutSubscriptionIgnored",
+            True,
+        )
+        assert named in event.message
+        assert "hunter2" not in event.message

@@ -212,6 +212,7 @@ async def test_a_slow_receiver_a_broken_configuration_and_a_missing_permission_d
     await shop.upgrade("v2")
     await arrives(receiver, shop, "deployed shop:v2")
     assert await shop.traffic() == ["v1", "v2"]
+    await shop.tells("RolloutSubscriptionIgnored")
     await receiver.until(lambda: receiver.unanswered, "the slow receiver has a request")
     assert not receiver.answer_slow.is_set(), "both releases have finished without any answer from the slow receiver"
     assert receiver.texts(SLACK)[0].startswith(f"{own.namespace}/shop: Rollout updated to revision 1")
@@ -224,6 +225,7 @@ async def test_a_slow_receiver_a_broken_configuration_and_a_missing_permission_d
     labels = f'{{namespace="{own.namespace}",name="shop",type="Normal",reason="RolloutCompleted"}}'
     assert f"notification_send_success{labels} " in metrics
     assert f"notification_send_error{labels} " in metrics
+    assert 'type="Warning",reason="RolloutSubscriptionIgnored"' in metrics
     log = ours.said()
     assert "service.opsgenie: the notification service opsgenie is not supported" in log
     assert "template.unused: message: " in log
@@ -271,3 +273,4 @@ async def _self_service_is_picked_up(team: World, receiver: Receiver, ours: Prog
     await receiver.until(lambda: receiver.texts("GET /team"), "the team's message arrives")
     assert receiver.texts("GET /team") == [f"{team.namespace} Failed shop:v2"]
     await arrives(receiver, shop, "aborted shop:v2")
+    assert SUBSCRIBE not in ours.said(), "a subscription needs only one of the two configurations"

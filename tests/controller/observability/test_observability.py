@@ -118,8 +118,10 @@ def test_the_page_names_every_event() -> None:
     dependencies = {"DependencyUnmet"}  # see tests/controller/reconcilers/rollout/test_dependencies.py
     hooks = {"RolloutHookFailed"}  # see tests/controller/test_retirement_records.py
     requests = {"RolloutRequestIgnored"}  # see tests/controller/test_clients_undo.py
-    assert rows("Events").keys() == happened | set(FIRST) | approvals | dependencies | hooks | requests
-    assert rows("Events").keys() == set(EVENT_REASONS), "each Event is a trigger of Argo's notifications"
+    documented = rows("Events")
+    del documented["RolloutSubscriptionIgnored"]  # see tests/controller/argo/test_argo_notifications_annotation.py
+    assert documented.keys() == happened | set(FIRST) | approvals | dependencies | hooks | requests
+    assert documented.keys() == set(EVENT_REASONS), "each other Event is a trigger of Argo's notifications"
 
 
 @pytest.mark.parametrize("how", ["value", "error"])

@@ -146,6 +146,7 @@ MERGES = "a0: &a0 {x: 1}\n" + "".join(f"a{n + 1}: &a{n + 1} {{<<: [*a{n}, *a{n}]
         ("service.webhook.bad", "{url: 'http://ci', basicAuth: {password: a$hunter2}}"),
         ("service.email", "password: hunter2"),
         ("service.a.b.c", ""),
+        ("service.slack.bad", "token: 0x" + "f" * 5000),
         ("template.bad", BOMB),
         ("template.bad", MERGES),
         ("template.bad", "&a [*a]"),
@@ -163,6 +164,37 @@ def test_a_bad_key_is_named_without_its_secrets_and_the_other_keys_work(key, tex
     assert "hunter2" not in str(config.problems[0])
     assert config.services["slack"]
     assert config.templates["text"]
+
+
+def aliased(count: int, text: str = "x" * 16_000) -> str:
+    return f"message: &a '{text}'\nslack: [{'*a,' * count}]"
+
+
+@pytest.mark.parametrize(
+    ("key", "text"),
+    [
+        ("template.big", aliased(9000)),
+        ("template.big", aliased(100).replace("*a", "{*a : 1}")),
+        ("trigger.big", f"- &a {{when: 'true{' ' * 500}', send: [text]}}\n" + "- *a\n" * 1000),
+        ("service.slack.big", "token: " + "$long" * 1000),
+    ],
+    ids=["values", "keys", "conditions", "secrets"],
+)
+def test_a_key_that_expands_too_far_is_refused_and_later_keys_work(key, text):
+    config = read_config({key: text, **BASE, "template.later": aliased(1)}, {"long": "x" * 1000})
+    assert [(problem.key, problem.invalid) for problem in config.problems] == [(key, True)]
+    assert {**config.templates, **config.triggers, **config.services}["big"] is None
+    assert config.services["slack"]
+    assert config.templates["text"]
+
+
+def test_all_keys_share_one_budget_and_so_do_all_annotations():
+    config = read_config({f"template.t{index}": aliased(6) for index in range(4)}, {})
+    assert [name for name, template in config.templates.items() if template] == ["t0", "t1"]
+    assert [problem.key for problem in config.problems] == ["template.t2", "template.t3"]
+    keys = [f"{SUBSCRIPTIONS}.{index}" for index in range(4)]
+    _, problems = annotated_subscriptions(dict.fromkeys(keys, f"- trigger: [&a {'x' * 16_000}{', *a' * 6}]"))
+    assert [problem.key for problem in problems] == keys[2:]
 
 
 def built(service_type: str, *templates: object, message: str = "") -> tuple[dict, str]:
