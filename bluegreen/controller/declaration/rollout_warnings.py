@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from contextlib import suppress
 from typing import Final
 
 from bluegreen.backends.kubernetes.client import json_text
@@ -18,6 +19,7 @@ from bluegreen.backends.kubernetes.client.kinds import (
     labels_of,
 )
 from bluegreen.backends.kubernetes.preflight import object_warnings
+from bluegreen.backends.kubernetes.waypoints import waypoint_warnings
 from bluegreen.backends.kubernetes.workloads.workload_ref import KINDS as WORKLOADS
 from bluegreen.controller.declaration.spec_reader import format_problems
 from bluegreen.core.spec import Rollout
@@ -38,6 +40,13 @@ class RolloutWarnings:
     def __init__(self) -> None:
         self._fingerprints: tuple[str, ...] = ()
         self._related_warnings = ""
+        self._waypoint_warnings = ""
+
+    async def check_waypoints(self, api: Api, cache: Api, declared: Object, rollout: Rollout) -> None:
+        """Update the warnings about Istio's ambient mode. They stay as they are if an object cannot be read."""
+        with suppress(BackendError):
+            findings = await waypoint_warnings(api, rollout, declared, cache)
+            self._waypoint_warnings = format_problems(finding.problem for finding in findings)
 
     async def read(self, api: Api, declared: Object, loaded: Loaded, secrets_warning: str) -> str | None:
         """Return all warnings on one line (empty if there are none), or None if a related object cannot be read.
@@ -62,7 +71,8 @@ class RolloutWarnings:
 
     def _joined(self, loaded: Loaded, secrets_warning: str) -> str:
         spec_warnings = format_problems(warning for warning in loaded.warnings if warning.rule not in _CLI_ONLY_RULES)
-        return shortened("; ".join(filter(None, (secrets_warning, spec_warnings, self._related_warnings))), LENGTH_MAX)
+        warnings = (secrets_warning, self._waypoint_warnings, spec_warnings, self._related_warnings)
+        return shortened("; ".join(filter(None, warnings)), LENGTH_MAX)
 
 
 def _related_objects(rollout: Rollout) -> Iterator[tuple[Kind, str]]:
