@@ -29,9 +29,9 @@ from bluegreen.backends.kubernetes.client.kinds import (
 )
 from bluegreen.backends.kubernetes.routers import marks
 from bluegreen.backends.kubernetes.routers.istio.client import IstioClient
-from bluegreen.backends.kubernetes.routers.istio.destinations import Root
+from bluegreen.backends.kubernetes.routers.istio.destinations import Root, ServiceDestinations
 from bluegreen.backends.kubernetes.routers.istio.release import PointedRoutes, read_roots
-from bluegreen.backends.kubernetes.routers.istio.routes import SlotRoutes
+from bluegreen.backends.kubernetes.routers.istio.routes import SlotRoutes, hosts_of
 from bluegreen.controller.declaration.spec_reader import rollout_name
 from bluegreen.controller.reconcilers.cleanup import AGAIN_S, SOON_S, CleanupReconciler
 from bluegreen.controller.reconcilers.context import Dependencies, ObjectKey
@@ -95,7 +95,7 @@ class RouteCleanup(CleanupReconciler):
         roots = await read_roots(client)
         declared = await self._declared()
         users = _users(declared, self._key.name, roots)
-        pinned = _pinned_routes(client, body, roots.values())
+        pinned = await _pinned_routes(client, body, roots.values())
         owners = dict[str, str]()
         for service, routes in pinned.items():
             if owner := await self._owner(body, service, routes, users):
@@ -123,8 +123,9 @@ class RouteCleanup(CleanupReconciler):
         """Return who owns the routes to this root Service now, or an empty string if that is unknown."""
         deployed_by = await self._rollouts_behind(routes)
         owner = marks.route_owners(body).get(service, "")
-        if not owner and deployed_by <= {marks.marked_name(body)}:  # an earlier version has marked the whole object
-            owner = (marks.STANDALONE if marks.is_standalone(body) else "") + marks.marked_name(body)
+        marked = marks.marked_name(body)  # by an earlier version, for the whole object
+        if (deployed_by == {marked} and owner != marks.STANDALONE + marked) or not (owner or deployed_by):
+            owner = marks.STANDALONE + marked if marks.is_standalone(body) else marked
         name = owner.removeprefix(marks.STANDALONE)
         if service in users.get(name, ()):
             return name
@@ -162,15 +163,20 @@ class RouteCleanup(CleanupReconciler):
         return not running.issubset(routes.revisions)
 
 
-def _pinned_routes(client: IstioClient, body: Object, roots: Iterable[Root]) -> dict[str, PointedRoutes]:
+async def _pinned_routes(client: IstioClient, body: Object, roots: Iterable[Root]) -> dict[str, PointedRoutes]:
     """Return the VirtualService's routes that point to revisions or have an owner, by root Service."""
     owned = marks.route_owners(body)
     by_service = defaultdict[str, list[Root]](list)
     for root in roots:
         by_service[root.service].append(root)
-    for service in owned.keys() - by_service:  # its DestinationRule may have been deleted with its Rollout
-        root = Root(service, client.namespace, subsets=True)
-        by_service[service].append(evolve(root, revisions=SlotRoutes(body, root, (), ()).used()))
+    for service, owner in owned.items():  # its subsets or Services may have been deleted with its Rollout
+        foreign = frozenset[str]().union(*(root.foreign for root in by_service[service]))
+        services = ServiceDestinations(client.api, client.namespace, service, owner.removeprefix(marks.STANDALONE))
+        for root in (
+            Root(service, client.namespace, subsets=True, foreign=foreign),
+            await services.read(hosts_of(body)),
+        ):
+            by_service[service].append(evolve(root, revisions=SlotRoutes(body, root, (), ()).used()))
     candidates = {service: PointedRoutes(client, body, own) for service, own in by_service.items()}
     return {service: routes for service, routes in candidates.items() if service in owned or any(routes.steps())}
 

@@ -171,7 +171,9 @@ class ClusterRolloutStore(RolloutStore):
                 await check_names(api, rollout, active_services(stored))
         declared = next((document for document in objects if _is_declaration(document, rollout)), None)
         reported = {warning.problem for warning in object_warnings(rollout, declared, objects)}
-        warnings = await waypoint_warnings(api, rollout, declared)
+        warnings = []
+        with suppress(BackendError):  # the router reports an Istio object that cannot be read
+            warnings += await waypoint_warnings(api, rollout, declared)
         for name in service_names(rollout):
             with suppress(NotFound):  # The router reports a missing Service, and continues once it exists.
                 live = {**await api.get(SERVICE, rollout.namespace, name), "kind": SERVICE.name}

@@ -137,7 +137,12 @@ def test_each_rollout_of_a_shared_virtual_service_has_its_own_routes_reset(annot
 
 @pytest.mark.parametrize(
     "annotations",
-    [{ROUTE_OWNERS: "cart-all=cart,till-all=standalone/till"}, {OWN_MARK: "standalone/till"}, {ARGO_MARK: "cart"}],
+    [
+        {ROUTE_OWNERS: "cart-all=cart,till-all=standalone/till"},
+        {OWN_MARK: "standalone/till"},
+        {ARGO_MARK: "cart"},
+        {ROUTE_OWNERS: "cart-all=cart,till-all=cart", OWN_MARK: "standalone/till"},
+    ],
 )
 def test_the_routes_of_a_program_with_its_own_record_store_are_never_reset(annotations) -> None:
     async def scene(cluster: Cluster) -> None:
@@ -150,11 +155,15 @@ def test_the_routes_of_a_program_with_its_own_record_store_are_never_reset(annot
     play(scene)
 
 
-def test_routes_are_reset_although_their_destination_rule_is_deleted_first() -> None:
+@pytest.mark.parametrize("destination", [{"host": "cart-all", "subset": "aaaaaaaaaa"}, {"host": "cart-all-aaaaaaaaaa"}])
+def test_a_route_is_reset_although_its_subset_or_service_is_already_deleted(destination) -> None:
     async def scene(cluster: Cluster) -> None:
-        declare(cluster, "cart", rule="cart")
-        share(cluster, {ROUTE_OWNERS: "cart-all=cart"})
-        cluster.server.delete(DESTINATION_RULE, NAME, "cart")
-        assert await pinned_after_deleting(cluster, "cart") == ["till-all"]
+        declare(cluster, "cart", rule="deleted")
+        cluster.server.create(DESTINATION_RULE, NAME, {"metadata": {"name": "tls"}, "spec": {"host": "cart-all"}})
+        metadata = {"name": "edge", "annotations": {ROUTE_OWNERS: "cart-all=cart"}}
+        spec = {"http": [{"route": [{"destination": destination}]}]}
+        cluster.server.create(VIRTUAL_SERVICE, NAME, {"metadata": metadata, "spec": spec})
+        await pinned_after_deleting(cluster, "cart")
+        assert seen(cluster)[0] == {"host": "cart-all"}
 
     play(scene)

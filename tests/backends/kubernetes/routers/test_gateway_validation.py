@@ -185,3 +185,22 @@ def test_a_parent_is_identified_with_its_namespace_and_group(parent: Any, report
     problem = acceptance_problem(a_route("{}") | {"spec": {"parentRefs": parents}, "status": status})
     assert (problem == "") == is_same
     assert is_same or parent.get("namespace", "edge") in problem
+
+
+@pytest.mark.parametrize(
+    ("parent", "reported", "is_accepted"),
+    [
+        ({"port": 80}, {}, True),
+        ({}, {"sectionName": "http"}, True),
+        ({}, {"namespace": "default"}, True),
+        ({"namespace": "shop"}, {"namespace": "default"}, False),
+        ({"port": 80}, {"port": 443}, False),
+    ],
+)
+def test_a_controller_may_name_its_parent_inexactly(parent: Any, reported: Any, is_accepted: bool) -> None:
+    route = {
+        "metadata": {"namespace": "shop", "generation": 7},
+        "spec": {"parentRefs": [{"name": "edge", **parent}]},
+        "status": {"parents": [a_report(**GOOD) | {"parentRef": {"name": "edge", **reported}}]},
+    }
+    assert (acceptance_problem(route) == "") == is_accepted

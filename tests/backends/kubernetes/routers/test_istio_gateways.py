@@ -122,3 +122,10 @@ async def test_a_workload_selector_must_match_a_gateway_in_the_same_namespace(fr
     await front.open(gateways=["own"])
     await restrict(front, {"workloadSelector": {"matchLabels": {"tier": tier}}})
     assert await is_refused(IstioRouter(front.api, caches, front.layer(SUBSETS))) == refused
+
+
+async def test_gateway_pods_that_do_not_get_the_routes_need_no_subsets(front, mesh, caches):
+    await create_gateway(front, INGRESS)
+    await front.open(gateways=["own"], **PRIVATE)
+    await restrict(front, PRIVATE)
+    await promote(IstioRouter(front.api, caches, front.layer(SUBSETS)))

@@ -3,11 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Final
 
 from bluegreen.backends.kubernetes.client.kinds import GATEWAY, Object
-
-_IDENTITY: Final = ("group", "kind", "namespace", "name", "sectionName", "port")
 
 
 def acceptance_problem(route: Object, *, needs_references: bool = True) -> str:
@@ -25,8 +22,7 @@ def acceptance_problem(route: Object, *, needs_references: bool = True) -> str:
 def _problems(route: Object, parent: Object, types: tuple[str, ...]) -> Iterator[str]:
     prefix = f"{parent['namespace']}/" if parent.get("namespace") else ""
     name = f"{parent.get('kind', 'Gateway')} {prefix}{parent['name']}"
-    reports = (route.get("status") or {}).get("parents") or ()
-    own_reports = [report for report in reports if _identity(route, report["parentRef"]) == _identity(route, parent)]
+    own_reports = _reports(route, parent)
     if not own_reports:
         yield f"no controller has accepted the route for {name} yet"
     generation = route["metadata"]["generation"]
@@ -44,9 +40,27 @@ def _problems(route: Object, parent: Object, types: tuple[str, ...]) -> Iterator
                 yield f"{name} reports {condition['type']}={condition['status']}, {details}"
 
 
-def _identity(route: Object, parent: Object) -> tuple[object, ...]:
-    """Return what identifies a parent. A controller's report may spell out a default that the route omits."""
+def _reports(route: Object, parent: Object) -> list[Object]:
+    """Return the entries of the route's status for this parent, even from a controller that names it inexactly."""
+    wanted = _identity(route, parent)
+    declared = [_identity(route, other) for other in route["spec"]["parentRefs"]]
+    exact = list[Object]()
+    inexact = list[Object]()
+    for report in (route.get("status") or {}).get("parents") or ():
+        reported = _identity(route, report["parentRef"])
+        if reported == wanted:
+            exact.append(report)
+        elif reported not in declared:
+            if "namespace" not in parent and reported["namespace"] == "default":  # Envoy Gateway before 1.2
+                del reported["namespace"]
+            if all(wanted[key] == reported[key] for key in wanted.keys() & reported):  # Kong and NGINX omit the port
+                inexact.append(report)
+    return exact or inexact
+
+
+def _identity(route: Object, parent: Object) -> dict[str, object]:
+    """Return a parent reference with its defaults, which a controller's report may spell out."""
     fields = {"group": GATEWAY.group, "kind": GATEWAY.name, "namespace": route["metadata"]["namespace"], **parent}
     if fields["group"] == "core":  # Linkerd's name for the empty group
         fields["group"] = ""
-    return tuple(fields.get(key) for key in _IDENTITY)
+    return fields

@@ -6,15 +6,18 @@ which is often not that of the Gateway object.
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Collection, Iterable, Iterator
 from contextlib import suppress
+from typing import Final
 
-from bluegreen.backends.kubernetes.cache.informer import CacheMiss
 from bluegreen.backends.kubernetes.client.api import Api
-from bluegreen.backends.kubernetes.client.errors import NotFound
 from bluegreen.backends.kubernetes.client.kinds import ISTIO_GATEWAY, POD, Object, labels_of
 from bluegreen.backends.kubernetes.routers.istio.routes import Route, SlotRoutes, routes_of
-from bluegreen.errors import PermanentBackendError, Problem
+from bluegreen.errors import BackendError, Problem
+
+LOOKUP_S: Final = 10.0
+"""Seconds after which a gateway's pods count as unknown."""
 
 
 async def gateway_problems(
@@ -23,17 +26,17 @@ async def gateway_problems(
     """Return a problem for each gateway of the switched routes that the DestinationRule `rule` does not reach.
 
     `others` are the VirtualServices that may delegate to the switched one. Finding a gateway's pods is slow in a large
-    cluster, and a rollback waits for each observation. So unless a revision `is_new`, that only confirms a suspicion.
+    cluster, and a rollback waits for each observation. So they are looked up only for a revision that `is_new`.
     """
-    if _reaches(rule, "*"):
+    if "*" in _exported(rule):
         return []
     problems = list[Problem]()
-    for gateway in sorted(set(_gateways(slots, others)) - {"mesh"}):
-        if namespaces := ", ".join(sorted(await _unreached(api, rule, gateway, is_new=is_new))):
+    for gateway, virtual_service in sorted(_gateways(slots, others).items()):
+        if namespaces := ", ".join(sorted(await _unreached(api, rule, gateway, virtual_service, is_new=is_new))):
             field = "workloadSelector" if "workloadSelector" in rule["spec"] else "exportTo"
             message = (
-                f"gateway {gateway} would answer with HTTP 503: the {field} of DestinationRule "
-                f"{rule['metadata']['name']} hides its subsets from the gateway's pods in namespace {namespaces}"
+                f"the {field} of DestinationRule {rule['metadata']['name']} hides its subsets from gateway {gateway} "
+                f"in namespace {namespaces}, and a proxy without them answers with HTTP 503"
             )
             change = f"add {namespaces} to exportTo" if field == "exportTo" else "remove workloadSelector"
             remedy = f"{change} in the DestinationRule, or set the router's `rootService` option instead"
@@ -41,13 +44,13 @@ async def gateway_problems(
     return problems
 
 
-def _gateways(slots: SlotRoutes, others: Collection[Object]) -> Iterator[str]:
-    """Yield the gateways that serve the switched routes. A delegate has those of the routes that delegate to it."""
-    yield from _serving(slots.virtual_service, (*slots.active, *slots.preview))
+def _gateways(slots: SlotRoutes, others: Collection[Object]) -> dict[str, Object]:
+    """Return the gateways of the switched routes, each with the VirtualService that names it, which may be a parent."""
     name = slots.virtual_service["metadata"]["name"]
     names = (name, f"{slots.root.namespace}/{name}")
-    for other in others:
-        yield from _serving(other, (route for route in routes_of(other) if route.delegate in names))
+    bound = [(other, [route for route in routes_of(other) if route.delegate in names]) for other in others]
+    bound.append((slots.virtual_service, [*slots.active, *slots.preview]))
+    return {gateway: body for body, routes in bound for gateway in _serving(body, routes) if gateway != "mesh"}
 
 
 def _serving(virtual_service: Object, routes: Iterable[Route]) -> Iterator[str]:
@@ -67,35 +70,39 @@ def _qualified(gateway: str, namespace: str) -> str:
     return f"{domain.partition('.')[0] or namespace}/{name}"
 
 
-async def _unreached(api: Api, rule: Object, gateway: str, *, is_new: bool) -> set[str]:
-    """Return the namespaces in which the gateway has pods that do not get the rule."""
+async def _unreached(api: Api, rule: Object, gateway: str, virtual_service: Object, *, is_new: bool) -> set[str]:
+    """Return the namespaces in which the gateway has pods that get the VirtualService, but not the rule."""
+    own = rule["metadata"]["namespace"]
     namespace, _, name = gateway.partition("/")
     # A shared Gateway is usually beside its pods. One beside the application says nothing about where they run.
-    suspected = set() if namespace == rule["metadata"]["namespace"] or _reaches(rule, namespace) else {namespace}
-    pods = await _pods(api, namespace, name) if is_new or suspected else []
-    if not pods:
-        return suspected
-    selector = (rule["spec"].get("workloadSelector") or {}).get("matchLabels") or {}
-    return {
-        pod["metadata"]["namespace"]
-        for pod in pods
-        if not (_reaches(rule, pod["metadata"]["namespace"]) and selector.items() <= labels_of(pod).items())
-    }
+    assumed = {namespace} - {own, *_exported(rule)}
+    if assumed and _exported(rule) == {own}:
+        return assumed
+    if not is_new:
+        return set()
+    if not (pods := await _pods(api, namespace, name)):
+        return assumed
+    return {pod["metadata"]["namespace"] for pod in pods if _gets(pod, virtual_service) and not _gets(pod, rule)}
 
 
 async def _pods(api: Api, namespace: str, name: str) -> list[Object]:
-    """Return the pods that a Gateway selects in any namespace, or none if the account may not find them."""
-    if not api.live:
-        raise CacheMiss("the cache has no gateways")
-    with suppress(PermanentBackendError, NotFound):
-        gateway = await api.get(ISTIO_GATEWAY, namespace, name)
-        if selector := (gateway.get("spec") or {}).get("selector"):
-            labels = ",".join(f"{key}={value}" for key, value in selector.items())
-            return (await api.list(POD, "", labels=labels))[0]
+    """Return the pods that a Gateway selects in any namespace, or none if they cannot be read."""
+    with suppress(BackendError, TimeoutError):
+        async with asyncio.timeout(LOOKUP_S):
+            gateway = await api.get(ISTIO_GATEWAY, namespace, name)
+            if selector := (gateway.get("spec") or {}).get("selector"):
+                labels = ",".join(f"{key}={value}" for key, value in selector.items())
+                return (await api.list(POD, "", labels=labels))[0]
     return []
 
 
-def _reaches(rule: Object, namespace: str) -> bool:
-    """Return True if Istio exports the DestinationRule to this namespace, or to all of them for `*`."""
-    exported = ["."] if "workloadSelector" in rule["spec"] else rule["spec"].get("exportTo") or ["*"]
-    return "*" in exported or namespace in exported or ("." in exported and namespace == rule["metadata"]["namespace"])
+def _gets(pod: Object, body: Object) -> bool:
+    """Return True if Istio sends this DestinationRule or VirtualService to the pod's proxy."""
+    selector = (body["spec"].get("workloadSelector") or {}).get("matchLabels") or {}
+    return bool(_exported(body) & {"*", pod["metadata"]["namespace"]}) and selector.items() <= labels_of(pod).items()
+
+
+def _exported(body: Object) -> set[str]:
+    """Return the namespaces to which Istio exports an object. `*` stands for all."""
+    names = ["."] if "workloadSelector" in body["spec"] else body["spec"].get("exportTo") or ["*"]
+    return {body["metadata"]["namespace"] if name == "." else name for name in names}

@@ -19,7 +19,7 @@ from bluegreen.backends.kubernetes.routers.istio.destinations import (
 )
 from bluegreen.backends.kubernetes.routers.istio.gateways import gateway_problems
 from bluegreen.backends.kubernetes.routers.istio.options import read
-from bluegreen.backends.kubernetes.routers.istio.routes import SlotRoutes, routes_of
+from bluegreen.backends.kubernetes.routers.istio.routes import SlotRoutes, hosts_of
 from bluegreen.backends.kubernetes.routers.istio.validation import other_service_problems, problems
 from bluegreen.backends.kubernetes.routers.marks import WITHOUT_CONTROLLER, Marker, route_marks, route_owners
 from bluegreen.backends.kubernetes.routers.release_guard import ReleaseGuard
@@ -133,8 +133,7 @@ class IstioRouter:
         revision has a subset or Service, because they must not prevent a rollback.
         """
         virtual_service = self._client.required(VIRTUAL_SERVICE, self._options.virtual_service, virtual_service)
-        hosts = {to["host"] for route in routes_of(virtual_service) for to in (*route.destinations, *route.mirrors)}
-        slots = SlotRoutes.of(virtual_service, self._options, await self._destinations.read(hosts))
+        slots = SlotRoutes.of(virtual_service, self._options, await self._destinations.read(hosts_of(virtual_service)))
         if not (slots.active and _known(slots)) and (errors := await self._problems(slots)):
             raise self._guard.refusal(errors)
         return slots

@@ -66,6 +66,11 @@ def routes_of(virtual_service: Object) -> list[Route]:
     return [Route(kind, index, body) for kind in KINDS for index, body in enumerate(spec.get(kind) or ())]
 
 
+def hosts_of(virtual_service: Object) -> set[str]:
+    """Return the hosts to which a VirtualService sends or mirrors traffic."""
+    return {to["host"] for route in routes_of(virtual_service) for to in (*route.destinations, *route.mirrors)}
+
+
 def active_routes(virtual_service: Object, options: Options, is_managed: Callable[[Object], bool]) -> tuple[Route, ...]:
     """Return the routes that carry live traffic.
 
