@@ -32,7 +32,7 @@ from bluegreen.backends.gateways.alb.rules import (
     Position,
 )
 from bluegreen.backends.gateways.alb.takeover import ListenerTakeover
-from bluegreen.backends.gateways.alb.target_groups import MOVING_S, STEADY_S, TargetGroup, TargetGroups
+from bluegreen.backends.gateways.alb.target_groups import TargetGroup, TargetGroups
 from bluegreen.backends.gateways.common.options import read_secret
 from bluegreen.backends.gateways.common.pools import assign, require_all
 from bluegreen.backends.router_context import RouterContext
@@ -62,6 +62,8 @@ class Alb:
     secret of the OIDC login on the application's rule.
     """
 
+    _observe_every_s = 1.0
+
     def __init__(self, layer: RouterContext) -> None:
         self._options = read(layer.options)
         self.name = layer.name
@@ -77,7 +79,7 @@ class Alb:
 
     async def changed(self) -> None:
         """Wait for the next polling interval. AWS has no change notifications."""
-        await asyncio.sleep(MOVING_S if self._groups.moving else STEADY_S)
+        await asyncio.sleep(self._groups.interval_s)
 
     async def observe(self) -> RouterState:
         self._elb.throttle.check()

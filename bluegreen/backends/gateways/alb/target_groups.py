@@ -17,6 +17,8 @@ STEADY_S: Final = 5.0
 """Health polling interval while nothing changes, in seconds. The API quota is small and shared by the account."""
 MOVING_S: Final = 2.0
 """Health polling interval while a target is unhealthy or draining, in seconds."""
+_GROUPS_PER_INTERVAL: Final = 4
+"""The number of groups that may be read in each `MOVING_S`. More groups are read less often."""
 _UNCHECKED: Final = "Target.HealthCheckDisabled"
 _BATCH_SIZE: Final = 100
 _WRONG_ZONE: Final = re.compile(r"Availability Zone.*VPC|VPC.*Availability Zone")
@@ -75,10 +77,15 @@ class TargetGroups:
         """True if any target was unhealthy or draining when the groups were last read, so its state may soon change."""
         return any(group.draining or set(group.up) != group.registered for group in self._seen)
 
+    @property
+    def interval_s(self) -> float:
+        """The current health polling interval, in seconds."""
+        return MOVING_S * max(1, len(self._names) / _GROUPS_PER_INTERVAL) if self.moving else STEADY_S
+
     async def observe(self) -> tuple[TargetGroup, ...]:
         """Return all target groups with their health. The result is cached for a few seconds."""
         now_s = asyncio.get_running_loop().time()
-        if now_s - self._seen_s >= (MOVING_S if self.moving else STEADY_S):
+        if now_s - self._seen_s >= self.interval_s:
             arns = await self.arns()
             self._seen = tuple(await asyncio.gather(*(self._health(name, arn) for name, arn in arns.items())))
             self._seen_s = now_s

@@ -16,7 +16,7 @@ pytestmark = [pytest.mark.real, pytest.mark.search, pytest.mark.filterwarnings("
 
 @pytest.mark.parametrize("rule", RULES)
 async def test_an_alb_keeps_the_rule(rule, targets, monkeypatch) -> None:
-    monkeypatch.setattr("bluegreen.backends.gateways.alb.STEADY_S", 0.1)
+    monkeypatch.setattr("bluegreen.backends.gateways.alb.target_groups.STEADY_S", 0.1)
 
     @asynccontextmanager
     async def make() -> AsyncGenerator[router.RouterStage]:

@@ -15,7 +15,6 @@ pytestmark = [pytest.mark.real, pytest.mark.filterwarnings("ignore::DeprecationW
 async def test_traffic_moves_once_aws_has_found_the_new_replicas_healthy(monkeypatch) -> None:
     for name in ("MOVING_S", "STEADY_S"):
         monkeypatch.setattr(f"bluegreen.backends.gateways.alb.target_groups.{name}", 0.1)
-        monkeypatch.setattr(f"bluegreen.backends.gateways.alb.{name}", 0.1)
     policy = RolloutPolicy(settle_seconds=0, drain_min_seconds=0)
     template = {"spec": {"containers": [{"name": "shop", "image": "shop:v1"}]}}
     rollout = evolve(SHOP, replicas=2, template=template, policy=policy)
