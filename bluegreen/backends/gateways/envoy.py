@@ -15,7 +15,7 @@ from collections.abc import Collection, Mapping
 from typing import Any, Final
 
 from bluegreen.backends.gateways.common.addresses import join_address, split_address
-from bluegreen.backends.gateways.common.file_router import ANSWER_S, FileRouter
+from bluegreen.backends.gateways.common.file_router import ANSWER_S, DirectRoutes, FileRouter
 from bluegreen.backends.gateways.common.file_routes import (
     FileRoutes,
     LoadedRoutes,
@@ -36,6 +36,8 @@ SETTLE_S: Final = 0.1
 """Default settle time, in seconds. The admin API reports the main thread's state. Workers follow in milliseconds."""
 _API: Final = "type.googleapis.com/envoy"
 _AGGREGATE: Final = "envoy.clusters.aggregate"
+_NO_CLUSTERS: Final = dict.fromkeys(("name", "match", "decorator", "stat_prefix"))
+"""Blanks the fields of a route that can equal a cluster's name without referring to it."""
 
 
 class Envoy(FileRouter):
@@ -110,14 +112,16 @@ class Envoy(FileRouter):
             frozenset(match[1] for match in busy if match),
         )
 
-    async def direct_routes(self, pools: Collection[str]) -> Mapping[str, str]:
+    async def direct_routes(self, pools: Collection[str]) -> DirectRoutes:
         """Search the virtual hosts of Envoy's HTTP routes for the names of the clusters."""
-        rules: dict[str, str] = {}
+        rules: dict[str, list[str]] = {}
         for resource in ("static_route_configs", "dynamic_route_configs"):
             for entry in (await self._get(f"/config_dump?resource={resource}")).get("configs", ()):
                 for host in entry.get("route_config", {}).get("virtual_hosts", ()):
-                    rule = f"a route of Envoy's virtual host {safe_excerpt(host.get('name'))}"
-                    rules |= dict.fromkeys(sorted(set(strings(host.get("routes"))) & set(pools)), rule)
+                    for number, route in enumerate(host.get("routes", ()), 1):
+                        rule = f"route {number} of Envoy's virtual host {safe_excerpt(host.get('name'))}"
+                        for pool in sorted(set(strings(route | _NO_CLUSTERS)) & set(pools)):
+                            rules.setdefault(pool, []).append(rule)
         return rules
 
     def _slots(self, clusters: Mapping[str, Any]) -> dict[Slot, str]:

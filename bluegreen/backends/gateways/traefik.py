@@ -12,12 +12,12 @@ from __future__ import annotations
 
 import asyncio
 import math
-from collections.abc import Collection, Mapping
+from collections.abc import Collection
 from typing import Any, Final
 
 import yaml
 
-from bluegreen.backends.gateways.common.file_router import ANSWER_S, FileRouter
+from bluegreen.backends.gateways.common.file_router import ANSWER_S, DirectRoutes, FileRouter
 from bluegreen.backends.gateways.common.file_routes import (
     FileRoutes,
     LoadedRoutes,
@@ -39,6 +39,8 @@ SETTLE_S: Final = 0.1
 """Default settle time, in seconds. Entry points get new routes one at a time, and the API's may be the first."""
 _TAG: Final = "tag:yaml.org,2002:"
 _API_REMEDY: Final = "expose Traefik's api@internal service at the `api` URL, without authentication"
+_NO_SERVICES: Final = dict.fromkeys(("usedBy", "using", "entryPoints", "middlewares", "chain", "tls", "loadBalancer"))
+"""Blanks the fields of an entry that can equal a service's name without referring to it."""
 
 
 class Traefik(FileRouter):
@@ -94,21 +96,23 @@ class Traefik(FileRouter):
         (active, stamp), (preview, _) = await asyncio.gather(self._slot(Slot.ACTIVE), self._slot(Slot.PREVIEW))
         return LoadedRoutes((str(stamp), active, preview))
 
-    async def direct_routes(self, pools: Collection[str]) -> Mapping[str, str]:
+    async def direct_routes(self, pools: Collection[str]) -> DirectRoutes:
         """Search the routers, middlewares and services of all of Traefik's providers for the names of the services."""
         response = await self._api.request("GET", "/api/rawdata", headers={})
         document = response.json_or_none()
         if response.status >= 500:
             raise BackendError(f"{response.place} returned HTTP {response.status} for /api/rawdata")
         slots = {f"{self._names.slot(slot)}@file" for slot in Slot}
-        rules: dict[str, str] = {}
+        rules: dict[str, list[str]] = {}
         for kind in ("router", "middleware", "service"):
             entries = lookup(document, f"{kind}s")
             for name, entry in entries.items() if isinstance(entries, dict) else ():
                 if kind == "service" and name in slots and (members := _members(entry)):
                     members.pop(self._own_member(members))
-                named = {value.removesuffix("@file") for value in strings({**entry, "usedBy": None})}
-                rules |= dict.fromkeys(sorted(named & set(pools)), f"the Traefik {kind} {safe_excerpt(name)}")
+                named = {_full_name(value, name.rpartition("@")[2]) for value in strings(entry | _NO_SERVICES)}
+                for pool in pools:
+                    if _full_name(pool, "file") in named:
+                        rules.setdefault(pool, []).append(f"the Traefik {kind} {safe_excerpt(name)}")
         return rules
 
     async def _slot(self, slot: Slot) -> tuple[str, int]:
@@ -148,6 +152,11 @@ class Traefik(FileRouter):
                 member["weight"] = stamp
         elif pool != name:
             services[name] = _weighted(pool, stamp)
+
+
+def _full_name(service: str, provider: str) -> str:
+    """Return the service that a name refers to in the configuration of `provider`."""
+    return service if "@" in service else f"{service}@{provider}"
 
 
 def _weighted(pool: str, weight: int | str) -> dict[str, Any]:

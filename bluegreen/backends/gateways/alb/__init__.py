@@ -14,6 +14,7 @@ their health), `options` and `client`.
 from __future__ import annotations
 
 import asyncio
+import logging
 import random
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
@@ -51,6 +52,7 @@ _RESPOND_503: Final = {
     "Type": "fixed-response",
     "FixedResponseConfig": {"StatusCode": "503", "ContentType": "text/plain", "MessageBody": "nothing to preview"},
 }
+log = logging.getLogger("bluegreen")
 
 
 class Alb:
@@ -159,6 +161,10 @@ class Alb:
             if slot is Slot.ACTIVE:
                 tags = _history_tags(rules, self._shown(rules, slot, groups), revision)
         await self._write(rules, position, groups, action, tags)
+        if slot is Slot.ACTIVE and rules.owned(position) is None:
+            remedy = "if they are for this application, extend `hosts` and `paths`"
+            for note in _outdated_notes(self._takeover(rules, groups), None):
+                log.warning("router %s: %s; %s", self.name, note, remedy)
 
     async def _write(
         self,

@@ -16,14 +16,15 @@ from __future__ import annotations
 import asyncio
 import fcntl
 import hashlib
+import logging
 import os
 import re
 import time
 from abc import ABC, abstractmethod
-from collections.abc import AsyncGenerator, Collection, Generator, Mapping
+from collections.abc import AsyncGenerator, Collection, Generator, Mapping, Sequence
 from contextlib import asynccontextmanager, contextmanager, suppress
 from pathlib import Path
-from typing import Final
+from typing import Final, TypeAlias
 
 from attrs import evolve, frozen
 
@@ -50,6 +51,9 @@ LATE_S: Final = 10.0
 """If the proxy has not loaded the file after this many seconds, it may have missed the write. The writer may have
 crashed, or failed to trigger a reload. This also limits the wait for `is_reloading`, which can be wrong."""
 _INITIAL_CONFIGURATION: Final = "the initial configuration on this router's page in docs/reference/routers/"
+DirectRoutes: TypeAlias = Mapping[str, Sequence[str]]
+"""For each upstream that the user's rules name directly, the descriptions of those rules."""
+log = logging.getLogger("bluegreen")
 
 
 @frozen
@@ -90,6 +94,8 @@ class FileRouter(ABC):
         """The mark of the last file that the proxy was seen to have finished loading."""
         self._no_direct_routes: tuple[str, ...] | None = None
         """The mark of the last file for whose revisions the proxy was found to have no direct routes."""
+        self._searched_upstream = ""
+        """The user's upstream whose direct routes have been reported."""
 
     @abstractmethod
     def render(self, routes: FileRoutes, text: str = "") -> str:
@@ -104,8 +110,8 @@ class FileRouter(ABC):
         """Query the proxy for the routes that it currently uses."""
 
     @abstractmethod
-    async def direct_routes(self, pools: Collection[str]) -> Mapping[str, str]:
-        """Find the user's rules that name one of `pools` directly, and so ignore a switch. Map each pool to a rule."""
+    async def direct_routes(self, pools: Collection[str]) -> DirectRoutes:
+        """Find the user's rules that name one of `pools` directly, and so ignore a switch."""
 
     async def check(self) -> None:  # noqa: B027
         """Raise `BackendError` if the proxy would not be able to load a new file."""
@@ -186,6 +192,7 @@ class FileRouter(ABC):
                 await self._write(file, routes, loaded, direct)
             if refusal is not None:
                 raise self._refusal(self._read().routes, direct) or refusal  # the write may have moved the lines
+        await self._warn_about_takeover(routes)
 
     async def point(self, slot: Slot, revision: RevisionId | Nothing, *, if_version: str) -> None:
         pool = self._names.empty if isinstance(revision, Nothing) else self._pool(revision)
@@ -203,7 +210,7 @@ class FileRouter(ABC):
                 raise refusal
             await self._write(file, evolve(file.routes, slots={**file.routes.slots, slot: pool}), loaded, ())
 
-    def _refusal(self, routes: FileRoutes, direct: Mapping[str, str]) -> PermanentBackendError | None:
+    def _refusal(self, routes: FileRoutes, direct: DirectRoutes) -> PermanentBackendError | None:
         """Return the reason why the router must not add a revision, or None if it may."""
         if routes.foreign:
             places = ", ".join(safe_excerpt(place) for place in routes.foreign[:5])
@@ -212,9 +219,9 @@ class FileRouter(ABC):
                 f"{self._file} has content that the router does not manage: {places}{more}",
                 remedy="move your own entries to another file, and undo any edits of the router's entries",
             )
-        for pool, rule in direct.items():
+        for pool, rules in direct.items():
             return PermanentBackendError(
-                f"{rule} names {pool} directly, so its traffic would not follow a switch",
+                f"{rules[0]} names {pool} directly, so its traffic would not follow a switch",
                 remedy=f"use {self._names.slot(Slot.ACTIVE)} or {self._names.slot(Slot.PREVIEW)} there",
             )
         with self._translating_file_errors():
@@ -226,7 +233,7 @@ class FileRouter(ABC):
             )
         return None
 
-    async def _find_direct_routes(self, routes: FileRoutes, desired: Collection[str]) -> Mapping[str, str]:
+    async def _find_direct_routes(self, routes: FileRoutes, desired: Collection[str]) -> DirectRoutes:
         revisions = self._names.revisions(routes.pools)
         try:
             return await self.direct_routes(revisions) if revisions else {}
@@ -234,6 +241,26 @@ class FileRouter(ABC):
             if set(desired) - set(revisions):
                 raise
             return {}  # a rollback may be waiting for these addresses
+
+    async def _warn_about_takeover(self, routes: FileRoutes) -> None:
+        """Warn once about each rule that will stay on the user's upstream when the active route leaves it.
+
+        This is not a refusal, because such a rule may serve another application.
+        """
+        active = self._names.slot(Slot.ACTIVE)
+        shown = self._shown(routes, Slot.ACTIVE)
+        if not isinstance(shown, Foreign) or shown.what in ("", active, self._searched_upstream):
+            return
+        upstream = shown.what
+        self._searched_upstream = upstream
+        try:  # with the revisions, because nginx drains by the result of the last search
+            direct = await self.direct_routes([upstream, *self._names.revisions(routes.pools)])
+        except BackendError as error:
+            log.warning("router %s: cannot search for routes that stay on %s: %s", self.name, upstream, error)
+            return
+        for rule in direct.get(upstream, ()):
+            problem = f"{rule} names {upstream} directly, so a switch does not move its traffic"
+            log.warning("router %s: %s; if it serves this application, use %s there", self.name, problem, active)
 
     async def _left_behind(self, routes: FileRoutes) -> str:
         """Describe a rule that keeps traffic on an older revision after a release, or return an empty string.
@@ -244,8 +271,8 @@ class FileRouter(ABC):
         if not older or routes.slots.get(Slot.ACTIVE) != newest or routes.mark == self._no_direct_routes:
             return ""
         with suppress(BackendError):  # the query is repeated at the next observation
-            for pool, rule in (await self.direct_routes(older)).items():
-                return f"{rule} still sends traffic to {pool}"
+            for pool, rules in (await self.direct_routes(older)).items():
+                return f"{rules[0]} still sends traffic to {pool}"
             self._no_direct_routes = routes.mark
         return ""
 

@@ -12,11 +12,11 @@ from __future__ import annotations
 import logging
 import re
 import signal
-from collections.abc import Collection, Mapping
+from collections.abc import Collection
 from contextlib import suppress
 from typing import Final
 
-from bluegreen.backends.gateways.common.file_router import ANSWER_S, FileRouter
+from bluegreen.backends.gateways.common.file_router import ANSWER_S, DirectRoutes, FileRouter
 from bluegreen.backends.gateways.common.file_routes import FileRoutes, LoadedRoutes
 from bluegreen.backends.gateways.common.http import JsonApi, safe_excerpt
 from bluegreen.backends.gateways.common.options import api_url
@@ -30,6 +30,8 @@ SETTLE_S: Final = 0.25
 """Default settle time, in seconds. After a reload, the old workers accept connections for another 100 ms."""
 _KEEPALIVE_VERSION: Final = (1, 27, 4)
 """The first version that has `keepalive_min_timeout`."""
+_BEFORE_UPSTREAM: Final = re.compile(r"""(_pass|\bdefault|\bset\s+\S+)\s+["']?(\w+://)?$""")
+"""The text before a reference to a user's upstream. Unlike a revision's name, `app` can also be a path or a host."""
 log = logging.getLogger("bluegreen")
 
 
@@ -74,22 +76,24 @@ class Nginx(FileRouter):
             raise PermanentBackendError(message, remedy=remedy)
         return LoadedRoutes(tuple(map(str, status)))
 
-    async def direct_routes(self, pools: Collection[str]) -> Mapping[str, str]:
+    async def direct_routes(self, pools: Collection[str]) -> DirectRoutes:
         """Search all of nginx's configuration files for the names of the upstreams."""
         master = NginxMaster.find(self._pid)
         test = await master.test_configuration()
         _, *parts = re.split(r"^# configuration file (.*):\n", test.configuration, flags=re.MULTILINE)
         name = re.compile(rf"(upstream\s+)?(?<![\w.-])({'|'.join(map(re.escape, pools))})(?![\w.-])")
-        rules: dict[str, str] = {}
+        rules: dict[str, list[str]] = {}
         for path, text in zip(parts[::2], parts[1::2], strict=True):
             searched = text
             with suppress(OSError, ValueError):
                 if (master.directory / path).samefile(self._file):
                     searched = IncludedFile(self._names, text).without_routes()
             for number, line in enumerate(searched.split("\n"), 1):
-                for definition, pool in name.findall(line.partition("#")[0]):
-                    if not definition:
-                        rules.setdefault(pool, f"line {number} of {path}")
+                for match in name.finditer(line.partition("#")[0]):
+                    definition, pool = match.groups()
+                    is_route = self._names.revisions([pool]) or _BEFORE_UPSTREAM.search(line[: match.start()])
+                    if is_route and not definition:
+                        rules.setdefault(pool, []).append(f"line {number} of {path}")
         self._direct = frozenset(rules)
         return rules
 

@@ -276,7 +276,7 @@ async def test_a_rule_that_stays_on_the_old_revision_blocks_a_release_but_not_a_
     ],
 )
 async def test_the_status_names_a_default_action_that_stays_on_the_old_target_group(
-    edge, options, rules, default, is_reported
+    edge, options, rules, default, is_reported, caplog
 ) -> None:
     edge.aws.default = ordered(default)
     for rule in rules:
@@ -289,6 +289,7 @@ async def test_the_status_names_a_default_action_that_stays_on_the_old_target_gr
         state = await router.observe()
         assert (state.converged, state.note) == (True, note if is_reported else "")
         await release(router, A)
+    assert [record.levelname for record in caplog.records if note in record.message] == ["WARNING"] * is_reported
 
 
 async def test_the_status_names_a_later_rule_for_the_old_target_group(edge) -> None:
