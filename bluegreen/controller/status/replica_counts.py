@@ -7,11 +7,12 @@ from typing import Any
 
 from attrs import evolve, frozen
 
-from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, Object
+from bluegreen.backends.kubernetes.cache.label_selector import parse_selector
+from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, Object, labels_of
 from bluegreen.controller.status.parser import status_in
 from bluegreen.core.outages import unserved_routers
 from bluegreen.core.record import Record
-from bluegreen.core.snapshot import Observed, RouterState, Snapshot, WorkloadsState
+from bluegreen.core.snapshot import Observed, RevisionState, RouterState, Snapshot, WorkloadsState
 from bluegreen.core.spec import Rollout
 
 
@@ -55,7 +56,8 @@ class ReplicaCounts:
         if isinstance(snapshot.workloads, Observed):
             counts = _with_replicas(counts, record, snapshot.workloads.value)
             counts = evolve(counts, unserved=tuple(unserved_routers(rollout, snapshot)))
-            counts = evolve(counts, selector=_selector(declared, rollout, counts.active) or counts.selector)
+            live = next((state for state in snapshot.workloads.value.revisions if state.id == counts.active), None)
+            counts = evolve(counts, selector=_selector(declared, rollout, counts.active, live) or counts.selector)
         return counts
 
 
@@ -101,9 +103,10 @@ def _with_replicas(counts: ReplicaCounts, record: Record, workloads: WorkloadsSt
     )
 
 
-def _selector(declared: Object, rollout: Rollout, active: str) -> str:
+def _selector(declared: Object, rollout: Rollout, active: str, live: RevisionState | None) -> str:
     """Return the label selector for the pods with live traffic, whose metrics an HPA reads.
 
+    The spec's selector describes the newest revision, so the terms that the `live` revision fails are left out.
     Returns an empty string if the spec's selector is invalid. The previous selector then stays in use.
     """
     selector = declared["spec"].get("selector") or {
@@ -112,9 +115,14 @@ def _selector(declared: Object, rollout: Rollout, active: str) -> str:
     try:
         terms = [(key, f"{key}={value}") for key, value in (selector.get("matchLabels") or {}).items()]
         terms += [(expression["key"], _term(expression)) for expression in selector.get("matchExpressions") or ()]
+        if live and live.ordinal == 0:  # the labels of a workloadRef's own pods are unknown, but their hash is unique
+            terms = []
+        elif live and (labels := labels_of(live.template or {})):
+            requirements = parse_selector(",".join(term for _, term in terms))
+            terms = [term for term, requirement in zip(terms, requirements, strict=True) if requirement.holds(labels)]
         terms += [(HASH_LABEL, f"{HASH_LABEL}={active}")] if active else []
         return ",".join(term for _, term in sorted(terms))
-    except (AttributeError, KeyError, TypeError):
+    except (AttributeError, KeyError, TypeError, ValueError):
         return ""
 
 

@@ -2,6 +2,7 @@
 
 import pytest
 
+from bluegreen.backends.kubernetes.client.kinds import OWN_ROLLOUT, POD
 from tests.controller.world import World
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(300)]
@@ -24,6 +25,17 @@ async def test_an_autoscaler_reads_the_pods_with_the_live_traffic(world: World) 
     (hash_of_v1,) = {one["metadata"]["labels"]["rollouts-pod-template-hash"] for one in await shop.pods("v1")}
     assert scale["status"]["replicas"] == 2
     assert f"rollouts-pod-template-hash={hash_of_v1}" in scale["status"]["selector"]
+
+
+async def test_an_autoscaler_finds_the_live_pods_after_the_selector_gets_a_label(world: World) -> None:
+    shop = await world.deploy(replicas=2, strategy=BY_HAND, kind=OWN_ROLLOUT)  # Argo's CRD forbids the change
+    live = {pod["metadata"]["name"] for pod in await shop.pods("v1")}
+    spec = {"selector": {"matchLabels": {"tier": "web"}}, "template": {"metadata": {"labels": {"tier": "web"}}}}
+    await shop.api.patch(shop.kind, shop.namespace, "shop", {"spec": spec})
+    await shop.becomes("Paused")
+    scale = await shop.api.get(shop.kind, shop.namespace, "shop", "scale")
+    selected, _ = await shop.api.list(POD, shop.namespace, labels=scale["status"]["selector"])
+    assert {pod["metadata"]["name"] for pod in selected} == live
 
 
 async def test_scaling_during_a_pause_reaches_both_versions(world: World) -> None:

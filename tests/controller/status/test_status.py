@@ -280,6 +280,25 @@ def test_a_selector_is_written_as_kubernetes_writes_it(expression: dict[str, Any
     assert status["selector"] == f"app=shop,{HASH}={V1},{term}"
 
 
+@pytest.mark.parametrize(
+    ("selector", "ordinal", "terms"),
+    [
+        pytest.param({"matchLabels": {"app": "shop", "new": "yes"}}, 1, "app=shop,", id="added"),
+        pytest.param({"matchLabels": {"app": "shop", "old": "no"}}, 1, "app=shop,", id="changed"),
+        pytest.param({"matchExpressions": [{"key": "old", "operator": "DoesNotExist"}]}, 1, "", id="excluded"),
+        pytest.param({"matchExpressions": [{"key": "old", "operator": "Exists"}]}, 1, "old,", id="met"),
+        pytest.param({"matchLabels": {"new": "yes"}}, 0, "", id="the pods of a workloadRef"),
+    ],
+)
+def test_the_selector_has_only_terms_that_the_live_pods_meet(selector: Any, ordinal: int, terms: str) -> None:
+    play = healthy()
+    template = {"metadata": {"labels": {"app": "shop", "old": "yes"}}} if ordinal else None
+    live = RevisionState(V1, ordinal, 2, 2, "1", template=template)
+    snapshot = evolve(play.look(), workloads=Observed(WorkloadsState(V2, (live,)), play.now))
+    status = status_of(declared(play.rollout, selector=selector), play.rollout, play.memory, snapshot, play.now)
+    assert status["selector"] == f"{terms}{HASH}={V1}"
+
+
 def test_what_was_not_seen_stays_as_it_was() -> None:
     play = released()
     body = declared(play.rollout, status_now(play))
