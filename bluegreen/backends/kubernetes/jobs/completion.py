@@ -95,6 +95,8 @@ class _JobNotes:
     problem: str = ""
     """Why its pod cannot start. That has been so since `stuck_since`, a time of the event loop."""
     stuck_since: float = 0.0
+    eviction: str = ""
+    """Names the last pod that Kubernetes removed, as in a node drain or a preemption, and the cause."""
 
 
 class JobWatcher:
@@ -224,14 +226,14 @@ class JobWatcher:
             # Kubernetes deletes the pods that were still running when another one failed.
             pod = _newest(pod for pod in pods if not _is_deleted(pod)) or newest
             if problem:  # the pod was rejected or removed before it could start
-                return JobResult(started_at, finished_at, problem, True)
+                return JobResult(started_at, finished_at, "; ".join(filter(None, (problem, notes.eviction))), True)
             _, why, code = _failure(pod, notes) if pod else ("", "", None)
-            why = why or f"{end.get('reason')}: {end.get('message')}"
+            why = "; ".join(filter(None, (why, notes.eviction))) or _reason_of_job(job, end, pods)
             return JobResult(started_at, finished_at, why, log=await self._failure_log(job, pod), exit_code=code)
         seen = notes.pod
         cause = problem or (seen and (_start_problem(seen)[0] or _failed_container(seen)[1] or stuck_reason(seen)))
         limit = f"the Job did not finish within {deadline_s} s (activeDeadlineSeconds)"
-        why = stopped or (f"{limit}: {cause}" if cause else limit)
+        why = stopped or ": ".join(filter(None, (limit, cause or notes.eviction)))
         return JobResult(started_at, finished_at, why, bool(stopped or problem), await self._failure_log(job, newest))
 
     async def _note_pods(self, name: str) -> list[Object]:
@@ -245,6 +247,8 @@ class JobWatcher:
         for pod in pods:  # A deleted pod leaves the phase Pending even if it never ran.
             has_left_pending = not (_is_deleted(pod) or _rejection(pod)) and pod["status"].get("phase") != "Pending"
             notes.has_run |= has_left_pending or bool(_have_run(pod) - known)
+            if _is_deleted(pod) and (disruption := _condition(pod, ["DisruptionTarget"])):
+                notes.eviction = f"pod {pod['metadata']['name']} was evicted ({disruption.get('reason')})"
         return pods
 
     async def _failure_log(self, job: Object, pod: Object | None) -> str:
@@ -292,9 +296,9 @@ def _stop_reason(job: Object) -> str:
     return str(annotations_of(job).get(STOPPED, ""))
 
 
-def _condition(job: Object, types: Iterable[str]) -> Object:
-    """Return the Job's condition of the first of these types that is true, or an empty mapping."""
-    conditions = (job.get("status") or {}).get("conditions") or ()
+def _condition(body: Object, types: Iterable[str]) -> Object:
+    """Return a Job's or pod's condition of the first of these types that is true, or an empty mapping."""
+    conditions = (body.get("status") or {}).get("conditions") or ()
     met = {condition["type"]: condition for condition in conditions if condition["status"] == "True"}
     return next((met[kind] for kind in types if kind in met), {})
 
@@ -334,6 +338,14 @@ def _why_never_started(job: Object, notes: _JobNotes, finished_at: datetime) -> 
         return _start_problem(notes.pod)[0] or (NOT_CREATED if was_never_created else "")
     had_pod = any(status.get(count) for count in ("failed", "succeeded", "terminating", "uncountedTerminatedPods"))
     return "" if had_pod else notes.problem
+
+
+def _reason_of_job(job: Object, end: Object, pods: Iterable[Object]) -> str:
+    """Return the reason in the Job's condition `end`, for a failure that none of its pods explains."""
+    # With OnFailure, the Job controller itself deletes a pod that keeps crashing.
+    restarts = job["spec"].get("template", {}).get("spec", {}).get("restartPolicy") == "OnFailure"
+    reason = f"{end.get('reason')}: {end.get('message')}"
+    return f"its pod was evicted or deleted ({reason})" if all(map(_is_deleted, pods)) and not restarts else reason
 
 
 def _rejection(pod: Object) -> str:

@@ -191,3 +191,38 @@ async def test_the_last_sight_of_a_pod_is_timed_by_the_clusters_clock(monkeypatc
     monkeypatch.setattr(Node, "server_time_s", lambda _: datetime.fromisoformat(TIME).timestamp() - 1)
     monkeypatch.setattr(completion.time, "time", lambda: 1.0)
     assert (await result_after(CREATING, FAILED)).prevented
+
+
+def preempted(status: str = "True") -> Any:
+    condition = {"type": "DisruptionTarget", "status": status, "reason": "PreemptionByScheduler"}
+    return pod("Running", container("test", RUNS), deleted=True, conditions=[condition])
+
+
+@pytest.mark.parametrize(
+    "steps",
+    [
+        pytest.param([(BACKOFF, [preempted()])], id="terminating"),
+        pytest.param([({}, [preempted()]), (BACKOFF, [])], id="gone"),
+        pytest.param([({}, [preempted()]), FAILED], id="until the deadline"),
+    ],
+)
+async def test_the_cause_of_a_pods_removal_is_reported(steps: list[Step]) -> None:
+    result = await result_after(RUNNING, *steps)
+    assert "PreemptionByScheduler" in result.error
+    assert (result.prevented, result.exit_code) == (False, None)
+
+
+@pytest.mark.parametrize("pods", [[], [preempted("False")]])
+async def test_a_pod_that_was_removed_for_an_unknown_cause_may_have_been_evicted(pods: Any) -> None:
+    result = await result_after(RUNNING, (BACKOFF, pods))
+    assert "evicted or deleted" in result.error
+    assert "PreemptionByScheduler" not in result.error
+
+
+async def test_a_job_that_completes_after_an_eviction_has_succeeded() -> None:
+    assert (await result_after(({}, [preempted()]), (ended("Complete"), []))).error == ""
+
+
+def test_no_eviction_is_suspected_if_the_job_controller_deletes_a_crashing_pod() -> None:
+    job = {"spec": {"template": {"spec": {"restartPolicy": "OnFailure"}}}}
+    assert "evicted" not in completion._reason_of_job(job, BACKOFF["conditions"][0], [])

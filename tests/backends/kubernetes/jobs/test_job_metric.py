@@ -10,7 +10,7 @@ from aiohttp import web
 
 from bluegreen.backends.kubernetes.cache.informer import Informers
 from bluegreen.backends.kubernetes.client.api import Api
-from bluegreen.backends.kubernetes.client.kinds import JOB
+from bluegreen.backends.kubernetes.client.kinds import JOB, POD
 from bluegreen.backends.kubernetes.jobs import JobMetric, NoCluster, completion
 from bluegreen.core.analysis.measurement import judge
 from bluegreen.core.json_values import encoded
@@ -161,3 +161,23 @@ async def test_a_measurement_that_nobody_waits_for_leaves_no_job(api: Api, cache
     await asyncio.wait([measuring])
     left = [one for one in (await api.list(JOB, namespace))[0] if not one["metadata"].get("deletionTimestamp")]
     assert left == []
+
+
+@pytest.mark.recent  # the condition DisruptionTarget needs 1.26
+async def test_the_result_names_the_eviction_of_the_pod(api: Api, caches: Informers, namespace: str) -> None:
+    query = job(SLEEPS)
+    query["spec"]["template"]["metadata"]["finalizers"] = ["test.bluegreen.dev/keep"]  # the watcher cannot miss the pod
+
+    async def running_pods() -> list[Any]:
+        pods, _ = await api.list(POD, namespace, fields="status.phase=Running")
+        return [pod["metadata"] for pod in pods]
+
+    async with asyncio.TaskGroup() as group:
+        measurement = group.create_task(JobMetric(api, caches, rollout_in(namespace)).measure(query))
+        (pod,) = await until(running_pods, within_s=60)
+        await api.evict(namespace, pod["name"], pod["uid"])
+    await api.patch(POD, namespace, pod["name"], {"metadata": {"finalizers": None}})
+    phase, why = judged(measurement.result(), failure=JobMetric.FAILURE_CONDITION)
+    assert phase is not AnalysisPhase.SUCCESSFUL
+    assert pod["name"] in why
+    assert "EvictionByEvictionAPI" in why
