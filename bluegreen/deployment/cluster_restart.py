@@ -76,4 +76,6 @@ def _ending(current: Object, requested: Object) -> Ending:
         return Ending(Exit.DEGRADED, f"the Rollout's spec is invalid: {cause}")
     if status.get("phase") == "Degraded" and not was_degraded:
         return Ending(Exit.DEGRADED, f"the Rollout is Degraded: {status.get('message', '')}")
-    return Ending(None, f"{available} of {desired} pods are available" + ("" if replaced else ", and old pods remain"))
+    pods = f"{available} of {desired} pods are available" + ("" if replaced else ", and old pods remain")
+    detail = (conditions_by_type(current).get("Progressing") or {}).get("message")  # it names a budget that blocks
+    return Ending(None, f"{pods}; {detail}" if detail and not replaced else pods)

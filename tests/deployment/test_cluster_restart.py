@@ -23,3 +23,8 @@ def test_an_invalid_spec_ends_the_wait_and_is_named(conditions):
 
 def test_a_rollout_that_was_aborted_before_is_still_restarted():
     assert _ending(degraded(ABORTED), degraded(ABORTED)).code is None
+
+
+def test_the_wait_names_a_budget_that_blocks_the_restart():
+    blocked = degraded(ABORTED | {"message": "the disruption budget keep-two allows no eviction"})
+    assert "keep-two" in _ending(blocked, blocked).reason

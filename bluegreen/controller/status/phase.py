@@ -5,7 +5,7 @@ from __future__ import annotations
 from enum import StrEnum
 from typing import Final
 
-from attrs import frozen
+from attrs import evolve, frozen
 
 from bluegreen.backends.kubernetes.rollout_client import ABORTED
 from bluegreen.controller.status.client_requests import RequestFields
@@ -88,13 +88,22 @@ def phase_status(
     return PhaseStatus(ArgoPhase.PROGRESSING, ": ".join(filter(None, (waiting_for, detail))), reason, detail)
 
 
+def with_note(record: Record, note: str) -> Record:
+    """Return a record for display only, whose message ends with `note`."""
+    message = "; ".join(filter(None, (_message(record), note)))
+    return evolve(record, phase=evolve(record.phase, message=message))
+
+
+def _message(record: Record) -> str:
+    return record.phase.message or (record.phase.why if isinstance(record.phase, Degraded) else "")
+
+
 def _detail(record: Record, snapshot: Snapshot | None) -> str:
     """Return the record's message, with why replicas are missing, why reads fail, and why an abort was ignored.
 
     A client that writes a request into the status gets no other reply. The note stays until the next history entry.
     """
-    phase = record.phase
-    parts = [phase.message or (phase.why if isinstance(phase, Degraded) else "")]
+    parts = [_message(record)]
     last = record.history[-1] if record.history else None
     if last and last.request and last.request.command == "abort":
         parts.append(f"ignored status.{last.why}")

@@ -189,8 +189,12 @@ def parse_refusal(text: str) -> tuple[str, float | None]:
     """Return the message of an error response, and the seconds that the server asks the client to wait."""
     try:
         status = json.loads(text)
-        after_s = (status.get("details") or {}).get("retryAfterSeconds")
-        return str(status["message"]), after_s if isinstance(after_s, int | float) and after_s >= 0 else None
+        details = status.get("details") or {}
+        after_s = details.get("retryAfterSeconds")
+        # Other causes repeat the message, but only this one names the budget that refused an eviction.
+        budgets = [cause for cause in details.get("causes") or () if cause.get("reason") == "DisruptionBudget"]
+        message = " ".join(str(part["message"]) for part in (status, *budgets))
+        return message, after_s if isinstance(after_s, int | float) and after_s >= 0 else None
     except (ValueError, LookupError, TypeError, AttributeError):
         return " ".join(text.split())[:MESSAGE_LENGTH], None
 

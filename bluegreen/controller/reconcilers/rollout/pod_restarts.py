@@ -26,7 +26,7 @@ from bluegreen.controller.status import restarts, status_in
 from bluegreen.controller.status.parser import conditions_in, format_time
 from bluegreen.core.spec import Rollout
 from bluegreen.engine.clock import Clock
-from bluegreen.errors import Conflict
+from bluegreen.errors import BackendError, Conflict
 
 ROUNDING_S: Final = 1.0
 """Seconds to wait after `restartAt`. Pod timestamps are whole seconds, so a pod from that second would look older."""
@@ -56,6 +56,8 @@ class PodRestarts:
         Returns the seconds until the next reconcile, or None to wait for a change. Raises `BackendError` if an API
         request fails, or `RecordConflict` if the Rollout object has changed.
         """
+        reported = self._store.restart_obstacle
+        self._store.restart_obstacle = ""
         due = rollout.restart_at
         now = self._clock.now()
         if due is None or not restarts(rollout, declared):
@@ -78,6 +80,8 @@ class PodRestarts:
             [replica_set for replica_set in running if revision_of(replica_set) == preview],
         )
         waits = [await self._restart(group, rollout, due, scalable) for group in groups]
+        if self._store.restart_obstacle != reported:
+            waits.append(AGAIN_S)  # the next reconcile updates the status
         if any(wait_s is not None for wait_s in waits):
             return min(wait_s for wait_s in waits if wait_s is not None)
         await self._finish(declared, due)
@@ -136,7 +140,10 @@ class PodRestarts:
             try:
                 with suppress(NotFound, Conflict):  # the pod is already gone
                     await self._api.evict(pod["metadata"]["namespace"], pod["metadata"]["name"], pod["metadata"]["uid"])
-            except DisruptionBudgetExceeded:
+            except BackendError as error:
+                self._store.restart_obstacle = f"the restart is blocked: {error}"
+                if not isinstance(error, DisruptionBudgetExceeded):
+                    raise
                 return AGAIN_S if any(now - _ready_at(other) < BUDGET_DELAY for other in available) else PROTECTED_S
         return AGAIN_S
 

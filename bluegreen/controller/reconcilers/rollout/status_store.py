@@ -19,10 +19,11 @@ from bluegreen.controller.argo.canary import was_aborted_for_canary
 from bluegreen.controller.declaration.object_names import NAMES
 from bluegreen.controller.declaration.policy_defaults import DEFAULTS
 from bluegreen.controller.reconcilers.rollout.spec_resolver import ResolvedSpec
-from bluegreen.controller.status import RECORD, WARNINGS, invalid, status_of
+from bluegreen.controller.status import RECORD, WARNINGS, invalid, restarts, status_of
 from bluegreen.controller.status.command_requests import request_types
 from bluegreen.controller.status.kstatus import other_types, status_for_kind
 from bluegreen.controller.status.parser import conditions_in
+from bluegreen.controller.status.phase import with_note
 from bluegreen.controller.status.record_condition import as_stored, condition_of, needs_write, record_in, record_text
 from bluegreen.controller.status.writer import StatusWriter
 from bluegreen.core.record import Record
@@ -64,6 +65,8 @@ class StatusStore:
         """The record JSON that was last read or written, and the parsed record."""
         self._unwritten: tuple[str, Record] | None = None
         """The JSON of a stored record, and the newer record that replaces it in memory only."""
+        self.restart_obstacle = ""
+        """Why the latest eviction for `spec.restartAt` failed, or an empty string. The status reports it."""
 
     @property
     def version(self) -> str:
@@ -145,6 +148,8 @@ class StatusStore:
         The status also reports the spec's errors and warnings, and which default RolloutPolicies apply.
         """
         now = self._now()
+        if self.restart_obstacle and restarts(spec.rollout, body):
+            record = with_note(record, self.restart_obstacle)
         status = status_of(body, spec.rollout, record, snapshot, now, wrong=spec.problems, warnings=spec.warnings)
         status["conditions"] = spec.defaults.update_conditions(status["conditions"], record, now)
         status["conditions"] = spec.approvals.update_conditions(status["conditions"], record, now)

@@ -139,20 +139,35 @@ async def test_the_only_pod_stays_until_another_is_there(cluster: Cluster, api: 
         assert min(counts) == 1
 
 
-@pytest.mark.nightly
-async def test_a_budget_that_is_against_it_is_waited_for(cluster: Cluster, api: Api, namespace: str) -> None:
+@pytest.mark.sampled("one budget")
+@pytest.mark.parametrize(
+    ("budgets", "cause", "phase"),
+    [
+        (["keep-two"], "keep-two", "Healthy"),
+        (["keep-two"], "keep-two", "Paused"),
+        (["first", "second"], "more than one PodDisruptionBudget", "Healthy"),
+    ],
+    ids=["one budget", "during a pause", "two budgets"],
+)
+async def test_the_status_names_a_budget_for_as_long_as_it_blocks_the_restart(
+    cluster: Cluster, api: Api, namespace: str, budgets: list[str], cause: str, phase: str
+) -> None:
     async with minded(cluster, api, namespace, spec_of("v1", 2)):
         revision = (await status(api, namespace))["stableRS"]
         before = await uids(api, namespace, revision)
+        await api.patch(ROLLOUT, namespace, "shop", {"spec": {"paused": phase == "Paused"}})
         budget = {"minAvailable": 2, "selector": {"matchLabels": LABELS}}
-        await api.create(BUDGET, namespace, {"metadata": {"name": "shop"}, "spec": budget})
+        for name in budgets:
+            await api.create(BUDGET, namespace, {"metadata": {"name": name}, "spec": budget})
         at = await restart(api, namespace)
-        await comes_to(api, namespace, phase="Progressing")
-        await asyncio.sleep(5)
+        field = "conditions" if phase == "Paused" else "message"  # scripts compare the message of a pause
+        await until(lambda: status(api, namespace), within_s=SOON_S, holds=lambda seen: cause in str(seen.get(field)))
         assert await uids(api, namespace, revision) == before
-        await api.delete(BUDGET, namespace, "shop")
-        await comes_to(api, namespace, phase="Healthy", restartedAt=at)
+        for name in budgets:
+            await api.delete(BUDGET, namespace, name)
+        await comes_to(api, namespace, phase=phase, restartedAt=at)
         assert not before & await uids(api, namespace, revision)
+        await until(lambda: status(api, namespace), within_s=SOON_S, holds=lambda seen: cause not in str(seen))
 
 
 @pytest.mark.nightly

@@ -41,7 +41,7 @@ def test_the_only_pod_of_a_preview_is_evicted_only_if_the_status_is_current(is_s
     status = {"stableRS": "v1", "currentPodHash": "v2", "blueGreen": {"activeSelector": "v1"}}
     declared = {"metadata": {"name": "shop", "namespace": "default"}, "spec": {}, "status": status}
     api = OnePod()
-    store = SimpleNamespace(is_ahead_of=lambda _: is_stale)
+    store = SimpleNamespace(is_ahead_of=lambda _: is_stale, restart_obstacle="")
     clock = SimpleNamespace(now=lambda: DUE + timedelta(minutes=1))
     assert run(PodRestarts(api, store, clock).reconcile(declared, rollout)) is not None
     assert api.evicted == evicted
