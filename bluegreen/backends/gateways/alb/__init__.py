@@ -14,6 +14,7 @@ their health), `options` and `client`.
 from __future__ import annotations
 
 import asyncio
+import logging
 import random
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
@@ -32,7 +33,7 @@ from bluegreen.backends.gateways.alb.rules import (
     Position,
 )
 from bluegreen.backends.gateways.alb.takeover import ListenerTakeover
-from bluegreen.backends.gateways.alb.target_groups import MOVING_S, STEADY_S, TargetGroup, TargetGroups
+from bluegreen.backends.gateways.alb.target_groups import TargetGroup, TargetGroups
 from bluegreen.backends.gateways.common.options import read_secret
 from bluegreen.backends.gateways.common.pools import assign, require_all
 from bluegreen.backends.router_context import RouterContext
@@ -51,6 +52,7 @@ _RESPOND_503: Final = {
     "Type": "fixed-response",
     "FixedResponseConfig": {"StatusCode": "503", "ContentType": "text/plain", "MessageBody": "nothing to preview"},
 }
+log = logging.getLogger("bluegreen")
 
 
 class Alb:
@@ -61,6 +63,8 @@ class Alb:
     may fill with replicas. `previewHosts` or `previewHeader` selects preview requests. `oidcClientSecret` is the client
     secret of the OIDC login on the application's rule.
     """
+
+    _observe_every_s = 1.0
 
     def __init__(self, layer: RouterContext) -> None:
         self._options = read(layer.options)
@@ -77,7 +81,7 @@ class Alb:
 
     async def changed(self) -> None:
         """Wait for the next polling interval. AWS has no change notifications."""
-        await asyncio.sleep(MOVING_S if self._groups.moving else STEADY_S)
+        await asyncio.sleep(self._groups.interval_s)
 
     async def observe(self) -> RouterState:
         self._elb.throttle.check()
@@ -157,6 +161,10 @@ class Alb:
             if slot is Slot.ACTIVE:
                 tags = _history_tags(rules, self._shown(rules, slot, groups), revision)
         await self._write(rules, position, groups, action, tags)
+        if slot is Slot.ACTIVE and rules.owned(position) is None:
+            remedy = "if they are for this application, extend `hosts` and `paths`"
+            for note in _outdated_notes(self._takeover(rules, groups), None):
+                log.warning("router %s: %s; %s", self.name, note, remedy)
 
     async def _write(
         self,
