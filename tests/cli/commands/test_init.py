@@ -40,7 +40,8 @@ def container_in(file: str) -> dict[str, Any]:
 
 
 def test_the_manifest_passes_lint_and_the_next_command_is_printed() -> None:
-    result = run_init("shop", "--port", "8200", "--health-path", "healthz", "--", *SERVER, "$(PORT)")
+    Path("v1").mkdir()
+    result = run_init("shop", "--image", "v1", "--port", "8200", "--health-path", "healthz", "--", *SERVER, "$(PORT)")
     assert "bluegreen run -f shop.yaml" in result.stdout
     assert result.stderr == ""
     linted = CliRunner().invoke(lint, ["--strict", "shop.yaml"])
@@ -58,6 +59,15 @@ def test_the_manifest_passes_lint_and_the_next_command_is_printed() -> None:
         (["serve", "--port", "--quiet"], ["serve", "--port", "$(PORT)", "--quiet"], None),
         (["serve", "-b", "0.0.0.0:8000", "-t", "8000"], ["serve", "-b", "0.0.0.0:$(PORT)", "-t", "8000"], 8000),
         (["serve", "-b0.0.0.0:8000"], ["serve", "-b0.0.0.0:$(PORT)"], 8000),
+        (["serve", "-addr", ":8080"], ["serve", "-addr", ":$(PORT)"], 8080),
+        (["serve", "-port=8080"], ["serve", "-port=$(PORT)"], 8080),
+        (["serve", "-bind=0.0.0.0:80"], ["serve", "-bind=0.0.0.0:$(PORT)"], 80),
+        (["serve", "-redis-addr", ":6379"], ["serve", "-redis-addr", ":6379"], None),
+        (["serve", "-addr", ":"], ["serve", "-addr", ":$(PORT)"], None),
+        (["serve", "-addr=:"], ["serve", "-addr=:$(PORT)"], None),
+        (["serve", "-addr=localhost:"], ["serve", "-addr=localhost:$(PORT)"], None),
+        (["serve", "-port"], ["serve", "-port", "$(PORT)"], None),
+        (["serve", "-separator", ":"], ["serve", "-separator", ":"], None),
         (["serve", "-p", "3000"], ["serve", "-p", "$(PORT)"], 3000),
         (["serve", "-p", "16", "--redis", "localhost:6379"], ["serve", "-p", "16", "--redis", "localhost:6379"], None),
         (["PORT=3000", "serve"], ["serve"], 3000),
@@ -78,6 +88,24 @@ def test_a_bare_number_is_replaced_only_if_it_is_the_chosen_port() -> None:
     unchanged = read_command(words, None, Path())
     assert unchanged.args == words
     assert "does not mention the port" in unchanged.notes[0]
+
+
+@pytest.mark.parametrize(
+    ("line", "value"),
+    [
+        (".venv/bin/python3.12 -m shop", "1"),
+        ("uv run gunicorn app:app", "1"),
+        ("make && ./manage.py runserver", "1"),
+        ("PYTHONUNBUFFERED= python app.py", ""),
+        ("./server --root python/docs", None),
+    ],
+)
+def test_python_writes_its_output_to_the_log_at_once(line: str, value: str | None) -> None:
+    assert read_command([line], None, Path()).env.get("PYTHONUNBUFFERED") == value
+
+
+def test_the_default_image_comes_with_advice_on_new_versions() -> None:
+    assert "bluegreen set image shop" in run_init("shop", "--", *SERVER, "$(PORT)").stderr
 
 
 def test_text_stays_text() -> None:
@@ -102,7 +130,7 @@ def test_text_stays_text() -> None:
     run_init("on", "--", "MODE=null", sys.executable, *texts)
     container = container_in("on.yaml")
     assert [expand(argument, {}) for argument in container["args"]] == [sys.executable, *texts]
-    assert (container["name"], container["env"]) == ("on", [{"name": "MODE", "value": "null"}])
+    assert (container["name"], container["env"][0]) == ("on", {"name": "MODE", "value": "null"})
     other_parser = next(yaml.safe_load_all(Path("on.yaml").read_text()))
     assert other_parser["spec"]["template"]["spec"]["containers"][0] == container
 

@@ -85,6 +85,11 @@ async def init(
     file = file or f"{name}.yaml"
     folder = Path.cwd() if file == _STDOUT else Path(file).absolute().parent
     start = read_command(words, port, Path(image))
+    if Path(image) == Path():
+        start.notes.append(
+            "the first version is the current directory, and changing its files is not a release; put each later "
+            f"version in a new directory, and release it with: bluegreen set image {name} releases/v2"
+        )
     port = port or start.port or DEFAULT_PORT
     preview_port = preview_port or (port + 1 if port < 65535 else port - 1)
     if preview_port == port:

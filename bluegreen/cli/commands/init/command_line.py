@@ -27,15 +27,20 @@ _CODE_FOLLOWS: Final = re.compile(r"-[a-z]*[ce]")
 _HOST: Final = r"(?:(?:tcp|http)://)?(?:127\.0\.0\.1|0\.0\.0\.0|localhost|\[::1?\]|\*)?:"
 _NUMBER: Final = r"(?P<number>[1-9]\d{1,4})(?![\w.:/@-])"
 _LISTEN_OPTION: Final = (
-    r"(?:--(?:port|bind|listen|addr|address|http|http-port|http-socket|server\.port)[= ]|-Dserver\.port=|PORT="
+    r"(?:--?(?:port|bind|listen|addr|address|http|http-port|http-socket|server\.port)[= ]|-Dserver\.port=|PORT="
     r"|-b(?=\S*:)|(?:-[blS]|runserver|http\.server) )"
 )
 _CERTAIN_PORT: Final = re.compile(rf"""(?<![^\s'"]){_LISTEN_OPTION}['"]?(?:{_HOST})?{_NUMBER}""")
 """Matches a port after an option that says where a server listens."""
 _LIKELY_PORT: Final = re.compile(rf"""(?<![^\s'"=])(?:-p ?|{_HOST})?{_NUMBER}""")
 """Matches a number that is taken for the port only if it is the one that the user has named."""
-_LOST_PORT: Final = re.compile(r"(?:--[\w-]+=)?(?:127\.0\.0\.1|0\.0\.0\.0|localhost|\[::1?\]):|--port=")
+_LOST_PORT: Final = re.compile(r"(?:-[\w-]+=)?(?:127\.0\.0\.1|0\.0\.0\.0|localhost|\[::1?\]):|--?port=")
 """Matches what is left of an argument if the user's shell has replaced `$PORT` with nothing."""
+_ADDRESS_OPTION: Final = r"(?:-b|--?(?:bind|listen|addr|address|http))"
+_PYTHON: Final = re.compile(
+    r"(?<![^\s/])(?:(?:python|pypy)[\d.]*|\S+\.py|uvx?|poetry|pipenv|pdm|django-admin|flask|fastapi|sanic|streamlit"
+    r"|gunicorn|uvicorn|hypercorn|daphne|granian|uwsgi|waitress-serve)(?!\S)"
+)
 
 
 @define
@@ -73,8 +78,10 @@ def read_command(words: Sequence[str], port: int | None, folder: Path) -> StartC
         )
     if command.env:
         command.notes.append(f"wrote {', '.join(command.env)} to env as plain text; move any secret to an env file")
-    if any(re.search(r"--daemon(?:ize)?\b|\bunix:", text) for text in command.args):
+    if any(re.search(r"(?<!\w)-daemon(?:ize)?\b|\bunix:", text) for text in command.args):
         command.notes.append("the program must stay in the foreground, and listen on a TCP port, not on a Unix socket")
+    if any(map(_PYTHON.search, command.args)):
+        command.env.setdefault("PYTHONUNBUFFERED", "1")  # otherwise Python holds back what it prints to a log
     command.args = [text.replace("$$", "$$$$") for text in command.args]  # a container's `$$` means one `$`
     command.env = {name: text.replace("$$", "$$$$") for name, text in command.env.items()}
     return command
@@ -181,9 +188,10 @@ def _restore_lost_port(command: StartCommand) -> None:
     before = list(args)
     for index, word in reversed(list(enumerate(before))):
         following = before[index + 1] if index + 1 < len(before) else "--"
-        if _LOST_PORT.fullmatch(word) or (word == ":" and before[index - 1] in ("-b", "--bind")):
+        option = f"{before[index - 1]}=:" if word == ":" else word
+        if _LOST_PORT.fullmatch(word) or re.fullmatch(f"{_ADDRESS_OPTION}=:", option):
             args[index] += PORT
-        elif word == "--port" and (not following or following.startswith("-")):
+        elif word in ("--port", "-port") and (not following or following.startswith("-")):
             args[index + 1 : index + 1 + (not following)] = [PORT]
     if args != before:
         command.notes.append(
