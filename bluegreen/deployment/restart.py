@@ -64,6 +64,7 @@ async def restart_replicas(handle: LocalRollout, progress: ProgressOutput, stop:
             raise CommandError(
                 f"cannot restart {handle.name}: no revision has been ready yet; use bluegreen run or retry"
             )
+        await handle.warn_of_changes(rollout)
         restarts.request(store)
         if driver := await handle.driver():
             progress.echo(f"Restart requested. The supervisor ({driver_words(driver)}) will act on it within a second.")

@@ -117,6 +117,8 @@ async def set_image(
 
     async def save(engine: Engine) -> RevisionId:
         await store_of(common).compare((), with_image(engine.rollout), lambda _: None)  # its notes are about files
+        if with_image(engine.rollout).template == engine.rollout.template:
+            await handle.warn_of_changes(engine.rollout)
         return await engine.change(with_image, by=user())
 
     return await save_and_follow(common, screen, handle, save, "Image updated", Goal(Until(until)), timeout_s)

@@ -79,6 +79,10 @@ class RolloutHandle(Protocol):
         """Return why no replica could start if `rollout`, with an earlier pod template, replaced `previous`, or ""."""
         return ""
 
+    async def warn_of_changes(self, rollout: Rollout) -> None:
+        """Warn of secrets and files that have changed since the release, for a command that declares no revision."""
+        return
+
     async def use_manifest(self, rollout: Rollout, objects: Sequence[ManifestObject]) -> None:
         """Take the manifest's other objects, before its rollout is applied. Raises an error if one is missing."""
         return

@@ -97,6 +97,11 @@ class LocalRollout(RolloutHandle):
             assert isinstance(backend.workloads, LocalWorkloads)
             return await start_problem(backend.workloads.declarer, rollout, previous)
 
+    async def warn_of_changes(self, rollout: Rollout) -> None:
+        async with self.connect(rollout) as backend:
+            assert isinstance(backend.workloads, LocalWorkloads)
+            await backend.workloads.declarer.warn_of_changes()
+
     async def use_manifest(self, rollout: Rollout, objects: Sequence[ManifestObject]) -> None:
         from bluegreen.backends.local.declare.declarer import check_first_declaration
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import logging
 import os
 import re
@@ -18,6 +19,7 @@ from bluegreen.backends.local.runtime.env_sources import SECRET, Inputs, referen
 from bluegreen.backends.local.runtime.pod import Exec, LocalPod, read_pod
 from bluegreen.backends.local.runtime.user import User, read_user
 from bluegreen.backends.local.state.declarations import RevisionSettings, read_settings, write_settings
+from bluegreen.backends.local.state.image_files import scan_image
 from bluegreen.backends.local.state.store import RevisionRow, StateStore
 from bluegreen.codec import load_record
 from bluegreen.core.spec import JSON, RevisionId, Rollout, revision_name
@@ -86,7 +88,20 @@ class Declarer:
         else:
             await self._warn_of_changed_secrets(pod, revision)
         self._forget_unused(revision, before)
+        await self._warn_of_changed_files(revision)
         return rollout
+
+    async def warn_of_changes(self) -> None:
+        """Warn if the secrets or the files of the stable or the declared revision have changed since its release."""
+        revisions = (self._stable(), revision_name(self.sources.rollout.template))
+        for row in self.store.revisions():
+            if row.id in revisions and row.wanted and (pod := read_pod(row.template, command=row.command)[0]):
+                await self._warn_of_changed_secrets(pod, row.id)
+                await self._warn_of_changed_files(row.id)
+
+    def _stable(self) -> RevisionId | None:
+        record_text, _ = self.store.stored_texts()
+        return load_record(record_text).stable if record_text else None
 
     def _forget_unused(self, revision: RevisionId, before: RevisionId) -> None:
         """Delete what is left of revisions that were replaced before they had replicas.
@@ -146,9 +161,7 @@ class Declarer:
         known |= declared  # it has no row during its `beforePreview` hooks
         if revision_name(rollout.template) in known:
             return rollout
-        record_text, _ = self.store.stored_texts()
-        stable = load_record(record_text).stable if record_text else None
-        alike = alike_revision(rollout.template, known, stable, *declared)
+        alike = alike_revision(rollout.template, known, self._stable(), *declared)
         matched = rollout.with_template(known[alike]) if alike else rollout
         return matched if _pod_of(matched) == _pod_of(rollout) else rollout  # no value that has an effect is lost
 
@@ -201,6 +214,21 @@ class Declarer:
         if inherited is not None and "PATH" in inherited.environment:
             return evolve(settings, environment={"PATH": inherited.environment["PATH"], **settings.environment})
         return settings
+
+    async def _warn_of_changed_files(self, revision: RevisionId) -> None:
+        settings = read_settings(self.store, revision)
+        if settings is None or not settings.image_fingerprint:
+            return
+        fingerprint, newest = await asyncio.to_thread(scan_image, settings, self.sources.copies.place)
+        if fingerprint != settings.image_fingerprint:
+            log.warning(
+                "%s has changed since revision %s was released (newest file: %s). Its replicas load the change at "
+                "their next start, without any gate: put each version in a new directory, and release it with "
+                "bluegreen set image. Keep data outside that directory",
+                settings.image_path,
+                revision,
+                newest or "none",
+            )
 
     async def _warn_of_changed_secrets(self, pod: LocalPod, revision: RevisionId) -> None:
         copied = self._stored_inputs(revision).values

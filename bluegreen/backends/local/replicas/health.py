@@ -4,16 +4,17 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Awaitable, Callable
 from typing import Final
 
-from attrs import frozen
+from attrs import evolve, frozen
 
 from bluegreen.backends.local.proxy.proxy import Proxy
-from bluegreen.backends.local.runtime.pod import Exec, LocalPod, Probe, TcpSocket
+from bluegreen.backends.local.replicas.launcher import Launcher
+from bluegreen.backends.local.runtime.pod import Exec, HttpGet, LocalPod, Probe, TcpSocket
 from bluegreen.backends.local.runtime.probe import ProbeResult, ReadinessCounter, perform
 from bluegreen.backends.local.runtime.process import Launch
-from bluegreen.backends.local.state.store import ReplicaRow, StateStore, age_s, now_s
+from bluegreen.backends.local.state.image_files import store_fingerprint
+from bluegreen.backends.local.state.store import ReplicaRow, RevisionRow, age_s, now_s
 from bluegreen.core.units import plural
 from bluegreen.errors import BluegreenError
 
@@ -25,6 +26,7 @@ RETRY_S: Final = 5.0
 DEFAULT_PROBE: Final = Probe(TcpSocket(), period_s=10)
 """The probe for a replica that declares none. The replica is ready once its port accepts a connection."""
 _PORT_HINT: Final = "; the program is still starting, or does not listen on the port in its PORT environment variable"
+_TLS_HINT: Final = "; the built-in proxy does not use HTTPS: serve plain HTTP on PORT, or use your own proxy"
 
 
 @frozen
@@ -36,19 +38,15 @@ class FailedProbe:
 
 
 class HealthChecks:
-    """Probes one process of a replica, and keeps its readiness up to date in the database and the proxy.
+    """Probes one process of a replica, and keeps its readiness up to date in the database and the proxy."""
 
-    `launch` returns the replica's environment, which `exec` probes need.
-    """
-
-    def __init__(
-        self, store: StateStore, proxy: Proxy, pod: LocalPod, row: ReplicaRow, launch: Callable[[], Awaitable[Launch]]
-    ) -> None:
-        self._store = store
+    def __init__(self, launcher: Launcher, proxy: Proxy, revision: RevisionRow, pod: LocalPod, row: ReplicaRow) -> None:
+        self._launcher = launcher
+        self._store = launcher.store
         self._proxy = proxy
         self._pod = pod
         self._row = row
-        self._launch = launch
+        self._revision = revision
         self._environment: Launch | None = None
 
     async def run(self) -> FailedProbe:
@@ -107,6 +105,8 @@ class HealthChecks:
             await self._wait_until_age(probe.initial_delay_s)
         while True:
             result = await self._perform(probe)
+            if not (result.failure or was_ready):
+                result = await self._check_reachable(probe)
             failure = result.failure
             before = count.ready
             if before and result.is_inconclusive:
@@ -115,7 +115,8 @@ class HealthChecks:
             if count.add(not failure):
                 was_ready = True
                 if not before:
-                    self._store.mark_ready(row.revision)
+                    if self._store.mark_ready(row.revision):
+                        await store_fingerprint(self._launcher.place, self._store, row.revision)
                     self._update(ready_since=now_s(), reason="")
             elif failure:
                 self._update(ready_since=None, reason=f"is not ready: {failure}{self._crashes()}{_hint(result)}")
@@ -126,9 +127,19 @@ class HealthChecks:
             else:
                 await asyncio.sleep(_next_check_s(probe) if count.ready and not failure else probe.period_s)
 
+    async def _check_reachable(self, readiness: Probe) -> ProbeResult:
+        """Check that the proxy could reach a new revision. Neither an HTTPS probe nor a command shows that."""
+        if self._revision.was_ready or not self._proxy.is_used:  # a rollback or a restart never waits for this
+            return ProbeResult()
+        for probe in filter(None, (readiness, self._pod.startup, self._pod.liveness)):
+            if isinstance(probe.action, HttpGet) and probe.action.scheme.upper() == "HTTPS":
+                result = await self._perform(evolve(probe, action=evolve(probe.action, scheme="HTTP")))
+                return evolve(result, failure=result.failure + _TLS_HINT) if result.failure else result
+        return await self._perform(DEFAULT_PROBE) if isinstance(readiness.action, Exec) else ProbeResult()
+
     async def _perform(self, probe: Probe) -> ProbeResult:
         if self._environment is None and isinstance(probe.action, Exec):
-            self._environment = await self._launch()
+            self._environment = await self._launcher.launch(self._revision, self._pod, self._row)
         return await perform(probe.action, self._environment or Launch((), {}, ""), self._row.port, probe.timeout_s)
 
     async def _wait_until_age(self, seconds: float) -> None:

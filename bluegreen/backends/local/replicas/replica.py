@@ -176,7 +176,7 @@ class ReplicaSupervisor:
     async def _watch(self, row: ReplicaRow, running: Process) -> None:
         """Probe the replica until it exits, fails its startup or liveness probe, or is marked for removal."""
         pod = self._pod if self._launcher.is_declared(self._revision) else self._pod.with_legacy_probes()
-        checks = HealthChecks(self._store, self._proxy, pod, row, lambda: self._launch(row))
+        checks = HealthChecks(self._launcher, self._proxy, self._revision, pod, row)
         prober = asyncio.create_task(checks.run(), name=f"probe {row.revision}-{row.number}")
         exit_wait = asyncio.create_task(exited(running))
         for task in (prober, exit_wait):

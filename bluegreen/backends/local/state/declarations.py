@@ -44,6 +44,7 @@ class RevisionSettings:
     - `external` lists the references that have no copy, and that the supervisor reads at each start.
     - `image` is the real path of an image that is a path through a symbolic link. Otherwise it is empty.
     - `image_path` is the real path of an image that was a file or a directory when the revision was declared.
+    - `image_fingerprint` identifies the files at that path when the revision was first ready. It is empty if unknown.
     """
 
     declared_folder: str
@@ -55,6 +56,7 @@ class RevisionSettings:
     external: tuple[str, ...] = ()
     image: str = ""
     image_path: str = ""
+    image_fingerprint: str = ""
 
 
 def read_settings(store: StateStore, revision: RevisionId) -> RevisionSettings | None:
@@ -66,7 +68,7 @@ def read_settings(store: StateStore, revision: RevisionId) -> RevisionSettings |
         data = json.loads(text)
         user = data["user"] and User(data["user"]["uid"], data["user"]["gid"], tuple(data["user"]["groups"]))
         folders = data["declared_folder"], data["folder"], data["working_dir"]
-        images = data["image"], data.get("image_path", data["image"])
+        images = data["image"], data.get("image_path", data["image"]), data.get("image_fingerprint", "")
         return RevisionSettings(
             *folders, dict(data["environment"]), data["template"], user, tuple(data["external"]), *images
         )

@@ -193,9 +193,14 @@ class StateStore:
         elif self.declarations().get(revision) != settings:
             self._connection.execute("INSERT OR REPLACE INTO declarations VALUES (?, ?)", (revision, settings))
 
-    def mark_ready(self, revision: RevisionId) -> None:
-        """Record that a replica of the revision has been ready."""
-        self._connection.execute("UPDATE revisions SET was_ready = 1 WHERE id = ? AND NOT was_ready", (revision,))
+    def amend_declaration(self, revision: RevisionId, settings: str) -> None:
+        """Replace a revision's settings, if it has any, and keep its place in the order of `declarations`."""
+        self._connection.execute("UPDATE declarations SET settings = ? WHERE revision = ?", (settings, revision))
+
+    def mark_ready(self, revision: RevisionId) -> bool:
+        """Record that a replica of the revision has been ready. Return True if it is the first."""
+        sql = "UPDATE revisions SET was_ready = 1 WHERE id = ? AND NOT was_ready"
+        return bool(self._connection.execute(sql, (revision,)).rowcount)
 
     def ensure(self, revision: RevisionId, replicas: int) -> None:
         """Scale the revision up to at least `replicas`.

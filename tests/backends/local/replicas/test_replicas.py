@@ -4,6 +4,7 @@ import asyncio
 import json
 import os
 import signal
+import sys
 import time
 from pathlib import Path
 from typing import Any
@@ -18,7 +19,7 @@ from bluegreen.backends.local.runtime.process import MARKER, Process, adopt, ali
 from bluegreen.backends.local.state.store import StateStore
 from bluegreen.core.snapshot import Target
 from bluegreen.errors import Conflict, PermanentBackendError
-from tests.backends.local.support import MakeRollout, active_url, available, point, rows, start
+from tests.backends.local.support import APP, MakeRollout, active_url, available, point, rows, start
 from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.search]
@@ -162,7 +163,7 @@ async def test_stopping_is_pre_stop_then_sigterm_then_sigkill_for_the_whole_sess
 ) -> None:
     said = tmp_path / "said"
     hook = {"preStop": {"exec": {"command": ["sh", "-c", "echo preStop $(VERSION) >> " + str(said)]}}}
-    script = f"trap 'echo SIGTERM >> {said}' TERM; sleep 300 & while true; do sleep 0.1; done"
+    script = f"trap 'echo SIGTERM >> {said}' TERM; {sys.executable} -S {APP} & while true; do sleep 0.1; done"
     rollout = make_rollout(
         pod={"terminationGracePeriodSeconds": 1},
         container={
