@@ -26,7 +26,7 @@ from yarl import URL
 from bluegreen.core.spec import JSON, SecretKeyRef
 from bluegreen.errors import BackendError, PermanentBackendError
 from bluegreen.metrics.fields import Fields, parse_query
-from bluegreen.metrics.http import Access, HttpProvider, HttpRequest, Reply, parsing
+from bluegreen.metrics.http import Access, HttpProvider, HttpRequest, Reply, list_of, parsing
 from bluegreen.ports import NoData, Reading
 
 ADDRESS: Final = "https://api.datadoghq.com"
@@ -251,7 +251,8 @@ def _parse_v1(reply: Reply) -> float | NoData:
         if document["status"] != "ok":
             raise _query_error(reply, document.get("error") or document["status"])
         points = [
-            [_number(value) for _, value in series["pointlist"] if value is not None] for series in document["series"]
+            [_number(value) for _, value in list_of(series["pointlist"]) if value is not None]
+            for series in list_of(document["series"])
         ]
     non_empty = [values for values in points if values]
     if len(non_empty) > 1:
@@ -267,12 +268,12 @@ def _parse_v2(reply: Reply) -> float | NoData | Reading:
     with parsing(reply, "Datadog"):
         if errors := document.get("errors") or document["data"].get("errors"):
             raise _query_error(reply, errors)
-        columns = document["data"]["attributes"]["columns"]
+        columns = list_of(document["data"]["attributes"]["columns"])
         groups = [column for column in columns if column.get("type") == "group"]
         values: list[Any] = next(
             (column["values"] for column in columns if column.get("type", "number") == "number"), []
         )
-        numbers = [(index, _number(value)) for index, value in enumerate(values) if value is not None]
+        numbers = [(index, _number(value)) for index, value in enumerate(list_of(values)) if value is not None]
         labels = [{column["name"]: _tags(column["values"][index]) for column in groups} for index, _ in numbers]
     if not numbers:
         return NoData()

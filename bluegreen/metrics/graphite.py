@@ -10,7 +10,7 @@ from urllib.parse import parse_qsl
 from bluegreen.core.escaping import GRAPHITE_PARAMETERS
 from bluegreen.core.spec import JSON
 from bluegreen.metrics.fields import Fields, parse_query
-from bluegreen.metrics.http import Access, HttpProvider, HttpRequest, Reply, parsing
+from bluegreen.metrics.http import Access, HttpProvider, HttpRequest, Reply, list_of, parsing
 from bluegreen.ports import NoData, Reading
 
 TIMEOUT_S: Final = 10.0
@@ -110,7 +110,7 @@ def _parse_reply(reply: Reply) -> NoData | Reading:
             raise TypeError("expected a list")
         for series in document:
             name = {"target": str(series["target"])}
-            for value, _ in series["datapoints"]:
+            for value, _ in list_of(series["datapoints"]):
                 if value is not None:
                     values.append(_number(value))
                     labels.append(name)

@@ -15,6 +15,7 @@ from bluegreen.metrics.http.access import Access, basic_of
 from bluegreen.metrics.http.client import BODY_MAX, Http, HttpRequest, Reply
 from bluegreen.metrics.http.failures import status_error
 from bluegreen.metrics.http.provider import HttpProvider, parsing
+from bluegreen.metrics.http.provider import list_of as list_of
 
 __all__ = ["BODY_MAX", "Access", "Http", "HttpProvider", "HttpRequest", "Reply", "basic_of", "parsing", "status_error"]
 

@@ -76,3 +76,10 @@ def parsing(reply: Reply, server: str) -> Generator[None]:
     except (AttributeError, IndexError, KeyError, OverflowError, TypeError, ValueError):
         # The original message may contain a secret.
         raise BackendError(f"{reply.place} returned a response that is not valid for {server}") from None
+
+
+def list_of(value: Any) -> list[Any]:
+    """Return a list in a response, or raise `TypeError`. Servers written in Go may send an empty list as null."""
+    if not isinstance(value, list | None):
+        raise TypeError("expected a list")
+    return value or []

@@ -15,7 +15,7 @@ from yarl import URL
 from bluegreen.core.spec import JSON
 from bluegreen.errors import BackendError, PermanentBackendError
 from bluegreen.metrics.fields import Fields, parse_query
-from bluegreen.metrics.http import Access, HttpProvider, HttpRequest, Reply, basic_of, parsing
+from bluegreen.metrics.http import Access, HttpProvider, HttpRequest, Reply, basic_of, list_of, parsing
 from bluegreen.metrics.influxdb.divisors import with_divisors
 from bluegreen.ports import NoData, Reading
 
@@ -108,16 +108,16 @@ def _cells(statement: Mapping[str, Any], place: str, divisors: Mapping[str, int]
 
     The labels are the InfluxDB measurement name, the tags of the series, and the column name.
     """
-    for series in statement.get("series", ()):
+    for series in list_of(statement.get("series")):
         if series.get("partial") or statement.get("partial"):
             raise PermanentBackendError(
                 f"{place} returned only the first rows of the query's result",
                 remedy="make the query return fewer rows, with an aggregate function or LIMIT",
             )
-        names = {"name": series.get("name", ""), **series.get("tags", {})}
+        names = {"name": series.get("name", ""), **(series.get("tags") or {})}
         columns = series["columns"]
         labels = {column: {**names, "column": column} for column in columns}
-        for row in series.get("values", ()):
+        for row in list_of(series.get("values")):
             by_zero = {
                 columns[divisors[name]]
                 for name, value in zip(columns, row, strict=True)

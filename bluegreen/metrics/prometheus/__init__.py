@@ -15,7 +15,7 @@ from bluegreen.errors import BackendError, PermanentBackendError
 from bluegreen.metrics import promql
 from bluegreen.metrics.context import Context
 from bluegreen.metrics.fields import Fields, parse_query
-from bluegreen.metrics.http import Access, HttpProvider, HttpRequest, Reply, parsing
+from bluegreen.metrics.http import Access, HttpProvider, HttpRequest, Reply, list_of, parsing
 from bluegreen.metrics.prometheus.replies import NO_PARTIAL_RESPONSE, check_not_histogram, data_of, refuses_parameters
 from bluegreen.metrics.prometheus.times import duration, moment
 from bluegreen.ports import NoData, Reading
@@ -205,14 +205,12 @@ def _parse_result(kind: Any, result: Any, reply: Reply) -> NoData | Reading:
     if kind not in ("vector", "matrix"):
         message = f"{reply.place} returned a result of type {reply.excerpt(kind)}, which is not supported"
         raise PermanentBackendError(message, remedy="use a query that returns numbers")
-    if not isinstance(result, list):
-        raise TypeError("expected the result to be a list of series")
     values = list[float]()
     labels = list[JSON]()
-    for series in result:
+    for series in list_of(result):
         check_not_histogram(series)
-        shared = dict(series["metric"])
-        for _, value in [series["value"]] if kind == "vector" else series["values"]:
+        shared = dict(series["metric"] or {})
+        for _, value in [series["value"]] if kind == "vector" else list_of(series["values"]):
             values.append(float(value))
             labels.append(shared)
     return Reading([*values], labels) if values else NoData([])

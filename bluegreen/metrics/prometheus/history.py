@@ -13,7 +13,7 @@ from bluegreen.errors import BackendError
 from bluegreen.io.http_client import HttpFailure, HttpFailureKind
 from bluegreen.metrics.context import Context
 from bluegreen.metrics.fields import parse_query
-from bluegreen.metrics.http import Reply, parsing
+from bluegreen.metrics.http import Reply, list_of, parsing
 from bluegreen.metrics.prometheus import Prometheus
 from bluegreen.metrics.prometheus.replies import check_not_histogram, data_of, error_text
 
@@ -121,14 +121,14 @@ def _smaller_size(error: BackendError, reply: Reply | None, size: int) -> int:
 def _matrix(reply: Reply) -> list[tuple[dict[str, str], list[tuple[float, float]]]]:
     data = data_of(reply)
     with parsing(reply, "Prometheus"):
-        if data["resultType"] != "matrix" or not isinstance(data["result"], list):
+        if data["resultType"] != "matrix" or not isinstance(data["result"], list | None):
             raise BackendError(f"{reply.place} did not return a matrix for a range query")
-        for series in data["result"]:
+        for series in list_of(data["result"]):
             check_not_histogram(series)
         return [
             (
-                {name: str(value) for name, value in series["metric"].items()},
-                [(float(time), float(value)) for time, value in series["values"]],
+                {name: str(value) for name, value in (series["metric"] or {}).items()},
+                [(float(time), float(value)) for time, value in list_of(series["values"])],
             )
-            for series in data["result"]
+            for series in list_of(data["result"])
         ]

@@ -279,3 +279,9 @@ async def test_a_history_may_reach_each_limit_but_not_exceed_it(
 async def test_an_invalid_step_is_an_error(server: str, step_s: float) -> None:
     with pytest.raises(SpecError, match="invalid period or step"):
         await read(server, "load", step_s=step_s)
+
+
+async def test_a_null_result_has_no_series(server: str) -> None:
+    empty = {"status": "success", "data": {"resultType": "matrix", "result": None}}
+    async with gateway(server, lambda _form, _document: empty) as url:
+        assert (await read(url, "latency")).series == ()
