@@ -152,6 +152,12 @@ def _by_query(metric: Metric, history: MetricHistory) -> dict[str, list[TimeSeri
     return fields
 
 
+def wanted_columns(metric: Metric) -> tuple[str, ...]:
+    """Return the headings by which the metric may select the columns of a file."""
+    counts = ("errors", "requests", "count", "success") if metric.sequential_test else ()
+    return (*counts, *(heading for name in fields_of(metric) if name for heading in (name, name.rpartition(".")[2])))
+
+
 def _by_field(metric: Metric, series: Sequence[TimeSeries]) -> dict[str, list[TimeSeries]]:
     """Assign the columns of a file to the fields of the metric's result, by their headings."""
     headings = {entry.name.strip().casefold(): entry for entry in series}

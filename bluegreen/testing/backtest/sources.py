@@ -22,7 +22,7 @@ from bluegreen.metrics.context import Context
 from bluegreen.testing.backtest.periods import Period, invalid, time_text
 from bluegreen.testing.backtest.policy import REVISION
 from bluegreen.testing.backtest.progress import ProgressReporter
-from bluegreen.testing.backtest.recording import SECOND, Recording, microseconds
+from bluegreen.testing.backtest.recording import SECOND, Recording, microseconds, wanted_columns
 from bluegreen.testing.history.csv_file import read_csv
 from bluegreen.testing.history.prometheus import HistoryUnavailable, read_prometheus
 from bluegreen.testing.history.series import MetricHistory
@@ -53,18 +53,19 @@ class HistoryReader:
     secrets_dir: str | os.PathLike[str] | None
     progress: ProgressReporter
     notes: list[str] = field(factory=list[str])
-    _files: dict[str, MetricHistory] = field(factory=dict[str, MetricHistory])
+    _files: dict[tuple[str, ...], MetricHistory] = field(factory=dict[tuple[str, ...], MetricHistory])
 
     def from_file(self, metric: Metric, path: str | os.PathLike[str]) -> Recording:
         """Return the metric's recording in a CSV file. Raises `SpecError`."""
-        source = os.fspath(path)
-        if source not in self._files:
-            self._files[source] = read_csv(source, timezone=self.zone)
+        wanted = wanted_columns(metric)
+        key = (os.fspath(path), *wanted)
+        if key not in self._files:
+            self._files[key] = read_csv(path, timezone=self.zone, wanted=wanted)
         if metric.query.get("rangeQuery"):
             self.notes.append(
                 f"metric {metric.name}: each measurement reads one sample, and not its rangeQuery's range"
             )
-        return self._recording(metric, self._files[source])
+        return self._recording(metric, self._files[key])
 
     def from_server(self, name: str, analysis: Analysis, metric: Metric) -> Recording:
         """Return the metric's recording in its Prometheus. Raises `NoHistory`, `SpecError` or `BackendError`."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 from array import array
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from datetime import tzinfo
 from itertools import pairwise
 from pathlib import Path
@@ -23,12 +23,14 @@ _CONFLICTS_TOLERATED: Final = 20
 """A series may always lose this many values to repeated times. It may lose more if at least half of it remains."""
 
 
-def read_csv(path: str | os.PathLike[str], *, timezone: str | tzinfo | None = None) -> MetricHistory:
+def read_csv(
+    path: str | os.PathLike[str], *, timezone: str | tzinfo | None = None, wanted: Collection[str] = ()
+) -> MetricHistory:
     """Read a CSV file, and return one series for each value column, or for each series that its rows name.
 
     `timezone` is the zone of times that have none, such as "Europe/Berlin" or "+01:00". The default is UTC. Samples are
     sorted by time, and the last row wins if a time is repeated. Values with units are converted to seconds, bytes or
-    ratios. The result's `notes` report each such decision.
+    ratios. The result's `notes` report each such decision. A numeric column that `wanted` names is never ignored.
 
     Raises `SpecError`, with the file and the line, if the file is unreadable, invalid or ambiguous.
     """
@@ -38,7 +40,7 @@ def read_csv(path: str | os.PathLike[str], *, timezone: str | tzinfo | None = No
         remedy = "use a name such as Europe/Berlin or UTC, or an offset such as +01:00"
         raise SpecError([Problem(("timezone",), f"unknown time zone {timezone!r}", remedy)])
     try:
-        return _history(layout_of(CsvText.read(Path(source))), zone, source)
+        return _history(layout_of(CsvText.read(Path(source)), wanted), zone, source)
     except CsvProblem as problem:
         place = f"{source}, line {problem.line}" if problem.line else source
         raise SpecError([Problem((place,), str(problem), problem.remedy)]) from None
@@ -52,6 +54,7 @@ class _SeriesRows:
     """
 
     name: str
+    heading: str
     reader: ValueReader
     times: array[float] = field(factory=lambda: array("d"))
     values: array[float] = field(factory=lambda: array("d"))
@@ -72,6 +75,8 @@ def _history(layout: CsvLayout, zone: tzinfo | None, source: str) -> MetricHisto
     notes = [*layout.notes, *times.notes, *filter(None, [mark.note])]
     if len(filled) < len(all_rows) and layout.header:
         notes.append(f"ignored, as they are empty: {names_of(rows.name for rows in all_rows if not rows.times)}")
+    if len(filled) > 1:
+        notes.append(f"the file has {len(filled):,} series: {names_of(rows.name for rows in filled)}")
     first_notes = dict[str, str]()  # one note of each kind is enough for a file with many series
     series = list[TimeSeries]()
     for rows in filled:
@@ -79,7 +84,8 @@ def _history(layout: CsvLayout, zone: tzinfo | None, source: str) -> MetricHisto
             first_notes.setdefault(rows.reader.note.partition(",")[0], rows.reader.note)
         _place_repeated_hours(rows, first_notes)
         series.append(_in_order(rows, first_notes))
-    return MetricHistory(tuple(series), source, (*notes, *first_notes.values()))
+    headings = tuple(rows.heading for rows in filled)
+    return MetricHistory(tuple(series), source, (*notes, *first_notes.values()), headings=headings)
 
 
 def _read_rows(layout: CsvLayout, times: TimeReader, mark: DecimalMark) -> list[_SeriesRows]:
@@ -91,7 +97,7 @@ def _read_rows(layout: CsvLayout, times: TimeReader, mark: DecimalMark) -> list[
         if labels not in groups:
             if (len(groups) + 1) * len(layout.values) > SERIES_MAX:
                 raise CsvProblem(line, f"the file has more than {SERIES_MAX:,} series", "export fewer series")
-            groups[labels] = [_SeriesRows(name, ValueReader(mark)) for name in _names(layout, labels)]
+            groups[labels] = [_SeriesRows(name, heading, ValueReader(mark)) for name, heading in _names(layout, labels)]
         for column, rows in zip(layout.values, groups[labels], strict=True):
             value = rows.reader.read(cells[column], line)
             if value is not None:
@@ -107,13 +113,14 @@ def _read_rows(layout: CsvLayout, times: TimeReader, mark: DecimalMark) -> list[
     return [rows for group in groups.values() for rows in group]
 
 
-def _names(layout: CsvLayout, labels: tuple[str, ...]) -> Iterator[str]:
+def _names(layout: CsvLayout, labels: tuple[str, ...]) -> Iterator[tuple[str, str]]:
+    """Yield the name and the heading of each series with these labels."""
     label = " ".join(filter(None, labels))
-    for column in layout.values:
+    for heading in map(layout.heading, layout.values):
         if len(layout.values) > 1:
-            yield f"{label} {layout.heading(column)}".strip()
+            yield f"{label} {heading}".strip(), heading
         else:
-            yield label or (layout.heading(column) if layout.header else "value")
+            yield label or (heading if layout.header else "value"), heading
 
 
 def _place_repeated_hours(rows: _SeriesRows, notes: dict[str, str]) -> None:

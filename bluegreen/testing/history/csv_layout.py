@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Sequence
+from collections import Counter
+from collections.abc import Collection, Iterator, Sequence
 from datetime import tzinfo
 from itertools import islice
 from typing import Final
@@ -12,7 +13,7 @@ from attrs import evolve, frozen
 
 from bluegreen.testing.history.csv_numbers import is_missing, is_number, is_unit
 from bluegreen.testing.history.csv_rows import CsvProblem, CsvText, Row, shown
-from bluegreen.testing.history.csv_times import is_clock, is_date, is_epoch, local_zone
+from bluegreen.testing.history.csv_times import TimeReader, is_clock, is_date, is_epoch, local_zone
 from bluegreen.testing.history.series import SERIES_MAX
 
 _HEAD_ROWS: Final = 200
@@ -22,7 +23,11 @@ _TIME_HEADING: Final = re.compile(r"[_@]?(?:time(?:.?stamps?)?|date(?:.?time)?|t
 _CLOUDWATCH_HEADINGS: Final = ("id", "full label", "label")
 _LABEL_HEADING: Final = re.compile(
     r"series|(?:__)?name(?:__)?|label|instance|pod|container|host|service|job|path|route|revision|(?:status.?)?code"
+    r"|le|quantile"
 )
+_VALUE_HEADING: Final = re.compile(r"_?value(?: #.+)?")
+"""The heading of the values in a table whose other columns are labels. Grafana appends the name of each query."""
+_YEAR_S: Final = 366 * 86400
 _ZONE_HEADING: Final = re.compile(r"(?:time.?)?zone|tz|utc.?offset")
 _INDEX_HEADINGS: Final = ("", "#", "id", "index", "row", "no", "no.", "table", "unnamed: 0")
 _EXAMPLE: Final = "write rows like 2024-01-31T10:00:00Z,0.25"
@@ -72,14 +77,17 @@ class CsvLayout:
         return (self.header[column] if self.header else "") or f"column {column + 1}"
 
 
-def layout_of(text: CsvText) -> CsvLayout:
-    """Infer a file's layout. Raises `CsvProblem` if it has no times or no values."""
+def layout_of(text: CsvText, wanted: Collection[str]) -> CsvLayout:
+    """Infer a file's layout, with the `wanted` series. Raises `CsvProblem` if it has no times or no values."""
     delimiter, head = _delimiter(text)
     first, column = _first_sample(head) or _first_under_heading(head)
     while first and _starts_like_time(head[first - 1][1], column):
         first -= 1  # this row has no value or is invalid, but it is not a header
     header = _header(head[:first], column)
     cells = _trimmed(head[header][1]) if header is not None else []
+    if cells and len(cells) <= column:
+        message = f"the time is in column {column + 1}, but the header has only {len(cells)} headings"
+        raise CsvProblem(head[first][0], message, "give every column a heading, or remove the header")
     start = first if header is None else header + 1
     layout = CsvLayout(text, delimiter, cells, max(len(cells) or len(head[first][1]), column + 1), head[start][0])
     if layout.width > 2 * SERIES_MAX:
@@ -91,7 +99,7 @@ def layout_of(text: CsvText) -> CsvLayout:
     sample = [cells for _, cells in islice(layout.rows(), _HEAD_ROWS)]
     if not sample:
         raise CsvProblem(layout.first_line, "the file has no data", _EXAMPLE)
-    return _with_values(_with_time(layout, sample, column), sample)
+    return _with_values(_with_time(layout, sample, column), sample, wanted)
 
 
 def _trimmed(cells: list[str]) -> list[str]:
@@ -213,7 +221,7 @@ def _is_time(cell: str) -> bool:
     return is_date(cell) or is_epoch(cell)
 
 
-def _with_values(layout: CsvLayout, sample: list[list[str]]) -> CsvLayout:
+def _with_values(layout: CsvLayout, sample: list[list[str]], wanted: Collection[str]) -> CsvLayout:
     """Divide the other columns into values, labels and ignored columns."""
     values = list[int]()
     texts = list[int]()
@@ -229,20 +237,62 @@ def _with_values(layout: CsvLayout, sample: list[list[str]]) -> CsvLayout:
         cell = next((row[column] for column in texts[-1:] for row in sample if not is_missing(row[column])), "")
         message = f"no column has numbers: found {shown(cell)}" if cell else "no column has numbers"
         raise CsvProblem(layout.first_line, message, _EXAMPLE)
-    if any(values[0] < column < values[-1] for column in times):
+    headings = [heading.lower() for heading in layout.header] or ["?"] * layout.width
+    indexes = [column for column in values[:-1] if headings[column] in _INDEX_HEADINGS and column < layout.time[0]]
+    series = _series_columns(layout, sample, {column: headings[column] for column in values if column not in indexes})
+    # The name of a series is its heading, after any labels.
+    series += [at for at in values for name in wanted if f" {name.lower()}".endswith(f" {headings[at]}")]
+    if any(min(series) < column < max(series) for column in times):
         message = "the series have separate time columns"
         raise CsvProblem(layout.first_line, message, "export the series joined by time, or one series to a file")
-    headings = [heading.lower() for heading in layout.header] or ["?"] * layout.width
-    named = [column for column in (*texts, *values[:-1]) if _LABEL_HEADING.fullmatch(headings[column])]
+    numbers = sorted({*values} - {*series, *indexes})
+    named = [column for column in (*texts, *numbers) if _LABEL_HEADING.fullmatch(headings[column])]
     labels = [column for column in named if column in texts or headings[column] == "series"]
-    indexes = [column for column in values[:-1] if headings[column] in _INDEX_HEADINGS and column < layout.time[0]]
     units = [column for column in texts if headings[column] in ("unit", "units") or is_unit(sample[0][column])]
     labels += _distinguishing(layout, sorted({*texts, *named} - {*labels}), labels)
+    labels += _numeric_labels(layout, sample, sorted({*numbers} - {*named}), labels)
     _check_one_unit(layout, units, [column for column in labels if column not in units])
-    ignored = sorted({*times, *indexes, *texts, *named} - {*labels})
-    notes = [f"ignored, as they hold no values: {names_of(map(layout.heading, ignored))}"] if ignored else []
-    values = sorted({*values} - {*named, *indexes})
-    return evolve(layout, values=tuple(values), labels=tuple(sorted(labels)), notes=(*layout.notes, *notes))
+    notes = list(layout.notes)
+    for reason, columns in (("hold no values", {*times, *indexes, *texts}), ("do not seem to be the metric", numbers)):
+        if ignored := sorted({*columns} - {*labels, *series}):
+            notes.append(f"ignored, as they {reason}: {names_of(map(layout.heading, ignored))}")
+    return evolve(layout, values=tuple(sorted({*series})), labels=tuple(sorted(labels)), notes=tuple(notes))
+
+
+def _series_columns(layout: CsvLayout, sample: list[list[str]], headings: dict[int, str]) -> list[int]:
+    """Return the columns that hold the metric, at least one. `headings` has every numeric or empty column."""
+    if values := [column for column, heading in headings.items() if _VALUE_HEADING.fullmatch(heading)]:
+        return values
+    columns = [column for column, heading in headings.items() if not _LABEL_HEADING.fullmatch(heading)]
+    values = [at for at in columns if not headings[at].startswith("_") and not _has_epoch_times(layout, sample, at)]
+    if any(is_number(row[column]) for row in sample for column in values):
+        return values
+    return columns or [max(headings)]
+
+
+def _has_epoch_times(layout: CsvLayout, sample: list[list[str]], column: int) -> bool:
+    """Return True if a column rises with the rows' times, and is near them. A byte count can have that size too."""
+    if not all(is_epoch(row[column]) for row in sample):
+        return False
+    reader = TimeReader(None, lambda: ((line, layout.time_of(cells)) for line, cells in layout.rows()))
+    try:
+        pairs = sorted((reader.read(layout.time_of(row), 0)[0], reader.read(row[column], 0)[0]) for row in sample)
+    except CsvProblem:
+        return False  # an invalid time is reported later, with its line
+    epochs = [epoch for _, epoch in pairs]
+    is_rising = epochs[0] < epochs[-1] and epochs == sorted(epochs)
+    return is_rising and all(abs(epoch - time) < _YEAR_S for time, epoch in pairs)
+
+
+def _numeric_labels(layout: CsvLayout, sample: list[list[str]], numbers: list[int], labels: list[int]) -> list[int]:
+    """Return the numeric columns that are needed, besides `labels`, to tell apart rows with the same time."""
+    needed = list[int]()
+    for column in sorted(_distinguishing(layout, numbers, labels), key=lambda at: len({row[at] for row in sample})):
+        rows = Counter((layout.time_of(cells), *(cells[at] for at in labels + needed)) for _, cells in layout.rows())
+        if len(rows) > 0.8 * rows.total():  # a few repeated times do not make a measurement a label
+            break
+        needed.append(column)
+    return needed
 
 
 def _check_one_unit(layout: CsvLayout, units: list[int], labels: list[int]) -> None:

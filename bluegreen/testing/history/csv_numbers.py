@@ -13,7 +13,7 @@ from bluegreen.testing.history.csv_rows import CsvProblem, shown
 _MISSING: Final = frozenset(
     {"", "-", "--", "\u2013", "\u2014", "null", "undefined", "none", "nil", "na", "n/a", "#n/a", "no data", "\\n"}
 )
-_NOT_FINITE: Final = re.compile(r"([-+]?)(nan|inf|infinity|∞)(?: ?%| [a-zµμ/]+)?", re.IGNORECASE)
+_NOT_FINITE: Final = re.compile(r"([-+]?)(nan|inf|infinity|∞)(?: ?%| [a-zµμ/]+)?", re.IGNORECASE | re.ASCII)
 _PLAIN: Final = re.compile(r"-?[0-9]{1,99}(\.[0-9]+)?")
 _NUMBER: Final = re.compile(
     r"(?P<sign>[-+\u2212]?)(?P<digits>[.,]?[0-9]++(?>[.,'\u2019\s][0-9]++)*+)(?P<exponent>[eE][-+]?[0-9]{1,3})?"

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterator
 from datetime import UTC, date, datetime, time, timedelta, timezone, tzinfo
 from decimal import Decimal
 from functools import lru_cache
@@ -210,7 +210,6 @@ class TimeReader:
         day_first = next((text for text, (day, month, _) in parts.items() if month <= 12 < day <= 31), "")
         month_first = next((text for text, (month, day, _) in parts.items() if month <= 12 < day <= 31), "")
         unclear = next((text for text, (one, other, _) in parts.items() if one != other and max(one, other) <= 12), "")
-        remedy = "write dates like 2024-01-31, or export a period with a day after the 12th"
         if day_first and month_first:
             earlier, later = sorted((day_first, month_first), key=lines.__getitem__)
             message = (
@@ -224,10 +223,22 @@ class TimeReader:
             text = next(iter(short_years))
             raise CsvProblem(lines[text], f"{shown(text)} is ambiguous: the year may be first or last", _USE_ISO)
         if unclear and not (day_first or month_first or "." in unclear):  # dates with dots start with the day
+            for order, day_index in (("day, month", 0), ("month, day", 1)):
+                if _are_consecutive(parts.values(), day_index):
+                    self.notes.append(f"dates were read as {order}, year, because that gives consecutive days")
+                    return day_index == 0
+            remedy = "write dates like 2024-01-31 (yyyy-mm-dd hh:mm:ss in a spreadsheet), or export consecutive days"
             message = f"{shown(unclear)} is ambiguous: no date in the file shows whether the day or the month is first"
             raise CsvProblem(lines[unclear], message, remedy)
         self.notes.append(f"dates were read as {'month, day' if month_first else 'day, month'}, year")
         return not month_first
+
+
+def _are_consecutive(dates: Collection[list[int]], day_index: int) -> bool:
+    """Return True if the dates lie in one month, and include two days in a row. Other days may be missing."""
+    days = {numbers[day_index] for numbers in dates}
+    months = {(numbers[1 - day_index], numbers[2]) for numbers in dates}
+    return len(months) == 1 and any(day + 1 in days for day in days)
 
 
 def _month(name: str) -> int:

@@ -26,6 +26,7 @@ class MetricHistory:
       means that the query had no data at that time, so a sample is valid for less than `step_s`. It is None for a CSV
       file, whose samples stay valid across short gaps.
     - `queries`: for each named query, whether it returns a list. This includes queries that returned no series.
+    - `headings`: for each series of a CSV file, the heading of its column.
     """
 
     series: tuple[TimeSeries, ...]
@@ -34,3 +35,4 @@ class MetricHistory:
     is_list: bool | None = None
     step_s: float | None = None
     queries: Mapping[str, bool] = field(factory=dict[str, bool])
+    headings: tuple[str, ...] = ()

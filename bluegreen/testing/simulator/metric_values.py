@@ -141,10 +141,13 @@ class Recorded:
         """
         from bluegreen.testing.history.csv_file import read_csv  # most simulations read no file
 
-        history = read_csv(path, timezone=timezone)
+        history = read_csv(path, timezone=timezone, wanted=[column] if column else [])
         for note in history.notes:
             log.warning("%s: %s", path, note)
         matches = [series for series in history.series if column in (None, series.name)]
+        if not matches:
+            headed = zip(history.series, history.headings, strict=True)
+            matches = [series for series, heading in headed if column in (heading, f"{series.name} {heading}")]
         if len(matches) != 1:
             headings = ", ".join(repr(series.name) for series in history.series)
             raise ValueError(

@@ -379,3 +379,9 @@ def test_the_package_imports_neither_hypothesis_nor_click():
 def test_too_many_runs_show_the_period_so_that_a_stray_time_can_be_found(csv):
     with pytest.raises(SpecError, match=r"limit of 2,000,000: metric latency has data from 2026-03-01\S+ to 2036-"):
         replay(metric(), csv([1, 1], step=10 * 366 * 24 * 60))
+
+
+def test_a_column_beside_the_value_is_judged_only_if_a_condition_names_it(csv):
+    path = csv(["500,1"] * 5, "p99,Value")
+    assert counts(replay(metric("all(result, # < 50)"), path)) == (3, 3, 0, 0)
+    assert counts(replay(metric("result.latency.p99 < 50", provider="load", query={}), path)) == (3, 0, 3, 0)

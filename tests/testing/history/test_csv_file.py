@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from datetime import UTC, datetime
 from pathlib import Path
 from zoneinfo import ZoneInfo
@@ -14,6 +14,7 @@ from bluegreen.errors import SpecError
 from bluegreen.testing.history import csv_file, csv_rows
 from bluegreen.testing.history.csv_file import read_csv
 from bluegreen.testing.history.series import MetricHistory
+from bluegreen.testing.simulator import Recorded
 
 T = 1706695200.0
 """2024-01-31T10:00:00Z."""
@@ -75,6 +76,15 @@ ONE_SERIES = {
     "Grafana": '\ufeff"Time","up{a=""b"",c=""d;e""}"\r\n2024-01-31 10:00:00,500 ms\r\n2024-01-31 10:01:00,2 s',
     "Grafana for Excel": '\ufeffsep=,\r\n"Time","p99"\r\n1706695200000,0.5\r\n1706695230000,\r\n1706695260000,2',
     "old Grafana": "sep=;\nSeries;Time;Value\n200;2024-01-31T11:00:00+01:00;0.5\n200;2024-01-31T11:01:00+01:00;2\n",
+    "Grafana table": "Time,instance,le,Value\n1706695200,web,500,0.5\n1706695260,web,500,2\n",
+    "Grafana table of a query": "Time,cpu,Value #A\n1706695200,3,0.5\n1706695260,3,2\n",
+    "label last": "time,p99,code\n1706695200,0.5,200\n1706695260,2,200\n",
+    "only a label": "time,code\n1706695200,0.5\n1706695260,2\n",
+    "Splunk": "_time,p99,_span\n1706695200,0.5,60\n1706695260,2,60\n",
+    "only an underscore": "_time,_count\n1706695200,0.5\n1706695260,2\n",
+    "InfluxDB": ",result,table,_start,_time,_value\n,,0,2024-01-01T00:00Z,2024-01-31T10:00Z,0.5\n"
+    ",,0,2024-01-01T00:00Z,2024-01-31T10:01Z,2\n",
+    "second epoch time": "time,received,p99\n2024-01-31 10:01,1706695261000,2\n2024-01-31 10:00,1706695201000,0.5\n",
     "CloudWatch statistics": "Latency\nDATAPOINTS\t2.0\t2024-01-31T10:01:00+00:00\tSeconds\n"
     "DATAPOINTS\t0.5\t2024-01-31T10:00:00+00:00\tSeconds\n",
     "CloudWatch percentiles": "Latency\nDATAPOINTS\t2024-01-31T10:00:00Z\tSeconds\nEXTENDEDSTATISTICS\t0.5\n"
@@ -102,6 +112,33 @@ def test_a_file_may_hold_several_series_with_gaps(read: Read, form: str) -> None
 def test_numeric_labels_name_series_if_they_share_times(read: Read) -> None:
     history = read("time,code,value\n1706695200,200,7\n1706695200,500,1\n")
     assert samples(history) == {"200": [(0, 7)], "500": [(0, 1)]}
+
+
+@pytest.mark.parametrize("label", ["le", "shard"])
+def test_a_table_is_split_by_its_labels_and_not_by_another_measurement(read: Read, label: str) -> None:
+    rows = "1706695200,web,11,0.5,7\n1706695200,web,12,+Inf,8\n1706695260,web,13,0.5,9\n"
+    history = read(f"Time,instance,count,{label},Value\n{rows}")
+    assert samples(history) == {"web 0.5": [(0, 7), (60, 9)], "web +Inf": [(0, 8)]}
+
+
+def test_a_growing_number_of_bytes_is_not_a_time(read: Read) -> None:
+    assert list(samples(read("time,a,b\n1706695200,900000000,1\n1706695260,900004096,2\n"))) == ["a", "b"]
+
+
+@pytest.mark.parametrize(
+    ("name", "value"), [(None, 7), ("web", 7), ("Value", 7), ("web Value", 7), ("le", 5), ("web le", 5), ("_span", 60)]
+)
+def test_any_numeric_column_can_be_selected(tmp_path: Path, name: str | None, value: float) -> None:
+    path = tmp_path / "table.csv"
+    path.write_text("Time,instance,le,_span,Value\n1706695200,web,5,60,7\n")
+    assert [sample[1] for sample in Recorded.from_csv(path, name).samples] == [value]
+
+
+@pytest.mark.parametrize("form", ["3/{}/2026", "{}/3/2026", "03/{:02}/26"])
+@pytest.mark.parametrize("days", [range(2, 9), (9, 6, 5)])
+def test_consecutive_days_show_the_order_of_day_and_month(read: Read, form: str, days: Sequence[int]) -> None:
+    [series] = read("".join(f"{form.format(day)} {hour}:00,1\n" for day in days for hour in range(24))).series
+    assert list(series.times) == [utc(2026, 3, day, hour) for day in sorted(days) for hour in range(24)]
 
 
 def test_the_times_and_values_of_get_metric_data_are_paired(read: Read) -> None:
@@ -220,6 +257,12 @@ def test_rows_are_sorted_and_the_last_row_of_a_time_wins(read: Read) -> None:
         ("2024-01-31 10:00,1\n", "times without a zone were read as UTC; pass --timezone if they are local times"),
         ("01/31/2024 10:00Z,1\n", "dates were read as month, day, year"),
         ("Latency\ntime,value\n1706695200,1\n", "line 1 was skipped as a title"),
+        (
+            "3/2/2026 0:00Z,1\n3/3/2026 0:00Z,1\n",
+            "dates were read as month, day, year, because that gives consecutive days",
+        ),
+        ("time,a,b\n1706695200,1,2\n", "the file has 2 series: 'a', 'b'"),
+        ("time,le,value\n1706695200,1,2\n", "ignored, as they do not seem to be the metric: 'le'"),
         ("oops,5\n1706695200,1\n", "line 1 was read as the header"),
         ("time,a,b\n1706695200,1,\n", "ignored, as they are empty: 'b'"),
         ("time,a,b\n1706695200,1,ok\n", "ignored, as they hold no values: 'b'"),
@@ -236,7 +279,10 @@ def test_each_assumption_has_a_note(read: Read, content: str, note: str) -> None
 @pytest.mark.parametrize(
     ("content", "line", "message"),
     [
-        ("time,value\n01/02/2024 10:00,1\n02/02/2024 10:00,2\n", 2, "'01/02/2024' is ambiguous"),
+        ("time,value\n01/02/2024 10:00,1\n01/02/2024 11:00,2\n", 2, "'01/02/2024' is ambiguous"),
+        ("01/02/2024,1\n02/03/2024,2\n", 1, "'01/02/2024' is ambiguous"),
+        ("Metric,p95\nweb,0.25,2024-01-31T10:00:00Z\n", 2, "only 2 headings"),
+        (column("1", "İnf"), 3, "is not a number"),
         ("13/01/2024,1\n01/14/2024,2\n", 2, "order the day and month differently"),
         ("24/01/30,1\n24/01/31,2\n", 1, "the year may be first or last"),
         ("2024-02-30 10:00,1\n2024-03-01 10:00,2\n", 1, "not a valid time"),
