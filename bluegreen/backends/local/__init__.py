@@ -180,10 +180,7 @@ async def connect(
                 await close_all(gateways)
                 await proxy.close()
             return
-        local_plan = _plan(rollout)
-        access.require_own(location)
-        if uses_proxy(rollout):
-            await asyncio.to_thread(executable.choose, location.folder)  # fail before anything is created
+        local_plan = await _checked_plan(rollout, location)
         lock = _take_over(location, cleanup)
         workloads, records, proxy = _open_state(location, sources, cleanup)
         try:
@@ -194,6 +191,18 @@ async def connect(
                 yield backend
         finally:
             await proxy.close()
+
+
+async def _checked_plan(rollout: Rollout, location: Place) -> LocalPlan:
+    """Return the plan for supervising the rollout, after the checks that must fail before anything is created."""
+    from bluegreen.backends.local import supervision
+
+    local_plan = _plan(rollout)
+    access.require_own(location)
+    if uses_proxy(rollout):
+        await asyncio.to_thread(executable.choose, location.folder)
+        supervision.check_first_addresses(location, supervision.listen_addresses(rollout, local_plan))
+    return local_plan
 
 
 def _create_if_new(location: Place) -> None:

@@ -18,7 +18,8 @@ from bluegreen.backends.local.proxy.routes import MARKER_HEADER
 from bluegreen.backends.local.replicas.replicas import Supervisor
 from bluegreen.backends.local.router import LocalRouter
 from bluegreen.backends.local.runtime.pod import HttpGet
-from bluegreen.backends.local.state.state_dir import Place
+from bluegreen.backends.local.state.inventory import is_lost
+from bluegreen.backends.local.state.state_dir import Place, has_state
 from bluegreen.backends.local.state.store import StateStore
 from bluegreen.backends.probed import Probed
 from bluegreen.core.snapshot import Slot
@@ -108,6 +109,13 @@ def _log_failure(task: asyncio.Task[None]) -> None:
             "restart this bluegreen process",
             exc_info=error,
         )
+
+
+def check_first_addresses(place: Place, listen: Mapping[Slot, str]) -> None:
+    """Raise `PermanentBackendError` if the rollout is new and cannot listen on an address. This creates no state."""
+    proxy = Proxy(place.folder)
+    if not (has_state(place) or is_lost(place) or proxy.caddy.running()):
+        _check_free(proxy, listen)
 
 
 def _check_free(proxy: Proxy, listen: Mapping[Slot, str]) -> None:

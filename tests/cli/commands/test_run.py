@@ -171,4 +171,4 @@ def test_a_port_that_is_taken_starts_nothing(cli: Cli, manifest: Manifest) -> No
         refused = cli("run", "-f", manifest.write(), code=Exit.BACKEND)
     assert "cannot listen on" in refused.stderr
     assert "Traceback" not in refused.stderr
-    assert "rollout shop has not been declared yet" in cli("get", "shop", code=Exit.BAD_INPUT).stderr
+    assert list(cli.state_dir.glob("*")) == []

@@ -10,7 +10,7 @@ from urllib.parse import unquote
 
 from bluegreen.backends.local.proxy import ownership
 from bluegreen.backends.local.proxy.caddy import Caddy
-from bluegreen.backends.local.proxy.sockets import listening_ports
+from bluegreen.backends.local.proxy.sockets import listening_sockets, sockets_at
 from bluegreen.errors import PermanentBackendError
 
 _OTHER_ADDRESS = "or set another address in spec.local.listen"
@@ -26,15 +26,15 @@ def check_free(caddy: Caddy, failure: str, host: str, port: int) -> None:
         try:
             probe.bind((host, port))
         except OSError as error:
-            proxies = ownership.all_caddies() if error.errno == errno.EADDRINUSE else ()
-            holders = [holder for holder in proxies if port in listening_ports(holder.pid)]
+            sockets = sockets_at(host, port) if error.errno == errno.EADDRINUSE else set()
+            holders = [holder for holder in ownership.all_caddies() if sockets & listening_sockets(holder.pid)]
             own = caddy.running()
             if own is not None and holders == [own] and not caddy.is_controllable(own):
                 return  # it is about to be replaced
             for holder in holders:
                 if holder != own and (folder := ownership.owner_of(holder)):
                     raise _held_by_proxy(failure, holder.pid, folder.parent) from error
-            remedy = f"stop the program that uses this address, {_OTHER_ADDRESS}"
+            remedy = f"stop the program that uses this address (`ss -ltnp` shows it), {_OTHER_ADDRESS}"
             raise PermanentBackendError(f"{failure}: {error.strerror}", remedy=remedy) from error
 
 

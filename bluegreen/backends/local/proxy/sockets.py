@@ -3,6 +3,9 @@
 from __future__ import annotations
 
 import os
+import socket
+import struct
+from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
 from typing import Final
@@ -34,9 +37,22 @@ def listening_in_namespace(pid: int) -> set[str]:
 
 def ports_in_namespace(pid: int) -> dict[str, int]:
     """Return the port of each listening TCP socket in a process's network namespace, by inode number."""
-    ports: dict[str, int] = {}
-    for table in ("tcp", "tcp6"):
+    return {inode: port for inode, _, port in _listeners(pid)}
+
+
+def sockets_at(host: str, port: int) -> set[str]:
+    """Return the inode numbers of the listening sockets that overlap an address in this process's network namespace."""
+    hosts = {entry[4][0] for entry in socket.getaddrinfo(host or "0.0.0.0", port)}
+    on_port = {inode: address for inode, address, number in _listeners(os.getpid()) if number == port}
+    return {inode for inode, address in on_port.items() if address in hosts or {address, *hosts} & {"0.0.0.0", "::"}}
+
+
+def _listeners(pid: int) -> Iterator[tuple[str, str, int]]:
+    """Yield the inode number, the IP address and the port of each listening socket in a process's network namespace."""
+    for table, family in (("tcp", socket.AF_INET), ("tcp6", socket.AF_INET6)):
         with suppress(OSError), open(f"/proc/{pid}/net/{table}") as lines:
-            listening = (fields for fields in map(str.split, lines) if fields[3] == _LISTEN)
-            ports.update((fields[9], int(fields[1].rpartition(":")[2], 16)) for fields in listening)
-    return ports
+            for fields in (fields for fields in map(str.split, lines) if fields[3] == _LISTEN):
+                address, _, port = fields[1].partition(":")
+                # The kernel prints an address as 32-bit words in the machine's byte order.
+                packed = b"".join(struct.pack("=I", *word) for word in struct.iter_unpack(">I", bytes.fromhex(address)))
+                yield fields[9], socket.inet_ntop(family, packed), int(port, 16)

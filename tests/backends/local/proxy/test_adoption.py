@@ -4,6 +4,7 @@ import asyncio
 import os
 import re
 import shutil
+import socket
 import subprocess
 from collections.abc import AsyncGenerator
 from contextlib import asynccontextmanager
@@ -103,3 +104,24 @@ async def test_a_proxy_whose_folder_has_the_same_path_on_a_private_mount_is_left
     async with other_caddy(private / "proxy", env, *wrapper) as (other, _):
         await Proxy(folder).stop(grace_s=5)
         assert process.alive(other)
+
+
+async def test_a_proxy_in_another_network_namespace_is_not_blamed_for_a_port(tmp_path: Path) -> None:
+    unshare = ["unshare", "-n" if os.geteuid() == 0 else "-rn"]
+    if not shutil.which("unshare") or subprocess.run([*unshare, "true"], check=False).returncode:
+        pytest.skip("this user cannot create a network namespace")
+    folder = tmp_path / "default.other" / "proxy"
+    env = dict.fromkeys(("XDG_DATA_HOME", "XDG_CONFIG_HOME"), str(folder))
+    async with other_caddy(folder, env, *unshare) as (_, port):
+        with socket.create_server(("127.0.0.1", port)), pytest.raises(PermanentBackendError) as refused:
+            check_free(Caddy(tmp_path / "proxy"), "cannot listen", "127.0.0.1", port)
+    assert "default/other" not in str(refused.value)
+
+
+async def test_a_proxy_is_blamed_only_for_addresses_that_overlap_its_own(tmp_path: Path) -> None:
+    folder = tmp_path / "default.other" / "proxy"
+    async with other_caddy(folder, dict.fromkeys(("XDG_DATA_HOME", "XDG_CONFIG_HOME"), str(folder))) as (_, port):
+        for host, is_blamed in {"127.0.0.2": False, "127.0.0.1": True, "localhost": True, "": True}.items():
+            with socket.create_server(("127.0.0.2", port)), pytest.raises(PermanentBackendError) as refused:
+                check_free(Caddy(tmp_path / "proxy"), "cannot listen", host, port)
+            assert ("default/other" in str(refused.value)) == is_blamed
