@@ -18,7 +18,7 @@ from attrs import field, frozen
 from bluegreen.cli.exit_codes import Exit, code_of
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.plain import clean_log_messages, echo
-from bluegreen.errors import BluegreenError, SpecError
+from bluegreen.errors import BluegreenError, SpecError, import_hint
 
 LOCAL = "local"
 KUBERNETES = "kubernetes"
@@ -232,7 +232,8 @@ def error_text(error: Exception) -> str:
 
     with tempfile.NamedTemporaryFile("w", prefix="bluegreen-", suffix=".txt", delete=False) as file:
         file.writelines(traceback.format_exception(error))
-    return f"error: internal error ({type(first).__name__}); the traceback is in {file.name} (--debug prints it)"
+    text = f"error: internal error ({type(first).__name__}); the traceback is in {file.name} (--debug prints it)"
+    return text + import_hint(first)
 
 
 def _is_file_error(error: Exception) -> TypeGuard[OSError]:

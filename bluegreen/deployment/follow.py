@@ -30,7 +30,7 @@ from bluegreen.engine.job.exit_code import Exit
 from bluegreen.engine.job.job import ReleaseJob
 from bluegreen.engine.job.signals import StopSignal
 from bluegreen.engine.job.state import RolloutState
-from bluegreen.errors import DriverBusy, RecordConflict, RecordError, driver_words
+from bluegreen.errors import DriverBusy, RecordConflict, RecordError, driver_words, import_hint
 from bluegreen.io.file_watch import FileWatch
 from bluegreen.notifications.policy.notifier import shared_notify_queue
 
@@ -268,7 +268,7 @@ class SupervisorSource:
                     self._error = error  # `read` raises it, and the caller prints it
                     self._wake()
                 else:
-                    self._screen.failure(f"error: {str(error) or type(error).__name__}")
+                    self._screen.failure(f"error: {str(error) or type(error).__name__}{import_hint(error)}")
 
     def _wake(self) -> None:
         if not self._news.done():
