@@ -380,8 +380,8 @@ async def test_old_output_is_dropped_and_that_it_ran_is_not(
     monkeypatch.setattr("bluegreen.hooks.command.OUTPUTS_KEPT", 2)
     file = tmp_path / "ran"
     for number in range(5):
-        await run(steps, marking(file, "echo hello"), key(number=number))
+        await run(steps, marking(file, "echo hello"), key(attempt=number))
     assert len(list(folder.rglob("output.log"))) == 3, "two, and the one that came after them"
     for number in range(5):
-        assert (await run(LocalHooks(folder), marking(file), key(number=number))).value["exitCode"] == 0
+        assert (await run(LocalHooks(folder), marking(file), key(attempt=number))).value["exitCode"] == 0
     assert times_run(file) == 5

@@ -139,3 +139,19 @@ async def test_a_secret_of_a_hook_is_in_no_record_and_no_file(steps: LocalHooks,
     assert world.record is not None
     assert SECRET not in codec.dump_record(world.record)
     assert not [path for path, text in files_below(folder).items() if SECRET in text]
+
+
+async def test_old_runs_of_earlier_attempts_are_deleted_and_those_of_the_current_one_keep_their_markers(
+    steps: LocalHooks, folder: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("bluegreen.hooks.command.OUTPUTS_KEPT", 1)
+    ran = tmp_path / "ran"
+    declared = with_hooks(*(command(f"echo ran >> {ran}", HookPoint.BEFORE_PREVIEW, name=name) for name in "abc"))
+    world = memory.World(declared)
+    async with Engine(declared, memory.backend_for(world, hooks=steps)) as engine:
+        await engine.wait_for(Healthy, timeout_s=100)
+        await engine.apply(declared.with_image("v2"))
+        await engine.wait_for(Healthy, timeout_s=100)
+    runs = [(path.name.partition("-")[0], (path / "begun").exists()) for path in folder.iterdir()]
+    assert runs == [(str(world.record.attempt), True)] * 3
+    assert times_run(ran) == 6

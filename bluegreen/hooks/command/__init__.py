@@ -10,7 +10,9 @@ import errno
 import json
 import os
 import re
+import shutil
 from collections.abc import Awaitable, Callable, Mapping
+from contextlib import suppress
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, Final, TypeAlias
@@ -24,6 +26,7 @@ from bluegreen.errors import BackendError, PermanentBackendError
 from bluegreen.hooks.command import runner
 from bluegreen.hooks.command.process import last_lines, spawn
 from bluegreen.io.processes import Process, UnixSession, alive, base_environment, exit_code, session_members
+from bluegreen.io.version import removal_hint
 from bluegreen.ports.hook_secrets import mask_secrets
 from bluegreen.ports.incarnation import INCARNATION, run_digest, shared_prefix
 from bluegreen.ports.task_obstacles import report_obstacle
@@ -40,7 +43,7 @@ LINES = 20
 CHARACTERS = 2000
 """The maximum number of characters, from the end of a program's output, that its outcome includes."""
 OUTPUTS_KEPT: Final = 50
-"""The number of most recent hook runs whose output is kept. The start marker and result are kept for all runs."""
+"""The number of most recent hook runs whose output is kept."""
 _RUNNER_DIED = "the hook's runner process exited before it started the program"
 _INTERRUPTED = "the hook was interrupted and may have done part of its work, so it is not run again"
 _OUTPUT_WITHHELD = "(the output is not shown, because the secrets to mask in it cannot be read)"
@@ -77,13 +80,14 @@ class CommandHooks:
         step.mkdir(mode=0o700, exist_ok=True)
         if self._has_started(key):
             return
-        self._delete_old_outputs()
+        with suppress(OSError):  # another process may be deleting the same runs
+            self._delete_old_runs(key.attempt)
         job = {"folder": str(step), "argv": argv, "cwd": cwd, "env": sorted(env)}
         try:
             self._children[key] = spawn({**env, runner.JOB: json.dumps(job)})
         except (OSError, ValueError) as error:
             if isinstance(error, OSError) and error.errno != errno.E2BIG:
-                raise BackendError(f"cannot start a process for the hook: {error.strerror}") from None
+                raise BackendError(f"cannot start a process for the hook: {error.strerror}{removal_hint()}") from None
             raise PermanentBackendError(
                 "the hook's arguments or environment variables cannot be passed to a program",
                 remedy="shorten the hook's arguments and environment variables, and remove any NUL characters",
@@ -114,7 +118,7 @@ class CommandHooks:
             if child is not None and alive(child):
                 return None
             if runner.take_mark(step, 0):  # blocks any later start; fails if a runner has started in the meantime
-                runner.write_end(step, {"error": _RUNNER_DIED, "retry": True})
+                runner.write_end(step, {"error": _RUNNER_DIED + removal_hint(), "retry": True})
             mark = _read_json(step / runner.MARK)
             assert mark is not None  # either this call or a runner has created the marker
         ended = _read_json(step / runner.END)
@@ -175,11 +179,18 @@ class CommandHooks:
         started = self._folder.glob(f"{shared_prefix(name)}*") if INCARNATION.get() is None else ()
         return max(started, key=_started_at, default=self._folder / name)
 
-    def _delete_old_outputs(self) -> None:
-        ended = sorted(self._folder.glob(f"*/{runner.END}"), key=lambda path: path.stat().st_mtime)
-        for path in ended[:-OUTPUTS_KEPT]:
+    def _delete_old_runs(self, attempt: int) -> None:
+        """Delete the finished runs before the latest `OUTPUTS_KEPT`, or only their output if they could start again.
+
+        An engine starts only the hooks of its record's `attempt`. A program without an engine may repeat any key.
+        """
+        ends = (path for name in (runner.END, runner.CANCELLED) for path in self._folder.glob(f"*/{name}"))
+        for step in sorted({path.parent for path in ends}, key=_started_at)[:-OUTPUTS_KEPT]:
+            number = step.name.partition("-")[0]
+            if INCARNATION.get() is not None and number.isdecimal() and int(number) < attempt:
+                shutil.rmtree(step, ignore_errors=True)
             for name in (runner.OUTPUT, f"{runner.OUTPUT}.1"):
-                path.with_name(name).unlink(missing_ok=True)
+                (step / name).unlink(missing_ok=True)
 
 
 def _started_at(step: Path) -> float:
