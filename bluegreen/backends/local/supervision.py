@@ -10,6 +10,9 @@ import logging
 from collections.abc import AsyncGenerator, Mapping, Sequence
 from contextlib import asynccontextmanager
 
+# Loaded now, so that a rollback still works if the installation is removed while this process runs.
+import bluegreen.backends.local.declare.declarer
+import bluegreen.core.analysis  # noqa: F401
 from bluegreen.backends.local.gateways import GatewayWatch, uses_proxy
 from bluegreen.backends.local.preflight import LISTEN, LocalPlan, split_address
 from bluegreen.backends.local.proxy.addresses import check_free
@@ -18,7 +21,8 @@ from bluegreen.backends.local.proxy.routes import MARKER_HEADER
 from bluegreen.backends.local.replicas.replicas import Supervisor
 from bluegreen.backends.local.router import LocalRouter
 from bluegreen.backends.local.runtime.pod import HttpGet
-from bluegreen.backends.local.state.state_dir import Place
+from bluegreen.backends.local.state.inventory import is_lost
+from bluegreen.backends.local.state.state_dir import Place, has_state
 from bluegreen.backends.local.state.store import StateStore
 from bluegreen.backends.probed import Probed
 from bluegreen.core.snapshot import Slot
@@ -108,6 +112,13 @@ def _log_failure(task: asyncio.Task[None]) -> None:
             "restart this bluegreen process",
             exc_info=error,
         )
+
+
+def check_first_addresses(place: Place, listen: Mapping[Slot, str]) -> None:
+    """Raise `PermanentBackendError` if the rollout is new and cannot listen on an address. This creates no state."""
+    proxy = Proxy(place.folder)
+    if not (has_state(place) or is_lost(place) or proxy.caddy.running()):
+        _check_free(proxy, listen)
 
 
 def _check_free(proxy: Proxy, listen: Mapping[Slot, str]) -> None:
