@@ -20,11 +20,13 @@ class Authority:
         self._name = f"authority-{uuid4().hex}"
         self.certificate = (parent or self)._certify(self._name, self._key, ("localhost",), is_ca=True)
 
-    def sign(self, name, hosts=("localhost",)):
+    def sign(self, name, hosts=("localhost",), expired=False):
         """Return a new certificate and its key, both as PEM."""
         key = ec.generate_private_key(ec.SECP256R1())
         form = serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
-        return self._certify(name, key, hosts), key.private_bytes(serialization.Encoding.PEM, *form).decode()
+        return self._certify(name, key, hosts, expired=expired), key.private_bytes(
+            serialization.Encoding.PEM, *form
+        ).decode()
 
     def server_context(self, folder: Path, hosts=("localhost",)) -> ssl.SSLContext:
         """Write `ca.crt` into the folder, and return the TLS context of a server that it certifies."""
@@ -34,8 +36,8 @@ class Authority:
         context.load_cert_chain(folder / "server.pem")
         return context
 
-    def _certify(self, name, key, hosts, is_ca=False):
-        now = datetime.now(UTC)
+    def _certify(self, name, key, hosts, is_ca=False, expired=False):
+        now = datetime.now(UTC) - timedelta(days=2 if expired else 0)
         subject, issuer = (x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, one)]) for one in (name, self._name))
         names = [x509.IPAddress(ip_address(host)) if host[0].isdigit() else x509.DNSName(host) for host in hosts]
         builder = x509.CertificateBuilder(issuer, subject, key.public_key(), x509.random_serial_number())

@@ -2,8 +2,8 @@
 
 | Source | Is read again |
 |---|---|
-| Token, certificate and CA files | every minute, after a 401, and after a failed TLS handshake |
-| The kubeconfig | after a 401, and after a failed TLS handshake |
+| Token, certificate and CA files | every minute, after a 401, and after a failed connection or TLS handshake |
+| The kubeconfig | after a 401, and after a failed connection or TLS handshake |
 | An exec plugin | shortly before its credentials expire, when they expire, and after a 401 |
 """
 
@@ -63,7 +63,7 @@ class Credentials:
                 self._from_plugin = self._plugin.fields
             with _translating_errors(self._context):
                 self._access = _read_access(self._context, self._from_plugin)
-                self._transport = KubeconfigTransport(self._access, self._after_tls_failure)
+                self._transport = KubeconfigTransport(self._access, self._after_connection_failure)
             self._plugins = self._plugins.pop_all()
         return self._transport
 
@@ -103,7 +103,7 @@ class Credentials:
             raise BackendError(str(error)) from None
         return self.generation != generation
 
-    async def _after_tls_failure(self) -> None:
+    async def _after_connection_failure(self) -> None:
         with suppress(BackendError):
             await self._read_kubeconfig()
         with suppress(BackendError):

@@ -13,7 +13,13 @@ from contextlib import AsyncExitStack, asynccontextmanager
 from typing import TYPE_CHECKING, Any, Final
 from urllib.parse import quote
 
-from aiohttp import ClientConnectorCertificateError, ClientResponse, ClientSSLError, ClientTimeout
+from aiohttp import (
+    ClientConnectionError,
+    ClientConnectorCertificateError,
+    ClientConnectorError,
+    ClientResponse,
+    ClientTimeout,
+)
 
 from bluegreen.backends.kubernetes.client.cluster_access import ClusterAccess, new_client
 from bluegreen.backends.kubernetes.client.request_info import WireRequest
@@ -107,7 +113,10 @@ class KubeconfigTransport(Transport):
     """
 
     def __init__(self, access: ClusterAccess, reload: Callable[[], Awaitable[None]]) -> None:
-        """`reload` is called after a failed TLS handshake. If it changes the TLS settings, the request is repeated."""
+        """`reload` is called when a connection fails before the response.
+
+        If it changes the TLS settings, the request is repeated, unless it is a write that may have been sent.
+        """
         super().__init__(new_client(access))
         self._reload = reload
         self._access = access
@@ -140,14 +149,17 @@ class KubeconfigTransport(Transport):
             tls = self._access.tls
             try:
                 response = await stack.enter_async_context(self._stream_once(request, limits))
-            except ClientSSLError as error:  # the handshake failed, so nothing was sent
+            except ClientConnectionError as error:
+                # A server may reject a client certificate by disconnecting. With TLS 1.3, the client has sent its
+                # request by then, and cannot tell this from any other disconnect.
                 await self._reload()
-                if self._access.tls == tls:
-                    raise self._handshake_error(error) from None
+                may_be_applied = request.method != "GET" and not isinstance(error, ClientConnectorError)
+                if self._access.tls == tls or may_be_applied:
+                    raise self._connection_error(error) from None
                 response = await stack.enter_async_context(self._stream_once(request, limits))
             yield response
 
-    def _handshake_error(self, error: ClientSSLError) -> Exception:
+    def _connection_error(self, error: ClientConnectionError) -> Exception:
         """Return a transient error if the server was trusted before: the new CA file may arrive in a moment."""
         if not self.date or not isinstance(error, ClientConnectorCertificateError):
             return error

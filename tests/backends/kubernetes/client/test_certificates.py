@@ -10,6 +10,7 @@ from base64 import b64encode
 from collections.abc import AsyncGenerator, Awaitable, Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import aclosing, asynccontextmanager
+from functools import partial
 from pathlib import Path
 from threading import Event
 from typing import Any
@@ -20,7 +21,7 @@ from aiohttp import web
 
 from bluegreen.backends.kubernetes.client.api import Api, connect
 from bluegreen.backends.kubernetes.client.kinds import POD, SERVICE
-from bluegreen.errors import PermanentBackendError
+from bluegreen.errors import BackendError, PermanentBackendError
 from tests.backends.kubernetes.authority import Authority
 from tests.backends.kubernetes.client.test_credentials import plugin, prints, runs, who
 from tests.backends.kubernetes.fault_proxy import write_kubeconfig
@@ -35,10 +36,13 @@ def authority() -> Authority:
 
 
 @asynccontextmanager
-async def guarded(folder: Path, authority: Authority, open_to: set[str]) -> AsyncGenerator[str]:
+async def guarded(
+    folder: Path, authority: Authority, open_to: set[str], version: ssl.TLSVersion = ssl.TLSVersion.TLSv1_3
+) -> AsyncGenerator[str]:
     """A server that knows its clients by their certificates, and lets some of them in. Gives its URL."""
     context = authority.server_context(folder)
     context.verify_mode = ssl.CERT_REQUIRED
+    context.maximum_version = version
 
     async def answer(request: web.Request) -> web.Response:
         assert request.transport
@@ -109,6 +113,35 @@ async def test_a_plugins_certificate_that_is_refused_is_renewed_in_the_same_conn
             open_to.add("two")
             assert await who(api) == "two"
     assert runs(tmp_path) == 2
+
+
+def certificate_files(folder: Path, pair: tuple[str, str]) -> dict[str, str]:
+    """Write a certificate and its key, and return the user entry that names the files."""
+    for name, text in zip(("crt", "key"), pair, strict=True):
+        (folder / name).write_text(text)
+    return {"client-certificate": "crt", "client-key": "key"}
+
+
+@pytest.mark.parametrize("version", [ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3], ids=["1.2", "1.3"])
+@pytest.mark.parametrize("verb", ["get", "create"])
+async def test_a_renewed_certificate_is_read_when_the_server_disconnects_the_expired_one(
+    authority: Authority, tmp_path: Path, version: ssl.TLSVersion, verb: str
+) -> None:
+    user = certificate_files(tmp_path, authority.sign("old", expired=True))
+    async with (
+        guarded(tmp_path, authority, {"old", "new"}, version) as url,
+        connect(kubeconfig=trusting(tmp_path, url, user)) as api,
+    ):
+        call = partial(getattr(api, verb), SERVICE, "default", "x" if verb == "get" else {})
+        with pytest.raises(BackendError) as rejected:
+            await call()
+        assert not rejected.value.permanent
+        certificate_files(tmp_path, authority.sign("new"))
+        if (verb, version) == ("create", ssl.TLSVersion.TLSv1_3):
+            with pytest.raises(BackendError) as not_resent:  # the client cannot know whether the write was applied
+                await call()
+            assert not not_resent.value.permanent
+        assert (await call())["metadata"]["name"] == "new"
 
 
 async def test_a_server_whose_certificate_nobody_vouches_for_is_an_error_with_a_remedy(
