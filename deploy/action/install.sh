@@ -10,7 +10,8 @@ fi
 
 home=$(mktemp -d "$RUNNER_TEMP/bluegreen.XXXXXX")
 "$INPUT_PYTHON" -I -m venv "$home"
-install=("$home/bin/uv" pip install --quiet --python "$home/bin/python")
+# In a submodule, uv would find the settings and the workspace sources of the repository around it.
+install=("$home/bin/uv" pip install --no-config --no-sources --quiet --python "$home/bin/python")
 read -r -a names <<<"cli kubernetes ${INPUT_EXTRAS//[$'\n',]/ }"
 (
   cd "$GITHUB_ACTION_PATH"

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 import yaml
-from attrs import frozen
+from attrs import evolve, frozen
 from junitparser import JUnitXml
 
 from bluegreen.cli.exit_codes import Exit
@@ -25,6 +25,13 @@ from tests.support.waiting import until_blocking
 ACTION = yaml.safe_load((ROOT / "action.yml").read_text())
 STEPS = {step["id"]: step for step in ACTION["runs"]["steps"]}
 EXPRESSION = re.compile(r"\$\{\{ (\S+) \}\}")
+UV_SETTINGS = """
+[tool.uv]
+required-version = "==0.1.0"
+override-dependencies = ["attrs==21.1.0"]
+workspace = { members = ["vendor/*"] }
+sources = { attrs = { path = "missing" } }
+"""
 
 
 @frozen
@@ -44,6 +51,7 @@ class Runner:
     workspace: Path
     cli: Cli
     bin: Path = Path(sys.executable).parent
+    checkout: Path = ROOT
 
     def start(self, step: str, **given: str) -> subprocess.Popen[str]:
         """Start a step with these inputs, for the local backend."""
@@ -62,7 +70,7 @@ class Runner:
         process = subprocess.Popen(
             ["bash", "--noprofile", "--norc", "-eo", "pipefail", "step.sh"],
             cwd=self.workspace,
-            env={**environment(), **env, "GITHUB_ACTION_PATH": str(ROOT)},
+            env={**environment(), **env, "GITHUB_ACTION_PATH": str(self.checkout)},
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
             text=True,
@@ -204,8 +212,16 @@ def test_every_input_reaches_a_script_as_a_variable_and_is_documented() -> None:
 
 @pytest.mark.real
 @pytest.mark.servers
-def test_the_action_installs_its_own_checkout(runner: Runner, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_action_installs_its_own_checkout_without_the_uv_settings_of_the_repository(
+    runner: Runner, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.delenv("PYTHONPATH", raising=False)
+    runner = evolve(runner, checkout=runner.workspace / "vendor/bluegreen")
+    for folder in ("bluegreen", "deploy"):
+        shutil.copytree(ROOT / folder, runner.checkout / folder, ignore=shutil.ignore_patterns("__pycache__"))
+    for file in ("pyproject.toml", "requirements.lock", "README.md", "LICENSE"):
+        shutil.copy(ROOT / file, runner.checkout)
+    (runner.workspace / "pyproject.toml").write_text(UV_SETTINGS)
     assert "needs Python 3.11" in runner.run("install", python="false").log
     result = runner.run("install", python=sys.executable, plugins="editables")
     assert result.code == 0, result.log
