@@ -1,5 +1,18 @@
 # The image that is built from deploy/Containerfile.
 image: bluegreen:0.2.0
+# The Secrets for pulling a private image, such as [{name: registry}].
+imagePullSecrets: []
+# The container's environment variables, each with `name`, and `value` or `valueFrom`.
+env: []
+# The container's requests and limits. Empty means the requests that `bluegreen install` prints, and no limits.
+resources: {}
+# The nodes that the pods may run on, as in a pod spec.
+nodeSelector: {}
+tolerations: []
+affinity: {}
+serviceAccount:
+  # Annotations of the controller's ServiceAccount, for example to give it a cloud role.
+  annotations: {}
 # The instance ID, if there are several controllers. The controller only manages rollouts with this ID in the label
 # argo-rollouts.argoproj.io/controller-instance-id
 instanceId: ""

@@ -4,6 +4,9 @@ metadata:
   name: bluegreen-controller
   labels: {app.kubernetes.io/part-of: bluegreen}
   namespace: '{{ .Release.Namespace }}'
+{{- if (.Values.serviceAccount | default dict).annotations }}
+  annotations: {{- toYaml (.Values.serviceAccount | default dict).annotations | nindent 4 }}
+{{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
@@ -312,13 +315,32 @@ spec:
           periodSeconds: 5
           timeoutSeconds: 5
 {{- end }}
+{{- if .Values.env }}
+        env: {{- toYaml .Values.env | nindent 10 }}
+{{- end }}
+{{- if .Values.resources }}
+        resources: {{- toYaml .Values.resources | nindent 10 }}
+{{- else }}
         resources:
           requests: {cpu: 100m, memory: 128Mi}
+{{- end }}
         securityContext:
           allowPrivilegeEscalation: false
           readOnlyRootFilesystem: true
           capabilities:
             drop: [ALL]
+{{- if .Values.imagePullSecrets }}
+      imagePullSecrets: {{- toYaml .Values.imagePullSecrets | nindent 8 }}
+{{- end }}
+{{- if .Values.nodeSelector }}
+      nodeSelector: {{- toYaml .Values.nodeSelector | nindent 8 }}
+{{- end }}
+{{- if .Values.tolerations }}
+      tolerations: {{- toYaml .Values.tolerations | nindent 8 }}
+{{- end }}
+{{- if .Values.affinity }}
+      affinity: {{- toYaml .Values.affinity | nindent 8 }}
+{{- end }}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget

@@ -41,6 +41,19 @@ from bluegreen.controller.install.rbac import (
 _VALUES: Final = """\
 # The image that is built from deploy/Containerfile.
 image: bluegreen:{release}
+# The Secrets for pulling a private image, such as [{{name: registry}}].
+imagePullSecrets: []
+# The container's environment variables, each with `name`, and `value` or `valueFrom`.
+env: []
+# The container's requests and limits. Empty means the requests that `bluegreen install` prints, and no limits.
+resources: {{}}
+# The nodes that the pods may run on, as in a pod spec.
+nodeSelector: {{}}
+tolerations: []
+affinity: {{}}
+serviceAccount:
+  # Annotations of the controller's ServiceAccount, for example to give it a cloud role.
+  annotations: {{}}
 # The instance ID, if there are several controllers. The controller only manages rollouts with this ID in the label
 # argo-rollouts.argoproj.io/controller-instance-id
 instanceId: ""
@@ -72,6 +85,8 @@ _IS_ON: Final = 'dig "{}" {} (.Values.features | default dict)'
 """Tests whether a feature is enabled, also after `helm upgrade --reuse-values` from a chart without features."""
 _ARGUMENTS: Final = r"( +)args: (\[[^]]*\])\n"
 _PROBES: Final = r"(?s) +startupProbe:.*?\n(?= +resources:)"
+_RESOURCES: Final = r"( +)resources:\n(?:\1 .*\n)+"
+_POD_FIELDS: Final = ("imagePullSecrets", "nodeSelector", "tolerations", "affinity")
 _IS_REACHABLE: Final = f'not (regexMatch "{LOOPBACK}" (.Values.metricsAddress | default ""))'
 _UNLESS_FOREIGN: Final = """\
 {{- $found := lookup OBJECT }}
@@ -137,12 +152,25 @@ def _template(body: Object) -> str:
         return text.replace(".Values.leaseName", f'.Values.leaseName | default "{NAME}"')
     if body["kind"] == "Deployment":
         text = re.sub(_ARGUMENTS, _arguments, text)
-        return re.sub(_PROBES, lambda lines: _if(_IS_REACHABLE, lines[0]), text)
+        text = re.sub(_PROBES, lambda lines: _if(_IS_REACHABLE, lines[0]), text)
+        text = re.sub(_RESOURCES, lambda lines: _field("env", 8) + _field("resources", 8, default=lines[0]), text)
+        return text + "".join(_field(name, 6) for name in _POD_FIELDS)
+    if body["kind"] == "ServiceAccount":
+        return text + _field("annotations", 2, values="(.Values.serviceAccount | default dict)")
     if body["metadata"]["name"] == ARGO_SERVICE:
         return _unless_foreign(body, ".Release.Namespace", text)
     if body["kind"] == "FlowSchema":
         return _if(_SINCE_1_29, text)
     return _if(".Values.serviceMonitor", text) if body["kind"] == "ServiceMonitor" else text
+
+
+def _field(name: str, indent: int, *, values: str = ".Values", default: str = "") -> str:
+    """Return a field that copies the value of the same name. The lines in `default` apply if the value is empty.
+
+    The defaults are not in values.yaml, because `helm upgrade --reuse-values` takes that file from the older chart.
+    """
+    field = f"{' ' * indent}{name}: {{{{- toYaml {values}.{name} | nindent {indent + 2} }}}}\n"
+    return _if(f"{values}.{name}", f"{field}{{{{- else }}}}\n{default}" if default else field)
 
 
 def _shared(body: Object) -> str:

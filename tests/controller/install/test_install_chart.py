@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 import yaml
@@ -95,3 +96,42 @@ def test_an_upgrade_renews_the_definitions_and_keeps_the_rollouts(kubectl: Kubec
         there = kubectl.json("crd", one["metadata"]["name"])["spec"]["versions"]
         assert there[0]["schema"] == one["spec"]["versions"][0]["schema"]
     kubectl.shell("helm uninstall bluegreen -n bluegreen", "helm")
+
+
+@pytest.mark.real
+@pytest.mark.cluster
+@pytest.mark.timeout(240)
+def test_the_pod_and_account_values_are_optional_and_take_effect(kubectl: Kubectl, tmp_path: Path) -> None:
+    def pod_spec() -> dict:
+        return kubectl.json("-nvalues", "deployment", CONTROLLER)["spec"]["template"]["spec"]
+
+    older = RELEASED / "09603f7" / "chart.tgz"
+    kubectl.shell(f"helm install values {older} -n values --create-namespace --skip-crds --set roles=false", "helm")
+    upgrade = "helm upgrade values deploy/chart -n values"
+    kubectl.shell(f"{upgrade} --reuse-values", "helm")
+    default = pod_spec()
+    assert default["containers"][0]["resources"] == {"requests": {"cpu": "100m", "memory": "128Mi"}}
+
+    nodes = {"nodeSelectorTerms": [{"matchExpressions": [{"key": "spot", "operator": "DoesNotExist"}]}]}
+    pod = {
+        "imagePullSecrets": [{"name": "registry"}],
+        "nodeSelector": {"system": "true"},
+        "tolerations": [{"key": "system", "operator": "Exists"}],
+        "affinity": {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": nodes}},
+    }
+    container = {
+        "env": [
+            {"name": "DD_API_KEY", "valueFrom": {"secretKeyRef": {"name": "datadog", "key": "api-key"}}},
+            {"name": "TEXT", "value": "it's: {{ .Release.Name }}\n---\n"},
+        ],
+        "resources": {"requests": {"memory": "1Gi"}, "limits": {"memory": "2Gi"}},
+    }
+    role = {"eks.amazonaws.com/role-arn": "arn:aws:iam::123456789012:role/bluegreen"}
+    (tmp_path / "values.yaml").write_text(yaml.safe_dump({**pod, **container, "serviceAccount": {"annotations": role}}))
+    kubectl.shell(f"{upgrade} --reuse-values -f {tmp_path}/values.yaml", "helm")
+    assert pod_spec() == {**default, **pod, "containers": [{**default["containers"][0], **container}]}
+    assert role.items() <= kubectl.json("-nvalues", "serviceaccount", CONTROLLER)["metadata"]["annotations"].items()
+
+    kubectl.shell(f"{upgrade} --set roles=false,image={default['containers'][0]['image']}", "helm")
+    assert pod_spec() == default
+    kubectl.shell("helm uninstall values -n values", "helm")
