@@ -24,7 +24,7 @@ from tests.cluster.network import new_network
 from tests.cluster.process import Processes
 from tests.cluster.programs import find
 from tests.cluster.skipping import skipping
-from tests.manual.wheel import BIN
+from tests.manual import wheel
 
 TOOLS: Final = ("kubectl", "helm", "kubectl-argo-rollouts")
 ARGO: Final = "argo-rollouts"
@@ -95,7 +95,7 @@ def _command(plane: Cluster, deployment: Any) -> list[str | Path]:
     arguments = [*pod["containers"][0].get("args", ()), f"--kubeconfig={kubeconfig}"]
     if deployment["metadata"]["name"] == ARGO:
         return [find("rollouts-controller"), *arguments, "--metricsPort=0", "--healthzPort=0"]
-    return [BIN / "bluegreen", *arguments, *([] if namespace == "bluegreen" else ["--metrics-port=0"])]
+    return [wheel.BIN / "bluegreen", *arguments, *([] if namespace == "bluegreen" else ["--metrics-port=0"])]
 
 
 def _kubeconfig(plane: Cluster, namespace: str, account: str) -> Path:
