@@ -33,12 +33,12 @@ inputs:
   until:
     description: The point at which the step ends, as for `--until`. The default is `retired` for `run`, else `healthy`.
   timeout:
-    description: The maximum time to wait for the release, in seconds. The default is no limit.
+    description: The maximum time to wait for the release, such as `600` (seconds) or `10m`. The default is no limit.
   abort-on-stop:
     description: If `true`, a timeout or a cancellation aborts a release that is not yet Healthy, but never an undo.
     default: "true"
   rollback-timeout:
-    description: The maximum time to wait for the rollback after such an abort, in seconds.
+    description: The maximum time to wait for the rollback after such an abort, such as `90` (seconds) or `5m`.
   reports:
     description: Report files to write, one on each line. The suffix `.xml`, `.md` or `.html` selects the format.
   strict:

@@ -46,6 +46,8 @@ if not NIGHTLY:
     # Hypothesis also draws the literals of every module that the process has imported so far. With those, a seed gives
     # other examples whenever other tests ran before. It has no setting for that.
     providers._get_local_constants = providers.Constants
+for variable in ("BLUEGREEN_BACKEND", "GITHUB_ACTIONS"):  # they change what commands act on, and what they print
+    os.environ.pop(variable, None)
 if "PYTEST_XDIST_WORKER" in os.environ:
     os.environ.pop("COVERAGE_PROCESS_START", None)  # this process is measured, and none that a test starts
 

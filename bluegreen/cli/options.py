@@ -7,7 +7,7 @@ import os
 import shlex
 import sys
 from collections.abc import Callable, Coroutine
-from contextlib import AsyncExitStack
+from contextlib import AsyncExitStack, suppress
 from glob import glob
 from pathlib import Path
 from typing import Any, TypeGuard
@@ -15,6 +15,7 @@ from typing import Any, TypeGuard
 import click
 from attrs import field, frozen
 
+from bluegreen.backends.default_backend import BACKEND_VARIABLE, local_option
 from bluegreen.cli.exit_codes import Exit, code_of
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.plain import clean_log_messages, echo
@@ -25,18 +26,40 @@ KUBERNETES = "kubernetes"
 """The values of --backend."""
 _BACKEND_HELP = (
     "Run replicas as processes on this machine, or as pods in a cluster. "
-    "Default: local. Commands that only check a manifest infer the backend from it."
+    f"Default: ${BACKEND_VARIABLE}, or else local. The variable does not apply to `serve`, or with --state-dir. "
+    "Without it, commands that only check a manifest infer the backend from the manifest."
 )
 _STATE_DIR_HELP = (
     "State directory of the local backend. Default: $XDG_STATE_HOME/bluegreen, or else ~/.local/state/bluegreen."
 )
+UNUSED_OPTIONS = {
+    **dict.fromkeys(("version", "migrations"), ("state_dir", "context", "backend", "namespace")),
+    **dict.fromkeys(("lint", "verify", "simulate"), ("state_dir", "context")),
+    "backtest": ("state_dir", "context", "backend"),
+    "rbac": ("state_dir", "context", "backend", "output"),
+    "init": ("context", "backend", "namespace"),
+    "analysisrun": ("state_dir",),
+}
+"""The common options that each command has no use for. They are hidden, but scripts pass them to every command."""
+
+
+def seconds(text: str) -> float:
+    """Parse a number of seconds, or a duration such as `5m`. Raises `click.BadParameter`."""
+    from bluegreen.core.units import duration_s  # Imported late, because --help does not need it.
+
+    for parse in (float, duration_s):
+        with suppress(ValueError):
+            if (value := parse(text)) >= 0:
+                return value
+    raise click.BadParameter(f"{text!r} is not a length of time; use seconds or a duration, such as 120, 90s or 5m")
+
 
 timeout_option = click.option(
     "--timeout",
     "timeout_s",
-    type=click.FloatRange(min=0),
-    metavar="SECONDS",
-    help="Maximum time to wait. Default: no limit.",
+    type=seconds,
+    metavar="DURATION",
+    help="Maximum time to wait, such as 90 (seconds) or 5m. Default: no limit.",
 )
 secrets_option = click.option(
     "--secrets",
@@ -53,7 +76,7 @@ class CommonOptions:
     - `state_dir` is None for the default state directory.
     - `secrets` is None if no secrets directory was given.
     - `context` and `namespace` select a cluster. If they are None, the kubeconfig's values apply.
-    - `backend_given` is True if --backend was passed explicitly.
+    - `backend_given` is True if --backend or its variable has chosen the backend.
     - `closing` holds resources that are closed when the command ends.
     """
 
@@ -74,13 +97,13 @@ class CommonOptions:
         Each option is preceded by a space.
         """
         given = (
-            ("--backend", self.backend if self.backend != LOCAL else None),
             ("--context", self.context),
             ("--namespace", self.namespace),
             ("--state-dir", self.state_dir),
             ("--secrets", self.secrets),
         )
-        return "".join(f" {flag} {shlex.quote(str(path))}" for flag, path in given if path)
+        backend = local_option() if self.backend == LOCAL else f" --backend {self.backend}"
+        return backend + "".join(f" {flag} {shlex.quote(str(path))}" for flag, path in given if path)
 
 
 CommandFunction = Callable[..., Coroutine[Any, Any, Exit | None]]
@@ -168,7 +191,14 @@ def _as_callback(function: CommandFunction, *, checks: bool = False) -> Callable
         secrets: Path | None = None,
         **options: Any,
     ) -> None:
-        if (context or namespace) and (backend == LOCAL or not (backend or checks)):
+        unused = UNUSED_OPTIONS.get(str(ctx.command.name), ())
+        allows_cluster_options = (checks and backend is None) or {"state_dir", "backend"} <= set(unused)
+        # A variable in a shell profile must not make a machine's supervisor take over the rollouts of a cluster.
+        if not (backend or state_dir or "backend" in unused or ctx.command.name == "serve"):
+            backend = os.environ.get(BACKEND_VARIABLE) or None
+        if backend not in (None, LOCAL, KUBERNETES):
+            raise click.UsageError(f"{BACKEND_VARIABLE} is {backend!r}: set it to local or kubernetes")
+        if (context or namespace) and backend != KUBERNETES and not allows_cluster_options:
             raise click.UsageError("--context and --namespace apply only to a cluster: add --backend kubernetes")
         state_dir, secrets = (path.absolute() if path else None for path in (state_dir, secrets))
         common = CommonOptions(

@@ -13,7 +13,7 @@ import click
 
 from bluegreen.cli.command_ends import COMMAND_ENDS
 from bluegreen.cli.exit_codes import EPILOG, Exit
-from bluegreen.cli.options import CommonOptions, command
+from bluegreen.cli.options import UNUSED_OPTIONS, CommonOptions, command
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.plain import echo
 
@@ -82,7 +82,7 @@ class Commands(MutableMapping[str, click.Command]):
         if name not in self._loaded:
             module = import_module(f"bluegreen.cli.{self._modules[name]}")
             self[name] = getattr(module, f"{name}_" if name in _BUILTINS else name)
-            _set_epilog(self[name], name)
+            _complete_help(self[name], name)
         return self._loaded[name]
 
     def __setitem__(self, name: str, command: click.Command) -> None:
@@ -100,12 +100,15 @@ class Commands(MutableMapping[str, click.Command]):
         return len(self._modules)
 
 
-def _set_epilog(command: click.Command, name: str) -> None:
+def _complete_help(command: click.Command, name: str) -> None:
     if isinstance(command, click.Group):
         for subname, subcommand in command.commands.items():
-            _set_epilog(subcommand, f"{name} {subname}")
+            _complete_help(subcommand, f"{name} {subname}")
     else:
         command.epilog = COMMAND_ENDS[name].text()
+        for option in command.params:
+            if isinstance(option, click.Option) and option.name in UNUSED_OPTIONS.get(str(command.name), ()):
+                option.hidden = True
 
 
 @contextmanager

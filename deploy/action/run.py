@@ -59,11 +59,15 @@ def options(*names: str) -> list[str]:
 
 
 def seconds(name: str) -> float | None:
-    """Return the number in an input, or None if it is empty. Raises `InvalidInput`."""
+    """Return the seconds in an input, or None if it is empty. Raises `InvalidInput`."""
+    from click import BadParameter
+
+    from bluegreen.cli.options import seconds as parse
+
     try:
-        return float(text(name)) if text(name) else None
-    except ValueError:
-        raise InvalidInput(f"the input {name} must be a number of seconds") from None
+        return parse(text(name)) if text(name) else None
+    except BadParameter:
+        raise InvalidInput(f"the input {name} must be a number of seconds, or a duration such as 5m") from None
 
 
 def chosen_command() -> str:

@@ -143,7 +143,7 @@ def test_later_jobs_promote_and_undo(runner: Runner, manifest: Manifest) -> None
         assert runner.run(command="promote", name="shop", revision=revision).outputs == {"exit-code": "2"}
     assert manifest.live() == "shop:v1"
 
-    promoted = runner.run(command="promote", name="shop", revision=second, timeout="100", reports="promoted.xml")
+    promoted = runner.run(command="promote", name="shop", revision=second, timeout="2m", reports="promoted.xml")
     assert promoted.outputs == {"exit-code": "0", "phase": "Healthy", "revision": second, "stable-revision": second}
     assert (manifest.live(), second in promoted.summary) == ("shop:v2", True)
     assert JUnitXml.fromfile(str(runner.workspace / "promoted.xml")).failures == 0

@@ -46,7 +46,8 @@ COMMON_OPTIONS = """\
 ## Common options
 
 Every command except `install` and `controller` accepts these options. Write them after the command's name. To work on a
-cluster, pass `--backend kubernetes` to every command.
+cluster, pass `--backend kubernetes`, or set `BLUEGREEN_BACKEND=kubernetes`. A command's `--help` omits the options that
+it has no use for.
 """
 
 

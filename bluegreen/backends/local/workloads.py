@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Final, TypedDict
 
 from attrs import evolve
 
+from bluegreen.backends.default_backend import local_option
 from bluegreen.backends.local.state import logs
 from bluegreen.backends.local.state.state_dir import Place, default_state_dir
 from bluegreen.backends.local.state.store import ReplicaRow, RevisionRow, StateStore, age_s, now_s
@@ -62,7 +63,8 @@ class LocalWorkloads:
         """The arguments with which a command finds this rollout. Notifications show them."""
         place = self._place
         name = place.name if place.namespace == "default" else f"{place.namespace}/{place.name}"
-        return (name,) if place.state_dir == default_state_dir() else (name, "--state-dir", str(place.state_dir))
+        state_dir = () if place.state_dir == default_state_dir() else ("--state-dir", str(place.state_dir))
+        return (name, *local_option().split(), *state_dir)
 
     @cached_property
     def declarer(self) -> Declarer:
@@ -174,7 +176,7 @@ def _crash_report(name: str, replica: ReplicaRow) -> str:
     cause, _, output = replica.output.partition("\n")
     lines = [f"replica {replica.number} {cause}"]
     if output:
-        lines += [textwrap.indent(output, "    "), f"Run `bluegreen logs {name}` for the full output"]
+        lines += [textwrap.indent(output, "    "), f"Run `bluegreen logs {name}{local_option()}` for the full output"]
     return "\n".join(lines)
 
 

@@ -13,7 +13,7 @@ import click
 
 from bluegreen.cli.commands.preflight import show_skipped_rollouts
 from bluegreen.cli.exit_codes import Exit
-from bluegreen.cli.options import CommonOptions, checking_command, manifest_option, run_to_exit_code
+from bluegreen.cli.options import CommonOptions, checking_command, manifest_option, run_to_exit_code, seconds
 from bluegreen.cli.output.screen import Screen
 from bluegreen.engine.job.signals import StopSignal
 from bluegreen.manifests import read
@@ -34,6 +34,12 @@ def _check_instance(_: click.Context, __: click.Parameter, value: str) -> str:
     if value and not re.fullmatch(r"[A-Za-z0-9]([A-Za-z0-9_.-]{0,61}[A-Za-z0-9])?", value):
         raise click.BadParameter(f"{value!r} is not a label value: use up to 63 letters, digits, '-', '_' and '.'")
     return value
+
+
+def _lease_seconds(text: str) -> int:
+    if (value := seconds(text)) not in range(1, 61):
+        raise click.BadParameter(f"{text!r} is not a whole number of seconds from 1 to 60")
+    return int(value)
 
 
 def _check_lease_name(_: click.Context, __: click.Parameter, value: str) -> str:
@@ -75,9 +81,9 @@ _lease_name_option = click.option(
 _lease_duration_option = click.option(
     "--lease-duration",
     "lease_duration_s",
-    type=click.IntRange(1, 60),
-    metavar="SECONDS",
-    help="Time after which a standby replaces a leader that has crashed. Default: 30.",
+    type=_lease_seconds,
+    metavar="DURATION",
+    help="Time after which a standby replaces a leader that has crashed, from 1s to 60s. Default: 30s.",
 )
 _metrics_address_option = click.option(
     "--metrics-address",

@@ -164,7 +164,7 @@ async def list_(common: CommonOptions, screen: Screen) -> Exit:
     if screen.output is not OutputFormat.TEXT:
         screen.data(rows)
     elif not rows:
-        screen.echo(f"No rollouts in {store_of(common).where}. Start with bluegreen run -f FILE")
+        screen.echo(f"No rollouts in {store_of(common).where}. Start with bluegreen run -f FILE{common.flags}")
     else:
         from bluegreen.cli.output.render import table
 

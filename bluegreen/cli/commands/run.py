@@ -15,6 +15,7 @@ from bluegreen.cli.options import (
     error_text,
     manifest_option,
     reconciling_command,
+    seconds,
     timeout_option,
 )
 from bluegreen.cli.output.screen import Screen
@@ -64,9 +65,9 @@ def _if_explicit(context: click.Context, option: click.Parameter, value: str) ->
 @click.option(
     "--rollback-timeout",
     "rollback_timeout_s",
-    type=click.FloatRange(min=0),
-    metavar="SECONDS",
-    help=f"Maximum time to wait for a rollback. Default: {ROLLBACK_TIMEOUT_S:g} with --abort-on-stop, else no limit.",
+    type=seconds,
+    metavar="DURATION",
+    help=f"Maximum time to wait for a rollback. Default: {ROLLBACK_TIMEOUT_S:g}s with --abort-on-stop, else no limit.",
 )
 @click.option(
     "--report",

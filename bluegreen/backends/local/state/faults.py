@@ -11,6 +11,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Final
 
+from bluegreen.backends.default_backend import local_option
 from bluegreen.backends.local.state.state_dir import Place, default_state_dir, place_named
 from bluegreen.errors import BackendError, PermanentBackendError, RecordDamaged, RecordError
 
@@ -48,7 +49,8 @@ class StatementFailed(RecordError):
 
 def state_dir_option(place: Place) -> str:
     """Return what a suggested command needs to find the state directory, with a leading space."""
-    return "" if place.state_dir == default_state_dir() else f" --state-dir {shlex.quote(str(place.state_dir))}"
+    is_default = place.state_dir == default_state_dir()
+    return local_option() + ("" if is_default else f" --state-dir {shlex.quote(str(place.state_dir))}")
 
 
 def delete_command(place: Place) -> str:
