@@ -7,13 +7,10 @@ from __future__ import annotations
 import json
 import logging
 import os
-import secrets
 import signal
 import subprocess
 import sys
 import tempfile
-from collections.abc import Callable
-from functools import partial
 from pathlib import Path
 from typing import Any
 from xml.etree import ElementTree
@@ -161,11 +158,15 @@ def promote_or_undo(command: str, given: dict[str, Any]) -> tuple[int, dict[str,
     """Do what `release` does, with the library's function. Unlike the command, that reports, and aborts on a stop."""
     import bluegreen
     from bluegreen.cli.exit_codes import code_of
+    from bluegreen.cli.output.plain import clean_log_messages
     from bluegreen.cli.output.screen import Screen
     from bluegreen.cli.release.report_files import ReportFiles
     from bluegreen.errors import BluegreenError
 
-    logging.basicConfig(level=logging.INFO, stream=sys.stdout, format="%(message)s")
+    clean_log_messages()  # The log can quote the output of hooks and replicas.
+    handler = logging.StreamHandler(sys.stdout)
+    handler.setFormatter(logging.lastResort.formatter if logging.lastResort else None)
+    logging.basicConfig(level=logging.INFO, handlers=[handler])
     screen = Screen()
     try:
         files = ReportFiles(report_files(), screen)
@@ -184,20 +185,6 @@ def promote_or_undo(command: str, given: dict[str, Any]) -> tuple[int, dict[str,
     return report.exit_code, outputs
 
 
-def with_plain_log(work: Callable[[], tuple[int, dict[str, object]]]) -> tuple[int, dict[str, object]]:
-    """Call `work`, and annotate a failure."""
-    # The log can quote the output of hooks and replicas, which the runner must not take as workflow commands.
-    token = secrets.token_hex(16)
-    print(f"::stop-commands::{token}", flush=True)
-    try:
-        code, outputs = work()
-    finally:
-        print(f"\n::{token}::", flush=True)
-    if code:
-        print(f"::error title=bluegreen::The release ended with exit code {code}. See the log of this step.")
-    return code, outputs
-
-
 def main() -> int:
     """Run the step, and return its exit code."""
     outputs: dict[str, object] = {}
@@ -206,9 +193,11 @@ def main() -> int:
         if command == "lint":
             code, _ = call(arguments(command), capture=False)
         elif command == "run":
-            code, outputs = with_plain_log(partial(release, arguments(command)))
+            code, outputs = release(arguments(command))
         else:
-            code, outputs = with_plain_log(partial(promote_or_undo, command, keywords(command)))
+            code, outputs = promote_or_undo(command, keywords(command))
+        if code and command != "lint":
+            print(f"::error title=bluegreen::The release ended with exit code {code}. See the log of this step.")
     except InvalidInput as error:
         print(f"::error title=bluegreen::{error}")
         code = BAD_INPUT

@@ -62,7 +62,7 @@ class Runner:
         process = subprocess.Popen(
             ["bash", "--noprofile", "--norc", "-eo", "pipefail", "step.sh"],
             cwd=self.workspace,
-            env={**environment(), **env, "GITHUB_ACTION_PATH": str(ROOT)},
+            env={**environment(), **env, "GITHUB_ACTIONS": "true", "GITHUB_ACTION_PATH": str(ROOT)},
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
             text=True,
@@ -90,7 +90,6 @@ def runner(tmp_path: Path, cli: Cli) -> Runner:
 
 def active_commands(log: str) -> list[str]:
     """Return the workflow commands in a log that the runner would act on."""
-    log = re.sub(r"(?ms)^::stop-commands::(\w+)$.*?^::\1::$", "", log)
     return [line for line in log.splitlines() if line.lstrip().startswith("::") or "##[" in line]
 
 
@@ -113,7 +112,7 @@ def test_a_good_release_succeeds_and_a_bad_or_cancelled_one_is_rolled_back(runne
     assert (bad.code, manifest.live()) == (Exit.DEGRADED, "shop:good"), bad.log
     assert bad.outputs.pop("revision") == json.loads(runner.cli("get", "-o", "json").stdout)["current"] != stable
     assert bad.outputs == {"exit-code": "3", "phase": "Degraded", "stable-revision": stable}
-    assert "##[warning]text" in bad.log
+    assert "[warning]text" in bad.log
     assert [line.partition(" ")[0] for line in active_commands(bad.log)] == ["::error"]
     assert "smoke" in bad.summary
     assert JUnitXml.fromfile(str(runner.workspace / "release.xml")).failures
@@ -151,6 +150,18 @@ def test_later_jobs_promote_and_undo(runner: Runner, manifest: Manifest) -> None
     assert runner.run(command="undo", name="shop", to_revision="9").code == Exit.BAD_INPUT
     undone = runner.run(command="undo", name="shop")
     assert (undone.code, undone.outputs["revision"], manifest.live()) == (0, first, "shop:v1")
+
+
+@pytest.mark.real
+@pytest.mark.search
+def test_the_output_of_a_hook_stays_text_in_a_promotion(runner: Runner, manifest: Manifest) -> None:
+    runner.run(files=manifest.write())
+    hooks = {"afterPromotion": [{"name": "smoke", "command": ["sh", "-c", "echo '##[warning]text'; exit 1"]}]}
+    files = manifest.write("shop:v2", strategy={"autoPromotionEnabled": False}, policy={"hooks": hooks})
+    revision = runner.run(files=files, until="paused").outputs["revision"]
+    result = runner.run(command="promote", name="shop", revision=revision)
+    assert "[warning]text" in result.log
+    assert [line.partition(" ")[0] for line in active_commands(result.log)] == ["::error"]
 
 
 @pytest.mark.real

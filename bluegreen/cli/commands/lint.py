@@ -10,7 +10,7 @@ from attrs import field, frozen
 from bluegreen.cli.commands.preflight import listed, read_for_lint
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.options import CommonOptions, checking_command, error_text, expand_paths
-from bluegreen.cli.output.annotations import annotation, log_line
+from bluegreen.cli.output.annotations import annotation, echo_annotations, log_line
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.plain import echo
 from bluegreen.cli.output.screen import Screen
@@ -122,7 +122,7 @@ def _print_annotations(results: Sequence[_Checked], *, strict: bool) -> None:
         lines += [annotation("error" if strict else "warning", warning) for warning in result.warnings]
         if not result.problems:
             lines.append(log_line("lint", result.text))
-    echo("\n".join(dict.fromkeys(lines)))  # a file that is in several sets is annotated once
+    echo_annotations(*dict.fromkeys(lines))  # a file that is in several sets is annotated once
 
 
 def _all_data(results: Sequence[_Checked]) -> dict[str, JSON]:

@@ -9,7 +9,7 @@ from attrs import evolve
 
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.options import CommonOptions, command, expand_paths
-from bluegreen.cli.output.annotations import log_line, workflow_command
+from bluegreen.cli.output.annotations import echo_annotations, log_line, workflow_command
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.plain import echo
 from bluegreen.cli.output.screen import Screen
@@ -78,7 +78,7 @@ async def migrations(
     elif github:
         lines = [log_line("note", note) for note in _notes(batch)]
         lines += [_annotation(finding, strict) for finding in report.findings]
-        echo("\n".join([*lines, log_line("migrations", _summary(batch, report, strict))]))
+        echo_annotations(*lines, log_line("migrations", _summary(batch, report, strict)))
     else:
         for note in _notes(batch):
             echo(f"note: {one_line(note)}", err=True)
@@ -92,7 +92,7 @@ def _print_error(screen: Screen, error: MigrationError, *, github: bool) -> None
         nothing = MigrationSet(Dialect.POSTGRES, (), (), (), ())
         screen.data({**_data(nothing, MigrationReport((), 0)), "dialect": None, "problems": [_finding_data(problem)]})
     elif github:
-        echo(workflow_command("error", "bluegreen migrations", str(error), error.file, error.line))
+        echo_annotations(workflow_command("error", "bluegreen migrations", str(error), error.file, error.line))
     else:
         echo(f"error: {one_line(str(error))}", err=True)
 

@@ -9,7 +9,7 @@ from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.lookup import store_of
 from bluegreen.cli.options import CommonOptions, command
 from bluegreen.cli.output.formats import OutputFormat
-from bluegreen.cli.output.plain import echo
+from bluegreen.cli.output.plain import echo, without_runner_commands
 from bluegreen.cli.output.screen import Screen
 from bluegreen.core.record import Record
 from bluegreen.core.spec import Rollout
@@ -71,7 +71,7 @@ async def report(
             if not prints:
                 screen.echo(f"Wrote {file}")
     if prints:  # as bytes, because a report is UTF-8 in every locale
-        click.echo(reports.render(content, report_format or "markdown").encode(), nl=False)
+        click.echo(without_runner_commands(reports.render(content, report_format or "markdown")).encode(), nl=False)
     if failures:
         raise BluegreenError("; ".join(failures))
     if screen.output is not OutputFormat.TEXT:

@@ -10,6 +10,10 @@ import os
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+import click
+
+from bluegreen.views.text import terminal_safe
+
 if TYPE_CHECKING:
     from bluegreen.manifests import ManifestProblem
 
@@ -38,16 +42,17 @@ def workflow_command(level: str, title: str, message: str, file: str, line: int,
             properties |= {"line": line, "col": column}
     properties["title"] = title
     listed = ",".join(f"{key}={str(value).translate(_PROPERTY_ESCAPES)}" for key, value in properties.items())
-    return _without_old_commands(f"::{level} {listed}::{message.translate(_MESSAGE_ESCAPES)}")
+    return f"::{level} {listed}::{message.translate(_MESSAGE_ESCAPES)}"
 
 
 def log_line(label: str, text: str) -> str:
-    """Return `label: text` as one line that the runner cannot take as a command."""
-    return _without_old_commands(f"{label}: {' '.join(text.split())}")
+    """Return `label: text` as one line for `echo_annotations`."""
+    return f"{label}: {' '.join(text.split())}"
 
 
-def _without_old_commands(line: str) -> str:
-    return line.replace("##[", "## [")
+def echo_annotations(*lines: str) -> None:
+    """Print lines from this module. `plain.echo` would turn their commands into text."""
+    click.echo(terminal_safe("\n".join(lines)).replace("##[", "## ["))
 
 
 def _path_in_repository(file: str) -> str:

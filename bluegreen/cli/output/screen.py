@@ -13,7 +13,7 @@ import click
 import rich  # noqa: F401  # If rich is missing, fail before the command changes anything.
 
 from bluegreen.cli.output.formats import OutputFormat
-from bluegreen.cli.output.plain import echo
+from bluegreen.cli.output.plain import echo, printable, without_runner_commands
 from bluegreen.cli.output.progress import UnreadyReasons, changes, pending_notices
 from bluegreen.core.spec import JSON
 from bluegreen.views.rollout import RolloutView, outage_notice, summary
@@ -28,14 +28,19 @@ PIPE_WIDTH = 500
 
 
 class _TerminalSafe:
-    """Wraps a rich renderable, and removes escape sequences and control characters from its text. Styles are kept."""
+    """Wraps a rich renderable, and makes its text `printable`. Styles are kept."""
 
     def __init__(self, drawing: RenderableType) -> None:
         self._drawing = drawing
 
     def __rich_console__(self, console: Console, options: ConsoleOptions) -> RenderResult:
         for segment in console.render(self._drawing, options):
-            yield segment._replace(text=terminal_safe(segment.text))
+            yield segment._replace(text=printable(segment.text))
+
+
+def _escaped(document: str) -> str:
+    """Escape workflow commands in a document whose strings are double-quoted on one line. Its value stays the same."""
+    return document.replace("##[", "#\\u0023[")
 
 
 class Screen:
@@ -134,9 +139,12 @@ class Screen:
         if self.output is OutputFormat.YAML:
             import yaml
 
-            click.echo(yaml.safe_dump(value, sort_keys=False, allow_unicode=True), nl=False)
+            text = yaml.safe_dump(value, sort_keys=False, allow_unicode=True)
+            if text != without_runner_commands(text):
+                text = _escaped(yaml.safe_dump(value, sort_keys=False, default_style='"', width=sys.maxsize))
+            click.echo(text, nl=False)
         else:
-            click.echo(json.dumps(value, indent=2))
+            click.echo(_escaped(json.dumps(value, indent=2)))
 
     def data_line(self, value: JSON) -> None:
         """Print one result of a stream, as a line of JSON or as a separate YAML document."""
@@ -144,7 +152,7 @@ class Screen:
             click.echo("---")
             self.data(value)
         else:
-            click.echo(json.dumps(value))
+            click.echo(_escaped(json.dumps(value)))
             sys.stdout.flush()
 
     def result(self, view: RolloutView | None, printed: RenderableType | None = None) -> None:
