@@ -61,6 +61,7 @@ timeout_option = click.option(
     metavar="DURATION",
     help="Maximum time to wait, such as 90 (seconds) or 5m. Default: no limit.",
 )
+verbose_option = click.option("-v", "--verbose", "all_progress", is_flag=True, help="Also print routine steps.")
 secrets_option = click.option(
     "--secrets",
     type=click.Path(path_type=Path, file_okay=False, exists=True),
@@ -189,6 +190,7 @@ def _as_callback(function: CommandFunction, *, checks: bool = False) -> Callable
         context: str | None,
         namespace: str | None,
         secrets: Path | None = None,
+        all_progress: bool = True,
         **options: Any,
     ) -> None:
         unused = UNUSED_OPTIONS.get(str(ctx.command.name), ())
@@ -209,7 +211,7 @@ def _as_callback(function: CommandFunction, *, checks: bool = False) -> Callable
 
         async def run_and_close() -> Exit | None:
             async with common.closing:
-                return await function(common, Screen(common.output), **options)
+                return await function(common, Screen(common.output, brief=not all_progress), **options)
 
         ctx.exit(run_to_exit_code(run_and_close, debug=debug))
 

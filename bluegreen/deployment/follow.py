@@ -182,7 +182,7 @@ class CommandSession:
             await self._save_once(engine)
             if driver != self._watched:
                 name = self.handle.name
-                self.screen.echo(f"{name} is already run by {driver_words(driver)}. This command shows its progress.")
+                self.screen.detail(f"{name} is already run by {driver_words(driver)}. This command shows its progress.")
                 self._watched = driver
             reader = RolloutReader(self.handle, rollout, backend)
             with suppress(NoSuchRollout):  # the caller reports the deletion

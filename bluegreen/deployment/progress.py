@@ -18,6 +18,9 @@ class ProgressOutput(Protocol):
     def echo(self, line: str) -> None:
         """Show a message."""
 
+    def detail(self, line: str) -> None:
+        """Show a message that matters only if the release does not advance."""
+
     def note(self, line: str) -> None:
         """Show a message about the latest status."""
 
@@ -37,6 +40,8 @@ class LoggedProgress:
 
     def echo(self, line: str) -> None:
         log.log(logging.WARNING if line.startswith("warning: ") else logging.INFO, "%s", line.removeprefix("warning: "))
+
+    detail = echo
 
     def note(self, line: str) -> None:
         log.info("%s: %s", self.last.name if self.last else "rollout", line)

@@ -173,7 +173,8 @@ class Machine(RolloutStore):
         while isinstance(command, click.Group):
             command = command.commands[left.pop(0)]
         given = command.make_context(" ".join(words), left).params
-        common, screen = CommonOptions(self.folder, OutputFormat.TEXT, debug=False), Screen()
+        common = CommonOptions(self.folder, OutputFormat.TEXT, debug=False)
+        screen = Screen(brief=not given.pop("all_progress", True))
         screen.console.file = io.StringIO()
         options = {name: value for name, value in given.items() if name not in COMMON}
         assert command.callback is not None

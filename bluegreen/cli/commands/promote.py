@@ -11,7 +11,7 @@ from attrs import evolve
 
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.lookup import backend_line, store_of
-from bluegreen.cli.options import CommonOptions, reconciling_command, timeout_option
+from bluegreen.cli.options import CommonOptions, reconciling_command, timeout_option, verbose_option
 from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.dependents import warn_of_dependents
 from bluegreen.cli.release.release_command import release_command, save_and_follow
@@ -112,6 +112,7 @@ async def approve(
 @revision_option
 @why_option
 @timeout_option
+@verbose_option
 @reconciling_command
 async def abort(
     common: CommonOptions, screen: Screen, name: str | None, revision: str | None, why: str, timeout_s: float | None

@@ -6,7 +6,7 @@ import click
 
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.lookup import backend_line, store_of
-from bluegreen.cli.options import KUBERNETES, CommonOptions, reconciling_command, timeout_option
+from bluegreen.cli.options import KUBERNETES, CommonOptions, reconciling_command, timeout_option, verbose_option
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.plain import echo
 from bluegreen.cli.output.screen import Screen
@@ -20,6 +20,7 @@ from bluegreen.errors import CommandError
 @click.command("restart")
 @click.argument("name", required=False)
 @timeout_option
+@verbose_option
 @reconciling_command
 async def restart(common: CommonOptions, screen: Screen, name: str | None, timeout_s: float | None) -> Exit:
     """Replace all replicas with new ones, without a release.

@@ -17,6 +17,7 @@ from bluegreen.cli.options import (
     reconciling_command,
     seconds,
     timeout_option,
+    verbose_option,
 )
 from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.release_command import until_option
@@ -57,6 +58,7 @@ def _if_explicit(context: click.Context, option: click.Parameter, value: str) ->
 @click.option("--container", metavar="NAME", help="The container that gets --image, if the pod has several.")
 @until_option(Until.RETIRED, callback=_if_explicit)
 @timeout_option
+@verbose_option
 @click.option(
     "--abort-on-stop",
     is_flag=True,

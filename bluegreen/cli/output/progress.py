@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from datetime import datetime, timedelta
 
 from bluegreen.core.gate_names import WINDOW_GATE
+from bluegreen.core.record import Progressing, Promoting
 from bluegreen.views.analysis import new_measurements
 from bluegreen.views.rollout import (
     NO_TARGET,
@@ -38,16 +39,28 @@ def pending_notices(view: RolloutView) -> list[str]:
     return [notice for notice in (paused, unstarted_notice(view)) if notice]
 
 
-def changes(before: RolloutView | None, after: RolloutView) -> list[str]:
-    """Return one progress line for each difference between two states of a rollout. `before` is None at the start."""
+def changes(before: RolloutView | None, after: RolloutView, *, brief: bool = False) -> list[str]:
+    """Return one progress line for each difference between two states of a rollout. `before` is None at the start.
+
+    `brief` omits a routine phase, the confirmations of routers, and whatever is as expected at the start.
+    """
     return [
         *_gate_changes(before, after),
-        *_phase_changes(before, after),
+        *(() if brief and is_routine(after) else phase_changes(before, after)),
+        *_pause_changes(before, after),
         *_outage_changes(before, after),
-        *_layer_changes(before, after),
-        *_changes_of_revisions(before, after),
+        *_layer_changes(before, after, brief),
+        *_changes_of_revisions(before, after, brief),
         *_error_changes(before, after),
     ]
+
+
+def is_routine(view: RolloutView) -> bool:
+    """Return True if the release is starting replicas or switching traffic, and nothing is seen to be wrong."""
+    lacks_replicas = any(revision.live_on and revision.available < view.wanted for revision in view.revisions)
+    has_errors = view.troubles or view.workloads_error or any(layer.error for layer in view.layers)
+    is_moving = view.phase in (Progressing.__name__, Promoting.__name__) and not view.reason
+    return is_moving and not lacks_replicas and not has_errors
 
 
 class UnreadyReasons:
@@ -83,7 +96,9 @@ def _outage_changes(before: RolloutView | None, after: RolloutView) -> Iterator[
         yield notice
 
 
-def _phase_changes(before: RolloutView | None, after: RolloutView) -> Iterator[str]:
+def phase_changes(before: RolloutView | None, after: RolloutView) -> Iterator[str]:
+    """Yield the phase with its message, if either has changed."""
+
     def key(view: RolloutView) -> tuple[object, ...]:
         return (view.activity,) if view.activity else (view.phase, view.reason, view.message_text(), view.current)
 
@@ -94,6 +109,9 @@ def _phase_changes(before: RolloutView | None, after: RolloutView) -> Iterator[s
         yield after.numbered(after.activity) or f"{after.phase}{reason}{message}"
         if after.gate == WINDOW_GATE and after.until:
             yield WINDOW_HINT
+
+
+def _pause_changes(before: RolloutView | None, after: RolloutView) -> Iterator[str]:
     if after.paused and (before is None or not before.paused):
         yield PAUSED_NOTICE
     if before is not None and before.paused and not after.paused:
@@ -115,27 +133,32 @@ def _gate_changes(before: RolloutView | None, after: RolloutView) -> Iterator[st
             yield gate.result_line(with_reason=not after.repeats_reason_of(gate))
 
 
-def _layer_changes(before: RolloutView | None, after: RolloutView) -> Iterator[str]:
+def _layer_changes(before: RolloutView | None, after: RolloutView, brief: bool) -> Iterator[str]:
     known = {layer.name: layer for layer in before.layers} if before else {}
     for layer in after.layers:
         old = known.get(layer.name)
         if layer.error:
             if old is None or old.error != layer.error:
                 yield f"Cannot observe router {layer.name}: {layer.error}"
+        elif brief and before is None and layer.active == (after.stable or NO_TARGET):
+            continue
         elif old is None or old.active != layer.active or old.error:
             if layer.active == NO_TARGET:
                 yield f"{after.no_traffic_text} (router {layer.name})"
+            elif brief and len(after.layers) == 1:
+                yield f"Live traffic on {after.describe(layer.active)}"
             else:
                 yield f"Router {layer.name}: live traffic on {after.describe(layer.active)}"
-        elif layer.converged and not old.converged:
+        elif layer.converged and not old.converged and not brief:
             result = "Routing verified" if layer.probed else "Routing propagated"
             yield f"{result}: router {layer.name} routes to {after.describe(layer.active)}"
 
 
-def _changes_of_revisions(before: RolloutView | None, after: RolloutView) -> Iterator[str]:
+def _changes_of_revisions(before: RolloutView | None, after: RolloutView, brief: bool) -> Iterator[str]:
     known = {revision.id: revision for revision in before.revisions} if before else {}
     for revision in reversed(after.revisions):
-        yield from _revision_changes(known.get(revision.id), revision, first=before is None)
+        if before or not brief or revision.available < revision.replicas:
+            yield from _revision_changes(known.get(revision.id), revision, first=before is None)
 
 
 def _revision_changes(old: RevisionView | None, new: RevisionView, *, first: bool) -> Iterator[str]:

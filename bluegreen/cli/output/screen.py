@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 import sys
 from datetime import UTC, datetime
@@ -14,7 +15,7 @@ import rich  # noqa: F401  # If rich is missing, fail before the command changes
 
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.plain import echo, printable, without_runner_commands
-from bluegreen.cli.output.progress import UnreadyReasons, changes, pending_notices
+from bluegreen.cli.output.progress import UnreadyReasons, changes, is_routine, pending_notices, phase_changes
 from bluegreen.core.spec import JSON
 from bluegreen.views.rollout import RolloutView, outage_notice, summary
 from bluegreen.views.text import terminal_safe
@@ -25,6 +26,8 @@ if TYPE_CHECKING:  # rich's modules are imported on demand. Data and summaries a
 
 PIPE_WIDTH = 500
 """The line width, in columns, for output that is not a terminal. It is wide enough to avoid wrapping."""
+ROUTINE_S = 3.0
+"""The seconds after which brief output explains a wait."""
 
 
 class _TerminalSafe:
@@ -48,10 +51,13 @@ class Screen:
 
     With text output, progress goes to standard output. With JSON or YAML, standard output contains only the data and
     progress goes to standard error. Used as a context manager, it shows the live tree if the output is a terminal.
+
+    With `brief`, routine lines are held back, and printed only if the phase lasts for another `ROUTINE_S`.
     """
 
-    def __init__(self, output: OutputFormat = OutputFormat.TEXT, *, about: str = "") -> None:
+    def __init__(self, output: OutputFormat = OutputFormat.TEXT, *, about: str = "", brief: bool = False) -> None:
         self.output = output
+        self.brief = brief
         self.last: RolloutView | None = None
         self.attempt: int | None = None
         """The release's attempt number before the command ran, or None if unknown."""
@@ -61,6 +67,8 @@ class Screen:
         self._live: Live | None = None
         self._failure = ""
         self._reasons = UnreadyReasons()
+        self._held = list[asyncio.TimerHandle]()
+        self._held_phase = ""
 
     @cached_property
     def console(self) -> Console:
@@ -80,6 +88,17 @@ class Screen:
         lines = line.splitlines() if self._prefix else [line]
         self.draw(Text("\n".join(text if text.startswith(self._prefix) else self._prefix + text for text in lines)))
 
+    def detail(self, line: str) -> None:
+        """Print a message that matters only if the release does not advance."""
+        if self.brief:
+            self._held.append(asyncio.get_running_loop().call_later(ROUTINE_S, self.echo, line))
+        else:
+            self.echo(line)
+
+    def _drop_held(self) -> None:
+        while self._held:
+            self._held.pop().cancel()
+
     def draw(self, drawing: RenderableType) -> None:
         """Print a rich renderable. Lines are not wrapped if the output is not a terminal."""
         if self.console.is_terminal:
@@ -89,13 +108,24 @@ class Screen:
 
     def show(self, view: RolloutView) -> None:
         """Show the rollout's latest state: redraw the live tree on a terminal, or else print a line for each change."""
-        lines = [*changes(self.last, view), *self._reasons.due(view)]
+        lines = [*changes(self.last, view, brief=self.brief), *self._reasons.due(view)]
+        if self.brief and (phase := "\n".join(phase_changes(self.last, view))):
+            if self.last and (self.last.phase != view.phase or not is_routine(view)):
+                self._drop_held()
+            self._held_phase = phase if is_routine(view) and self._live is None else ""
+            # A timer is needed, because a release that is stuck has no further state to show.
+            self._held.append(asyncio.get_running_loop().call_later(ROUTINE_S, self._print_held_phase))
         self.last = view
         if self._live is not None:
             self._live.refresh()
         else:
             for line in lines:
                 self.note(line)
+
+    def _print_held_phase(self) -> None:
+        if self._held_phase:
+            self.note(self._held_phase)
+            self._held_phase = ""
 
     def note(self, line: str) -> None:
         """Print a message about the current rollout, prefixed with the time at which the rollout was last observed."""
@@ -120,6 +150,7 @@ class Screen:
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
+        self._drop_held()
         live = self._live
         self._live = None
         if live is not None:

@@ -10,7 +10,7 @@ from attrs import evolve
 
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.lookup import backend_line
-from bluegreen.cli.options import CommandFunction, CommonOptions, reconciling_command, timeout_option
+from bluegreen.cli.options import CommandFunction, CommonOptions, reconciling_command, timeout_option, verbose_option
 from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.next_steps import print_next_steps
 from bluegreen.cli.release.retirement_notices import hooks_exit_code
@@ -36,8 +36,8 @@ def until_option(
 
 
 def release_command(function: CommandFunction) -> Callable[..., None]:
-    """Decorate a command that continues a release, such as `promote`. Adds --until, --timeout and common options."""
-    return until_option(Until.HEALTHY)(timeout_option(reconciling_command(function)))
+    """Decorate a command that continues a release, such as `promote`. Adds the options that they all have."""
+    return until_option(Until.HEALTHY)(timeout_option(verbose_option(reconciling_command(function))))
 
 
 async def save_and_follow(
@@ -120,7 +120,9 @@ async def _follow(
 
 
 def _confirm(screen: Screen, confirmation: str, driver: int | str | None) -> None:
-    if driver:
+    if screen.brief:
+        screen.echo(f"{confirmation}.")
+    elif driver:
         screen.echo(f"{confirmation}. The supervisor ({driver_words(driver)}) will act on it within a second.")
     else:
         screen.echo(f"{confirmation}. No supervisor is running, so this command runs the rollout.")

@@ -62,7 +62,7 @@ async def release(
     if any(rollout.policy.after for rollout in rollouts):  # otherwise a refusal stops only its own rollout
         with reports.on_error(", ".join(rollout.name for rollout in rollouts), common.namespace):
             plan = await plan_releases(store, rollouts, loaded, [options] * len(rollouts))
-    screens = {planned: Screen(common.output, about=planned.rollout.name) for planned in plan}
+    screens = {planned: Screen(common.output, about=planned.rollout.name, brief=screen.brief) for planned in plan}
     files = {planned: reports.for_one_of_several(rollout) for planned, rollout in zip(plan, rollouts, strict=True)}
 
     async def guarded(planned: PlannedRelease) -> Exit:

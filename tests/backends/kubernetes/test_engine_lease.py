@@ -41,7 +41,7 @@ async def test_the_cli_only_sends_its_command_to_an_embedded_engine(cluster: Clu
         await engine.wait_for(Healthy, timeout_s=60)
         await engine.apply(second)
         await engine.wait_for(Paused, timeout_s=60)
-        printed = await asyncio.to_thread(bluegreen, cluster.kubeconfig_of("outsider"), namespace, "promote")
+        printed = await asyncio.to_thread(bluegreen, cluster.kubeconfig_of("outsider"), namespace, "promote", "-v")
         await engine.wait_for(Healthy, timeout_s=60)
     assert f"The supervisor ({lease.identity()}) will act on it" in printed
     assert {resource for _, resource in cluster.writes("outsider", namespace)} == {"configmaps"}

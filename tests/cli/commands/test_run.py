@@ -49,7 +49,7 @@ def test_a_release_that_waits_for_a_person_prints_the_very_command_that_goes_on(
     command = next(line for line in paused.stdout.splitlines() if line.startswith("To continue: "))
     words = shlex.split(command.removeprefix("To continue: bluegreen "))
     assert words[:2] == ["promote", "shop"]
-    promoted = cli(*words, "--until", "retired")
+    promoted = cli(*words, "-v", "--until", "retired")
     assert "Promotion requested. No supervisor is running, so this command runs the rollout." in promoted.stdout
     assert manifest.live() == "shop:v2"
     view = json.loads(cli("get", "-o", "json").stdout)

@@ -25,10 +25,10 @@ def test_serve_drives_what_others_declare_and_ask(cli: Cli, manifest: Manifest) 
     cli("run", "-f", manifest.write(strategy=MANUAL))
     serve = cli.start("serve")
     until_blocking(lambda: driver_of(cli) == serve.pid)
-    paused = cli("run", "-f", manifest.write("shop:v2", strategy=MANUAL), code=Exit.PAUSED).stdout
+    paused = cli("run", "-v", "-f", manifest.write("shop:v2", strategy=MANUAL), code=Exit.PAUSED).stdout
     assert f"shop is already run by process {serve.pid}. This command shows its progress." in paused
     assert "To continue: bluegreen promote shop --revision" in paused, "as where nobody drives"
-    promoted = cli("promote", "--full").stdout
+    promoted = cli("promote", "-v", "--full").stdout
     assert f"Promotion requested. The supervisor (process {serve.pid}) will act on it within a second" in promoted
     assert manifest.live() == "shop:v2", "it ends once that is so"
     serve.send_signal(signal.SIGTERM)
