@@ -1,6 +1,7 @@
 """Durations, the default backend, and the common options that a command has no use for."""
 
 import json
+import re
 from pathlib import Path
 
 import click
@@ -31,7 +32,7 @@ def test_any_other_timeout_is_refused(text: str, tmp_path: Path) -> None:
 
 
 def test_a_lease_duration_is_whole_seconds_up_to_a_minute() -> None:
-    assert "--lease-duration=60\n" in invoke("install", "--lease-duration=1m").stdout
+    assert re.findall(r"--lease-duration=([\w.]+)", invoke("install", "--lease-duration=1m").stdout) == ["60"]
     assert {invoke("install", f"--lease-duration={text}").exit_code for text in ("0s", "2m", "1.5s")} == {2}
 
 
