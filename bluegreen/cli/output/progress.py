@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from datetime import datetime, timedelta
 
 from bluegreen.core.gate_names import WINDOW_GATE
-from bluegreen.core.record import Progressing, Promoting
+from bluegreen.core.record import Healthy, Progressing, Promoting
 from bluegreen.views.analysis import new_measurements
 from bluegreen.views.rollout import (
     NO_TARGET,
@@ -56,11 +56,12 @@ def changes(before: RolloutView | None, after: RolloutView, *, brief: bool = Fal
 
 
 def is_routine(view: RolloutView) -> bool:
-    """Return True if the release is starting replicas or switching traffic, and nothing is seen to be wrong."""
+    """Return True if the release is due, starting replicas or switching traffic, and nothing is seen to be wrong."""
     lacks_replicas = any(revision.live_on and revision.available < view.wanted for revision in view.revisions)
     has_errors = view.troubles or view.workloads_error or any(layer.error for layer in view.layers)
     is_moving = view.phase in (Progressing.__name__, Promoting.__name__) and not view.reason
-    return is_moving and not lacks_replicas and not has_errors
+    is_due = view.phase == Healthy.__name__ and view.declared != view.current  # that is the last release's result
+    return (is_due or is_moving) and not lacks_replicas and not has_errors
 
 
 class UnreadyReasons:

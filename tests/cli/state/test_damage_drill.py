@@ -132,7 +132,7 @@ def test_damaged_state_never_interrupts_live_traffic(shop: Shop, seed: int) -> N
     shop.release(replicas=2)
     with shop.under_load() as answers:
         serves = [shop.serve()] if with_serve else []
-        release, output = shop.start("run", "-f", shop.file("shop:v2", replicas=2))
+        release, output = shop.start("run", "-v", "-f", shop.file("shop:v2", replicas=2))
         if back_up_early := draw.random() < 0.5:
             shop.back_up()
         until_blocking(lambda: "Progressing" in output.read_text() or release.poll() is not None)
