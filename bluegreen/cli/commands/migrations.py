@@ -9,9 +9,9 @@ from attrs import evolve
 
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.options import CommonOptions, command, expand_paths
-from bluegreen.cli.output.annotations import echo_annotations, log_line, workflow_command
+from bluegreen.cli.output.annotations import log_line, workflow_command
 from bluegreen.cli.output.formats import OutputFormat
-from bluegreen.cli.output.plain import echo
+from bluegreen.cli.output.plain import echo, echo_annotations
 from bluegreen.cli.output.screen import Screen
 from bluegreen.core.spec import JSON
 from bluegreen.core.units import plural

@@ -1,7 +1,6 @@
 """Format findings as GitHub Actions workflow commands, which GitHub shows beside the lines of a pull request.
 
-The runner takes a line as a command if it starts with `::`, or if it contains `##[` anywhere. Every line from this
-module therefore starts with fixed text, and users' text can neither break the line nor contain `##[`.
+Every line starts with fixed text, and users' text cannot break it. Print the lines with `plain.echo_annotations`.
 """
 
 from __future__ import annotations
@@ -9,10 +8,6 @@ from __future__ import annotations
 import os
 from pathlib import Path
 from typing import TYPE_CHECKING
-
-import click
-
-from bluegreen.views.text import terminal_safe
 
 if TYPE_CHECKING:
     from bluegreen.manifests import ManifestProblem
@@ -48,11 +43,6 @@ def workflow_command(level: str, title: str, message: str, file: str, line: int,
 def log_line(label: str, text: str) -> str:
     """Return `label: text` as one line for `echo_annotations`."""
     return f"{label}: {' '.join(text.split())}"
-
-
-def echo_annotations(*lines: str) -> None:
-    """Print lines from this module. `plain.echo` would turn their commands into text."""
-    click.echo(terminal_safe("\n".join(lines)).replace("##[", "## ["))
 
 
 def _path_in_repository(file: str) -> str:

@@ -31,6 +31,11 @@ def echo(text: str, *, err: bool = False, nl: bool = True) -> None:
     click.echo(printable(text), err=err, nl=nl)
 
 
+def echo_annotations(*lines: str) -> None:
+    """Print lines from the module `annotations`. `echo` would turn their commands into text."""
+    click.echo(terminal_safe("\n".join(lines)).replace("##[", "## ["))
+
+
 def clean_log_messages() -> None:
     """Apply the same to the library's warnings, which Python prints because the command sets up no logging."""
     import logging  # Imported late, because --help does not need it.
