@@ -15,7 +15,9 @@ from bluegreen.cli.options import (
     error_text,
     manifest_option,
     reconciling_command,
+    seconds,
     timeout_option,
+    verbose_option,
 )
 from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.release_command import until_option
@@ -56,6 +58,7 @@ def _if_explicit(context: click.Context, option: click.Parameter, value: str) ->
 @click.option("--container", metavar="NAME", help="The container that gets --image, if the pod has several.")
 @until_option(Until.RETIRED, callback=_if_explicit)
 @timeout_option
+@verbose_option
 @click.option(
     "--abort-on-stop",
     is_flag=True,
@@ -64,9 +67,9 @@ def _if_explicit(context: click.Context, option: click.Parameter, value: str) ->
 @click.option(
     "--rollback-timeout",
     "rollback_timeout_s",
-    type=click.FloatRange(min=0),
-    metavar="SECONDS",
-    help=f"Maximum time to wait for a rollback. Default: {ROLLBACK_TIMEOUT_S:g} with --abort-on-stop, else no limit.",
+    type=seconds,
+    metavar="DURATION",
+    help=f"Maximum time to wait for a rollback. Default: {ROLLBACK_TIMEOUT_S:g}s with --abort-on-stop, else no limit.",
 )
 @click.option(
     "--report",

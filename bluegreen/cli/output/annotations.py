@@ -1,7 +1,6 @@
 """Format findings as GitHub Actions workflow commands, which GitHub shows beside the lines of a pull request.
 
-The runner takes a line as a command if it starts with `::`, or if it contains `##[` anywhere. Every line from this
-module therefore starts with fixed text, and users' text can neither break the line nor contain `##[`.
+Every line starts with fixed text, and users' text cannot break it. Print the lines with `plain.echo_annotations`.
 """
 
 from __future__ import annotations
@@ -38,16 +37,12 @@ def workflow_command(level: str, title: str, message: str, file: str, line: int,
             properties |= {"line": line, "col": column}
     properties["title"] = title
     listed = ",".join(f"{key}={str(value).translate(_PROPERTY_ESCAPES)}" for key, value in properties.items())
-    return _without_old_commands(f"::{level} {listed}::{message.translate(_MESSAGE_ESCAPES)}")
+    return f"::{level} {listed}::{message.translate(_MESSAGE_ESCAPES)}"
 
 
 def log_line(label: str, text: str) -> str:
-    """Return `label: text` as one line that the runner cannot take as a command."""
-    return _without_old_commands(f"{label}: {' '.join(text.split())}")
-
-
-def _without_old_commands(line: str) -> str:
-    return line.replace("##[", "## [")
+    """Return `label: text` as one line for `echo_annotations`."""
+    return f"{label}: {' '.join(text.split())}"
 
 
 def _path_in_repository(file: str) -> str:
