@@ -7,10 +7,13 @@ from __future__ import annotations
 import json
 import logging
 import os
+import secrets
 import signal
 import subprocess
 import sys
 import tempfile
+from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from typing import Any
 from xml.etree import ElementTree
@@ -185,6 +188,20 @@ def promote_or_undo(command: str, given: dict[str, Any]) -> tuple[int, dict[str,
     return report.exit_code, outputs
 
 
+def with_plain_log(work: Callable[[], tuple[int, dict[str, object]]]) -> tuple[int, dict[str, object]]:
+    """Call `work`, and annotate a failure."""
+    # bluegreen escapes workflow commands in its own output, but plugins and credential helpers print directly.
+    token = secrets.token_hex(16)
+    print(f"::stop-commands::{token}", flush=True)
+    try:
+        code, outputs = work()
+    finally:
+        print(f"\n::{token}::", flush=True)
+    if code:
+        print(f"::error title=bluegreen::The release ended with exit code {code}. See the log of this step.")
+    return code, outputs
+
+
 def main() -> int:
     """Run the step, and return its exit code."""
     outputs: dict[str, object] = {}
@@ -193,11 +210,9 @@ def main() -> int:
         if command == "lint":
             code, _ = call(arguments(command), capture=False)
         elif command == "run":
-            code, outputs = release(arguments(command))
+            code, outputs = with_plain_log(partial(release, arguments(command)))
         else:
-            code, outputs = promote_or_undo(command, keywords(command))
-        if code and command != "lint":
-            print(f"::error title=bluegreen::The release ended with exit code {code}. See the log of this step.")
+            code, outputs = with_plain_log(partial(promote_or_undo, command, keywords(command)))
     except InvalidInput as error:
         print(f"::error title=bluegreen::{error}")
         code = BAD_INPUT
