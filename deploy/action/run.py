@@ -161,15 +161,11 @@ def promote_or_undo(command: str, given: dict[str, Any]) -> tuple[int, dict[str,
     """Do what `release` does, with the library's function. Unlike the command, that reports, and aborts on a stop."""
     import bluegreen
     from bluegreen.cli.exit_codes import code_of
-    from bluegreen.cli.output.plain import clean_log_messages
     from bluegreen.cli.output.screen import Screen
     from bluegreen.cli.release.report_files import ReportFiles
     from bluegreen.errors import BluegreenError
 
-    clean_log_messages()  # The log can quote the output of hooks and replicas.
-    handler = logging.StreamHandler(sys.stdout)
-    handler.setFormatter(logging.lastResort.formatter if logging.lastResort else None)
-    logging.basicConfig(level=logging.INFO, handlers=[handler])
+    logging.basicConfig(level=logging.INFO, stream=sys.stdout, format="%(message)s")
     screen = Screen()
     try:
         files = ReportFiles(report_files(), screen)
@@ -190,7 +186,7 @@ def promote_or_undo(command: str, given: dict[str, Any]) -> tuple[int, dict[str,
 
 def with_plain_log(work: Callable[[], tuple[int, dict[str, object]]]) -> tuple[int, dict[str, object]]:
     """Call `work`, and annotate a failure."""
-    # bluegreen escapes workflow commands in its own output, but plugins and credential helpers print directly.
+    # The CLI escapes workflow commands, but the library's log, plugins and credential helpers do not.
     token = secrets.token_hex(16)
     print(f"::stop-commands::{token}", flush=True)
     try:

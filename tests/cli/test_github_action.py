@@ -98,6 +98,7 @@ def runner(tmp_path: Path, cli: Cli) -> Runner:
 
 def active_commands(log: str) -> list[str]:
     """Return the workflow commands in a log that the runner would act on."""
+    log = re.sub(r"(?ms)^::stop-commands::(\w+)$.*?^::\1::$", "", log)
     return [line for line in log.splitlines() if line.lstrip().startswith("::") or "##[" in line]
 
 

@@ -72,7 +72,7 @@ def test_it_lists_only_what_the_rollouts_need() -> None:
     assert rules(PLAIN)["namespaces"] == {"shop"}
     more = rules(PLAIN, RICH)
     assert set(more) - set(rules(PLAIN)) == {
-        *("virtualservices", "destinationrules", "jobs", "pods/log", "deployments", "secrets")
+        *("virtualservices", "destinationrules", "gateways", "jobs", "pods/log", "deployments", "secrets")
     }
     assert more["secrets"] == {"chat", "edge", "metrics"}
     assert more["services"] - rules(PLAIN)["services"] == {"delete"}
