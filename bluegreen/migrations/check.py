@@ -5,8 +5,9 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Sequence
 
+from bluegreen.migrations import history
 from bluegreen.migrations.allowances import AllowList, read_allowance
-from bluegreen.migrations.history import ParsedMigration, read_migrations, split_history, with_conditional_findings
+from bluegreen.migrations.history import ParsedMigration
 from bluegreen.migrations.report import Dialect, MigrationFinding, MigrationReport, MigrationScript
 from bluegreen.migrations.statements.batch import DraftFinding, MigrationBatch, shown
 from bluegreen.migrations.statements.dispatch import check_statement
@@ -35,25 +36,30 @@ def check_migrations(
     """
     allow_list = AllowList(allow)
     dialect = Dialect(dialect)
-    history, pending = split_history(read_migrations(scripts, dialect), since)
-    batch = MigrationBatch(dialect)
-    _learn_schema(batch, history)
+    applied, pending = history.split_history(history.read_migrations(scripts, dialect), since)
+    batch = _learn_schema(applied, dialect)
+    if batch.partial_schemas:
+        # The first reading trusted each CREATE TABLE IF NOT EXISTS in these schemas.
+        batch = _learn_schema(applied, dialect, batch.partial_schemas)
     for migration in pending:
         _check_migration(batch, migration)
     findings = batch.findings
     if since is None and len(pending) > 1:
-        findings = with_conditional_findings(findings, _check_as_separate_releases(pending, dialect), pending)
+        findings = history.with_conditional_findings(findings, _check_as_separate_releases(pending, dialect), pending)
     count = sum(bool(statement.tokens) for migration in pending for statement in migration.statements)
     return MigrationReport(tuple(_finished(draft, allow_list) for draft in findings if draft.effects), count)
 
 
-def _learn_schema(batch: MigrationBatch, history: Sequence[ParsedMigration]) -> None:
-    for migration in history:
-        first = len(batch.findings)
-        _check_migration(batch, migration)
-        if any(finding.rule in ("unknown", "not-sql") for finding in batch.findings[first:]):
-            batch.forget_schema()  # The migration may have changed any definition.
+def _learn_schema(applied: Sequence[ParsedMigration], dialect: Dialect, partial: Iterable[str] = ()) -> MigrationBatch:
+    batch = MigrationBatch(dialect)
+    batch.has_history = True
+    batch.partial_schemas.update(partial)
+    for migration in applied:
+        _check_migration(batch, migration, has_run=True)
+    # A history that creates nothing is a placeholder for an existing database.
+    batch.has_history &= bool(batch.defined)
     batch.start_release()
+    return batch
 
 
 def _check_as_separate_releases(migrations: Sequence[ParsedMigration], dialect: Dialect) -> list[DraftFinding]:
@@ -64,7 +70,7 @@ def _check_as_separate_releases(migrations: Sequence[ParsedMigration], dialect: 
     return batch.findings
 
 
-def _check_migration(batch: MigrationBatch, migration: ParsedMigration) -> None:
+def _check_migration(batch: MigrationBatch, migration: ParsedMigration, *, has_run: bool = False) -> None:
     # Alembic's revisions share a transaction, which its script starts and ends itself.
     if migration.is_first or migration.script.in_transaction:
         batch.start_script(migration.script)
@@ -73,6 +79,8 @@ def _check_migration(batch: MigrationBatch, migration: ParsedMigration) -> None:
         if statement.tokens:
             batch.statement = statement
             check_statement(batch, statement)
+        if has_run:
+            history.learn_from(batch, statement)
 
 
 def _read_comments(batch: MigrationBatch, statement: SqlStatement) -> None:

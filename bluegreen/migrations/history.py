@@ -1,7 +1,8 @@
-"""Separates the migrations that have already run from those of the release."""
+"""Separates the migrations that have already run from those of the release, and learns from them."""
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Sequence
 from itertools import groupby
 from typing import Final
@@ -10,10 +11,14 @@ from attrs import frozen
 
 from bluegreen.migrations.report import Dialect, Effect, MigrationError, MigrationScript
 from bluegreen.migrations.rules import NOTE
-from bluegreen.migrations.statements.batch import DraftFinding, shown
-from bluegreen.migrations.syntax.tokens import SqlStatement, read_statements
+from bluegreen.migrations.statements.batch import DraftFinding, MigrationBatch, shown
+from bluegreen.migrations.statements.data import BOOKKEEPING
+from bluegreen.migrations.syntax.cursor import levels
+from bluegreen.migrations.syntax.tokens import COMMAND, SqlStatement, SqlToken, read_statements
 
 NOTHING_HAS_RUN: Final = "none"
+# Stands for a migration that has run and is not SQL.
+UNKNOWN_CHANGE: Final = "UNKNOWN"
 _PASS_SINCE: Final = f"pass --since with the last migration that has run, or --since {NOTHING_HAS_RUN}"
 _SEVERITY: Final = {Effect.BREAKS: 3, Effect.UNKNOWN: 3, Effect.MAY_BREAK: 2, Effect.BLOCKS: 1, Effect.MAY_BLOCK: 1}
 
@@ -57,6 +62,37 @@ def unclear_since(since: str, matches: int) -> MigrationError:
         return MigrationError(f"--since '{shown(since)}' matches {matches} migrations", remedy="pass the file's path")
     remedy = f"pass that migration too, or --since {NOTHING_HAS_RUN} if none of these has run"
     return MigrationError(f"--since '{shown(since)}' matches none of the migrations", remedy=remedy)
+
+
+def learn_from(batch: MigrationBatch, statement: SqlStatement) -> None:
+    """Record the names in a statement of the history that was just checked, and consume its findings."""
+    keys = [token.key for token in statement.tokens] or [""]
+    names = _names(token for level in levels(statement.tokens) for token in level)
+    rules = {finding.rule for finding in batch.findings}
+    batch.findings.clear()
+    may_lack_tables = keys[:2] in (["CREATE", "TABLE"], ["DROP", "INDEX"]) or (keys[0] == "DROP" and "EXISTS" in keys)
+    for schema, name in () if may_lack_tables else batch.used_tables:
+        # ALTER TABLE also accepts the sequence of a serial column, which no statement creates by name.
+        if not (name.lower() in batch.defined or name.lower() in BOOKKEEPING or name.endswith("_seq")):
+            batch.partial_schemas.add(schema)
+    batch.used_tables.clear()
+    batch.mentioned |= names
+    if names & {"create", "rename", "into"} and keys[0] in ("CREATE", "ALTER", "RENAME", "DO", "SELECT"):
+        batch.defined |= _names(token for token in statement.tokens if token.is_name or keys[0] == "DO")
+    hides_names = "not-sql" in rules or ("unknown" in rules and keys[0] in (UNKNOWN_CHANGE, COMMAND))
+    batch.has_history &= not hides_names
+    if hides_names or ("unknown" in rules and (keys[0] != "DO" or names & {"execute", "perform", "call"})):
+        batch.forget_schema()
+    elif "unknown" in rules and names & {"alter", "drop"}:
+        # A DO block that runs no other code changes only what it names.
+        batch.tables = {key: table for key, table in batch.tables.items() if key[1].lower() not in names}
+        batch.indexes = {key: is_unique for key, is_unique in batch.indexes.items() if key[1].lower() not in names}
+
+
+def _names(tokens: Iterable[SqlToken]) -> set[str]:
+    """Return every possible name in lower case. A string may be code, so its words and quoted parts count too."""
+    text = '"'.join(token.text for token in tokens).lower()
+    return {*re.findall(r"\w+", text), *re.split("[\"'`]", text)}
 
 
 def with_conditional_findings(

@@ -25,13 +25,38 @@ REBUILD = "CREATE TABLE n ({}); INSERT INTO n ({}) SELECT {} FROM t; DROP TABLE 
 OLD = "CREATE TABLE t (a text, b int NOT NULL DEFAULT 0)"
 KEPT = "a text, b int NOT NULL DEFAULT 0"
 COPY = "rebuild t: may break, blocks"
+NEW_KEY = "ALTER TABLE t DROP CONSTRAINT t_a_fkey, ADD FOREIGN KEY (a) REFERENCES"
 LEARNED = {
     "postgres": f"""
 {USERS} | ALTER TABLE t ALTER a TYPE varchar(50), ALTER id SET NOT NULL => ok
 {USERS} | ALTER TABLE t ALTER a TYPE varchar(5) => change-type t.a: may break, blocks
 {USERS} | ALTER TABLE t ALTER a TYPE text COLLATE "C" => change-type t.a: may break, blocks
 {USERS} | ALTER TABLE t ALTER b TYPE bigint; CREATE INDEX ON t (a) => change-type t.b: blocks; index t: blocks
-{USERS}; DO '' | ALTER TABLE t ALTER a TYPE varchar(50) => change-type t.a: may break, may block
+{USERS}; DO 'EXECUTE x' | ALTER TABLE t ALTER a TYPE varchar(50) => change-type t.a: may break, may block
+{USERS}; DO 'ALTER TABLE T ALTER a TYPE int' | ALTER TABLE t ALTER a TYPE text => change-type t.a: may break, may block
+{USERS}; DO 'DROP TABLE u' | ALTER TABLE t ALTER a TYPE text => ok
+SELECT f(); {USERS} | ALTER TABLE t ALTER a TYPE text => ok
+CREATE TABLE IF NOT EXISTS t (a serial) | ALTER TABLE t ALTER a TYPE bigint => change-type t.a: blocks
+CREATE TABLE IF NOT EXISTS t (a text); TRUNCATE u | ALTER TABLE t ALTER a TYPE text
+    => change-type t.a: may break, may block
+CREATE TABLE t (a timestamp) | ALTER TABLE t ALTER a TYPE timestamptz => change-type t.a: may break, may block
+CREATE TABLE t (a date) | ALTER TABLE t ALTER a TYPE timestamptz => change-type t.a: may break, blocks
+{USERS} | ALTER TABLE t ADD IF NOT EXISTS c int, ALTER c SET NOT NULL => add-required t.c: breaks, blocks
+{USERS} | ALTER TABLE t ADD IF NOT EXISTS a text, ALTER a SET NOT NULL => set-not-null t.a: may break, blocks
+{USERS} | ALTER TABLE t ADD IF NOT EXISTS b int NOT NULL, ADD IF NOT EXISTS c int; ALTER TABLE t DROP c => ok
+{USERS} | ALTER TABLE u ADD IF NOT EXISTS c int; ALTER TABLE u DROP c => drop-column u.c: breaks
+{USERS} | DO 'ALTER TABLE t DROP b'; ALTER TABLE t ADD IF NOT EXISTS b int NOT NULL
+    => drop-column t.b: breaks; unknown?; add-required t.b: breaks
+ALTER TABLE t ADD IF NOT EXISTS c int | ALTER TABLE t ALTER c SET NOT NULL => set-not-null t.c: may break, blocks
+{USERS} | ALTER TABLE t ALTER a SET DEFAULT ''; ALTER TABLE t ALTER a DROP DEFAULT => ok
+{USERS} | ALTER TABLE t ALTER b SET DEFAULT 1; ALTER TABLE t ALTER b DROP DEFAULT => drop-default t.b: breaks
+ALTER TABLE t ALTER c SET DEFAULT 1 | ALTER TABLE t ALTER c DROP DEFAULT => drop-default t.c: breaks
+{USERS} | DROP TABLE IF EXISTS n; DROP VIEW IF EXISTS v => drop-table n: breaks; drop-object v: breaks
+{USERS} | DROP TABLE n; CREATE TABLE n (a int) => drop-table n: breaks
+{USERS} | CREATE SCHEMA IF NOT EXISTS public; DROP VIEW v => drop-object v: breaks
+CREATE TABLE t (a int REFERENCES p) | {NEW_KEY} p ON DELETE CASCADE => constraint t: blocks
+CREATE TABLE t (a int REFERENCES p) | {NEW_KEY} q ON DELETE CASCADE => constraint t: may break, blocks
+CREATE TABLE t (a int REFERENCES p ON DELETE CASCADE) | {NEW_KEY} p => constraint t: may break, blocks
 CREATE INDEX a_key ON t (a) | DROP INDEX a_key => ok
 CREATE UNIQUE INDEX i ON t (a); ALTER INDEX i RENAME TO j | DROP INDEX j => drop-constraint j: may break
 DROP TABLE t | CREATE TABLE IF NOT EXISTS t (a int); DROP TABLE t => drop-table t: breaks
@@ -48,6 +73,8 @@ CREATE UNIQUE INDEX i ON t (a) | CREATE INDEX i ON u (a); DROP INDEX i ON t => d
 SET foreign_key_checks = 0 | ALTER TABLE t ADD FOREIGN KEY (a) REFERENCES p (a) => constraint t: may break, blocks
 """,
     "sqlite": f"""
+{OLD} | CREATE TABLE n (a, PRIMARY KEY (a) UNIQUE (a) FOREIGN KEY (a) REFERENCES t (a)) => constraint n: may break
+SELECT 1 | {REBUILD.format("id integer PRIMARY KEY", "id", "rowid")} => rebuild t?, blocks
 {OLD} | {REBUILD.format(KEPT, "a, b", "a, b")} => {COPY}
 CREATE TABLE t (a integer PRIMARY KEY) | {REBUILD.format("a integer, PRIMARY KEY (a)", "a", "a")} => {COPY}
 {OLD} | {REBUILD.format("a text", "a", "a")} => {COPY}; drop-column t.b: breaks
@@ -71,6 +98,38 @@ def test_what_an_earlier_migration_creates_may_be_in_use(sql, expected):
 )
 def test_migrations_that_have_run_only_supply_the_schema(dialect, sql, expected):
     assert verdict(*sql.split("|"), dialect=dialect, since="1.sql") == expected
+
+
+@pytest.mark.parametrize(
+    "sql",
+    [
+        "CREATE TABLE IF NOT EXISTS n (a int); CREATE INDEX ON n (a)",
+        "DROP TABLE IF EXISTS n; CREATE TABLE n (a int)",
+        "CREATE OR REPLACE FUNCTION n(a int) RETURNS int AS ''; DROP FUNCTION n",
+        "DROP VIEW IF EXISTS n CASCADE; CREATE VIEW n AS SELECT 1",
+        "DROP POLICY IF EXISTS n ON t; CREATE POLICY n ON t USING (true)",
+    ],
+)
+@pytest.mark.parametrize(
+    ("history", "is_new"),
+    [
+        (USERS, True),
+        (f"CREATE TABLE u (a int REFERENCES t); {USERS}", True),
+        ("CREATE TABLE u (a int REFERENCES t); ALTER TABLE t ADD c int", False),
+        (f"DROP TABLE IF EXISTS t; {USERS}; ALTER TABLE schema_migrations ADD a int", True),
+        (f"DO '{USERS}'; ALTER TABLE t RENAME TO u; CALL f(); TRUNCATE u", True),
+        (f"{USERS}; ALTER TABLE t ADD c int REFERENCES auth.users", True),
+        (f"{USERS}; DO 'CREATE TABLE N ()'", False),
+        (f"{USERS}; ALTER TABLE a ADD c int", False),
+        (f"{USERS}; DROP TABLE u", False),
+        (f"{USERS};\n\\i other.sql", False),
+        (f"{USERS};\n-- THIS OPERATION CANNOT BE WRITTEN AS SQL", False),
+        ("-- The database exists already.", False),
+    ],
+)
+def test_a_name_is_new_if_a_complete_history_never_mentions_it(history, is_new, sql):
+    assert (verdict(history, sql, since="1.sql") == "ok") == is_new
+    assert verdict(sql, since="none") != "ok"
 
 
 def test_a_finding_that_applies_either_way_is_reported_once_and_in_order():

@@ -175,6 +175,15 @@ CREATE TABLE n (a int); DROP TABLE t; ALTER TABLE n RENAME TO t; ALTER TABLE t D
     => drop-table t: breaks; drop-column t.a: breaks
 ALTER TABLE t RENAME TO u; CREATE VIEW t AS SELECT * FROM u => change-object t: may break
 ALTER TABLE t ADD c int; ALTER TABLE t RENAME c TO d; ALTER TABLE t DROP d => ok
+ALTER TABLE t ADD IF NOT EXISTS c int; UPDATE t SET c = 1; ALTER TABLE t ALTER c SET NOT NULL
+    => whole-table t: blocks; add-required t.c: breaks, blocks
+ALTER TABLE t ADD IF NOT EXISTS c int, ADD CHECK (c IS NOT NULL) => constraint t: breaks, blocks
+ALTER TABLE t ADD IF NOT EXISTS c int, ADD PRIMARY KEY (c) => add-required t: breaks; unique t: may break, blocks
+ALTER TABLE t ALTER c SET DEFAULT 1; ALTER TABLE t ALTER c DROP DEFAULT => ok
+ALTER TABLE t ALTER c DROP DEFAULT, ALTER c SET DEFAULT 1; ALTER TABLE t ALTER c DROP DEFAULT
+    => drop-default t.c: breaks
+ALTER TABLE t ADD c int, ALTER c SET DEFAULT 1, ALTER c SET NOT NULL; ALTER TABLE t ALTER c DROP DEFAULT
+    => set-not-null t.c: blocks; drop-default t.c: breaks
 ALTER TABLE t ADD IF NOT EXISTS c int; ALTER TABLE t DROP c => drop-column t.c: breaks
 ALTER TABLE t ADD c int DEFAULT 0 NOT NULL; ALTER TABLE t ALTER c DROP DEFAULT => drop-default t.c: breaks
 ALTER TABLE t ADD c int DEFAULT 0 NULL; ALTER TABLE t ALTER c DROP DEFAULT => ok

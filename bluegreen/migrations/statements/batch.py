@@ -65,11 +65,19 @@ class KnownColumn:
     copied_from: Container[KnownColumn] = ()
     is_assumed: bool = False
     """True if the name was first seen in an expression, where it may also be a keyword, a function or a table."""
+    may_be_new: bool = False
+    """True if the release adds the column with IF NOT EXISTS, and the scripts do not show whether it existed."""
+    has_new_default: bool = False
 
     @property
     def stays_null(self) -> bool:
         """Return True if the column is NULL in every row that the old revision inserts."""
         return self.is_new and not self.is_filled
+
+    @property
+    def may_stay_null(self) -> bool:
+        """Return True if the column `stays_null`, or does so unless it existed before ADD COLUMN IF NOT EXISTS."""
+        return (self.is_new or self.may_be_new) and not self.is_filled
 
 
 @define
@@ -83,6 +91,8 @@ class KnownConstraint:
     is_validated: bool = False
     is_new: bool = True
     is_plain_index: bool = False
+    link: tuple[str, ...] = ()  # The table that a foreign key references, and then its own columns.
+    follows_deletes: bool = False
 
 
 @frozen
@@ -123,7 +133,7 @@ class KnownTable:
     is_view: bool = False
     columns: dict[str, KnownColumn] = Factory(dict)
     constraints: dict[str, KnownConstraint] = Factory(dict)
-    dropped_constraints: dict[str, DraftFinding] = Factory(dict)
+    dropped_constraints: dict[str, tuple[KnownConstraint | None, DraftFinding]] = Factory(dict)
     vacated_columns: dict[str, tuple[KnownColumn, DraftFinding]] = Factory(dict)
     declared_columns: dict[str, KnownColumn] = Factory(dict)
     has_validated_unseen: bool = False
@@ -168,6 +178,13 @@ class MigrationBatch:
         # The columns that a generator's comments say are dropped, by table. None if the script has no such comments.
         self.announced_drops: dict[str, list[str]] | None = None
         self.altered_field = ""
+        # Whether the input has migrations that have run, all as SQL, and the names that they mention and may define.
+        self.has_history = False
+        self.mentioned: set[str] = set()
+        self.defined: set[str] = set()
+        # The tables that statements have used, and the schemas in which the history uses one that it never defines.
+        self.used_tables: list[NameKey] = []
+        self.partial_schemas: set[str] = set()
         self.start_release()
 
     def start_release(self) -> None:
@@ -186,9 +203,11 @@ class MigrationBatch:
             table.is_new = False
             table.copy = None
             table.vacated_columns.clear()
+            table.dropped_constraints.clear()
             for column in table.columns.values():
                 column.is_new = False
                 column.copied_from = ()
+                column.lost_default = None
 
     def mark_in_use(self) -> None:
         """Record that the old revision may use everything that the batch has created."""
@@ -199,6 +218,18 @@ class MigrationBatch:
             if isinstance(created, KnownTable):
                 created.may_be_new = False
                 self.created += created.columns.values()
+            elif isinstance(created, KnownColumn):
+                created.may_be_new = False
+                created.has_new_default = False
+
+    def is_unmentioned(self, key: NameKey) -> bool:
+        """Return True if the history of a schema is complete and never mentions this name, so that it was free."""
+        return self.has_history and key[0] not in self.partial_schemas and key[1].lower() not in self.mentioned
+
+    def dropped_nothing(self, key: NameKey, drop: DraftFinding) -> bool:
+        """Return True if a finding is about a DROP ... IF EXISTS of a name that was free."""
+        keys = [token.key for token in drop.statement.tokens[:5]]
+        return keys[0] == "DROP" and "EXISTS" in keys and self.is_unmentioned(key)
 
     def forget_schema(self) -> None:
         """Forget all definitions. From here on, every name counts as that of an object in use."""
@@ -241,6 +272,7 @@ class MigrationBatch:
         key = self.key(name)
         if key not in self.tables:
             self.tables[key] = KnownTable(name)
+        self.used_tables.append(key)
         table = self.tables[key]
         table.name = name
         return table

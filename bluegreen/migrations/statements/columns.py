@@ -28,7 +28,8 @@ def add_column(batch: MigrationBatch, table: KnownTable, cursor: SqlCursor) -> N
     is_filled = column.is_filled or (batch.dialect is Dialect.MYSQL and column.not_null and column.type.name == "enum")
     is_filled |= bool(domain and domain.has_default)
     key = batch.fold(column.name)
-    before = table.columns.get(key)
+    if may_exist and key in table.columns and table.columns[key].type:
+        return
     table.columns[key] = KnownColumn(True, column.type, column.not_null, is_filled, column.is_computed)
     batch.created.append(table.columns[key])
     if column.not_null and not is_filled:
@@ -44,8 +45,11 @@ def add_column(batch: MigrationBatch, table: KnownTable, cursor: SqlCursor) -> N
         _check_filling(batch, table, column)
     for constraint in column.constraints:
         add_constraint(batch, table, constraint, column=column.name)
-    if may_exist:
-        table.columns[key] = before or KnownColumn()
+    is_unmentioned = table.name[-1].lower() in batch.defined and batch.is_unmentioned((batch.key(table.name)[0], key))
+    if may_exist and not table.is_complete and not is_unmentioned:
+        # Making it NOT NULL breaks the old revision if it is new, and dropping it does if it is not.
+        table.columns[key] = KnownColumn(may_be_new=True, is_filled=is_filled or None)
+        batch.created.append(table.columns[key])
 
 
 def _is_computed(column: ColumnDefinition) -> bool:
@@ -139,6 +143,11 @@ def alter_column(batch: MigrationBatch, table: KnownTable, cursor: SqlCursor) ->
         _soften_lost_default(column)
     elif cursor.take("SET", "DEFAULT"):
         expression = [cursor.next(), *cursor.rest()]
+        column = batch.column(table, name)
+        if not (is_null(expression) or column.is_filled or column.lost_default or column.may_stay_null):
+            # Django sets a default only to fill the rows. Dropping it again takes nothing from the old revision.
+            column.has_new_default = True
+            batch.created.append(column)
         (_drop_default if is_null(expression) else _set_default)(batch, table, name)
     elif cursor.take("DROP"):
         if not cursor.take_any("DEFAULT", "IDENTITY", "EXPRESSION"):
@@ -191,7 +200,7 @@ def _set_default(batch: MigrationBatch, table: KnownTable, name: str) -> None:
 
 def _drop_default(batch: MigrationBatch, table: KnownTable, name: str) -> None:
     column = batch.column(table, name)
-    if column.is_filled is not False:
+    if column.is_filled is not False and not column.has_new_default:
         message = "{} is left without a default, so inserts that leave it out fail"
         message += "" if column.not_null else " if it is NOT NULL"
         column.lost_default = batch.report_on(table, "drop-default", message, column=name)
@@ -216,7 +225,7 @@ def _set_not_null(batch: MigrationBatch, table: KnownTable, name: str) -> None:
     column.not_null = True
     if was_not_null:
         return
-    if column.stays_null:
+    if column.may_stay_null:
         message = "the new column {} becomes NOT NULL without a default, so the old revision's inserts fail"
         batch.report_on(table, "add-required", message, column=name, effects=BREAKS + BLOCKS)
         return
@@ -245,6 +254,9 @@ def _change_type(batch: MigrationBatch, table: KnownTable, name: str, new: Colum
     if batch.dialect is Dialect.MYSQL:
         message = "{} is redefined, and the table is copied if its type changes"
         remedy = f"add a column of the new type; or, if the type only widens, {ONLINE_REMEDY}"
+    elif not is_converted and {new.name, (old or new).name} <= {"timestamp", "timestamptz"} and not new.arguments:
+        effects = effects[:-1] + MAY_BLOCK
+        message += " unless it was a timestamp and the session's time zone is UTC"
     batch.report_on(table, "change-type", message, column=name, effects=effects, remedy=remedy)
 
 

@@ -26,7 +26,7 @@ def add_constraint(
     batch: MigrationBatch, table: KnownTable, constraint: ConstraintDefinition, *, column: str = ""
 ) -> None:
     """Check a constraint that is added to a table. `column` is the new column in whose definition it stands."""
-    if any(each.stays_null and not each.not_null for each in _key_columns(batch, table, constraint)):
+    if any(each.may_stay_null and not each.not_null for each in _key_columns(batch, table, constraint)):
         message = "a primary key makes a new column of {} NOT NULL, so the old revision's inserts fail"
         batch.report_on(table, "add-required", message)
     known = remember_constraint(batch, table, constraint, is_validated=constraint.is_validated)
@@ -36,7 +36,11 @@ def add_constraint(
         report_special_index(batch, table)
     elif constraint.kind != "INDEX":
         _add_condition(batch, table, constraint, column)
-        if replaced := table.dropped_constraints.pop(batch.fold(constraint.name), None):
+        old, replaced = table.dropped_constraints.pop(batch.fold(constraint.name), (None, None))
+        is_same_key = old and old.link and old.link == known.link and known.follows_deletes >= old.follows_deletes
+        if is_same_key and table.findings[-1].effects == MAY_BREAK_AND_BLOCKS:
+            table.findings[-1].effects = BLOCKS
+        if replaced:
             replaced.withdraw()
             known.is_new = False
 
@@ -47,6 +51,13 @@ def remember_constraint(
     """Record a new constraint of a table, and return what is known of it."""
     known = KnownConstraint(_not_null_columns(batch, table, constraint), is_plain_index=constraint.kind == "INDEX")
     batch.created.append(known)
+    if constraint.references:
+        columns = [batch.fold_token(token) for token in constraint.body if token.is_name]
+        known.link = (*batch.key(constraint.references), *columns)
+        known.follows_deletes = constraint.follows_deletes
+        default_name = "_".join([table.name[-1], *columns, "fkey"])
+        if batch.dialect is Dialect.POSTGRES and default_name not in table.constraints:
+            constraint.name = constraint.name or default_name
     if constraint.name:
         table.constraints[batch.fold(constraint.name)] = known
     elif constraint.kind == "UNIQUE" and constraint.body and batch.dialect is Dialect.MYSQL:
@@ -128,7 +139,7 @@ def _add_condition(batch: MigrationBatch, table: KnownTable, constraint: Constra
     effects = (() if is_safe else MAY_BREAK) + (locking if scans else ())
     finding = batch.report_on(table, "constraint", message, column=column, effects=effects, remedy=remedy)
     required = _not_null_columns(batch, table, constraint)
-    if not table.is_new and any(each.stays_null for each in required):
+    if not table.is_new and any(each.may_stay_null for each in required):
         finding.effects = (Effect.BREAKS, *effects[1:])
         finding.message += "; it forbids NULL in a new column, so the old revision's inserts fail"
         finding.remedy = "give the column a DEFAULT, or add the constraint once every revision writes the column"
@@ -212,7 +223,7 @@ def drop_constraint(batch: MigrationBatch, table: KnownTable, name: str) -> None
             return
     if name:
         finding = batch.report_on(table, "drop-constraint", f"{{}} loses its constraint {shown(name)}")
-        table.dropped_constraints[batch.fold(name)] = finding
+        table.dropped_constraints[batch.fold(name)] = (constraint, finding)
     else:
         batch.report_on(table, "drop-constraint", "{} loses its primary key", effects=MAY_BREAK_AND_BLOCKS)
 

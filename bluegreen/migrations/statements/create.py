@@ -85,15 +85,16 @@ def _create_on_table(batch: MigrationBatch, cursor: SqlCursor, kind: str, *, may
     cursor.next()
     table = batch.table(cursor.name())
     key = (kind, batch.key(name), batch.key(table.name) if batch.dialect is Dialect.POSTGRES else None)
+    name_in_schema = (batch.key(table.name)[0], name[-1])
     if dropped := batch.vacated_objects.pop(key, None):
         dropped[0].withdraw()
-    elif not may_exist:
+    elif not may_exist or batch.is_unmentioned(name_in_schema):
         batch.new_objects.add(key)
     if kind != "POLICY":
         batch.report_on(
             table, "trigger", f"a new {kind.lower()} can reject or change the old revision's writes to {{}}"
         )
-    elif dropped or cursor.at("AS", "RESTRICTIVE"):
+    elif (dropped and not batch.dropped_nothing(name_in_schema, dropped[0])) or cursor.at("AS", "RESTRICTIVE"):
         batch.report_on(table, "revoke", "a policy can hide rows of {}, or reject writes to it")
     batch.locks(table)
     if batch.dialect is Dialect.POSTGRES and kind != "RULE":

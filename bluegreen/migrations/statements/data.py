@@ -17,9 +17,9 @@ from bluegreen.migrations.syntax.expressions import unknown_call
 from bluegreen.migrations.syntax.tokens import GROUP, NUMBER, SqlToken
 
 # Tables in which migration tools record what they have applied.
-_BOOKKEEPING: Final = words("""
+BOOKKEEPING: Final = words("""
     alembic_version django_migrations schema_migrations schema_migration flyway_schema_history databasechangelog
-    databasechangeloglock goose_db_version _prisma_migrations
+    databasechangeloglock goose_db_version _prisma_migrations _sqlx_migrations __diesel_schema_migrations
 """)
 _CATALOGS: Final = words("""
     sqlite_master sqlite_schema pg_attribute pg_class pg_constraint pg_enum pg_index pg_type pg_proc pg_trigger
@@ -189,7 +189,7 @@ def _joined_table(batch: MigrationBatch, cursor: SqlCursor) -> KnownTable | None
 
 def _check_rows(batch: MigrationBatch, table: KnownTable, cursor: SqlCursor, *, deletes: bool) -> None:
     """Check how many rows an UPDATE or a DELETE locks."""
-    if table.name[-1].lower() in _BOOKKEEPING:
+    if table.name[-1].lower() in BOOKKEEPING:
         return
     if table.is_new and batch.dialect is Dialect.MYSQL:
         table = _joined_table(batch, cursor) or table

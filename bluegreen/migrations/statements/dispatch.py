@@ -11,7 +11,7 @@ from attrs import evolve
 
 from bluegreen.migrations.report import Dialect, Effect, MigrationError, MigrationScript
 from bluegreen.migrations.statements import alter_and_drop, create, data, maintenance, session
-from bluegreen.migrations.statements.batch import MigrationBatch, shown
+from bluegreen.migrations.statements.batch import KnownColumn, MigrationBatch, shown
 from bluegreen.migrations.syntax.cursor import NotUnderstood, SqlCursor
 from bluegreen.migrations.syntax.tokens import COMMAND, GROUP, QUOTED, STRING, SqlStatement, read_statements
 
@@ -53,7 +53,7 @@ def _load(_batch: MigrationBatch, cursor: SqlCursor) -> None:
 def _do(batch: MigrationBatch, cursor: SqlCursor) -> None:
     """Report a DO block as unknown, and what it visibly breaks too, so that `--allow unknown` does not hide that."""
     body = "".join(token.text for token in cursor.tokens if token.key == STRING)
-    # Each statement of the block may or may not run, so the batch learns nothing from it.
+    # Each statement of the block may or may not run, so the batch only forgets the columns that it removes.
     inner = MigrationBatch(batch.dialect)
     with suppress(MigrationError):
         for statement in read_statements(MigrationScript(batch.file, body), batch.dialect):
@@ -61,6 +61,10 @@ def _do(batch: MigrationBatch, cursor: SqlCursor) -> None:
             starts = (index for index, (before, key) in enumerate(keys) if before in _BRANCHES and key in _CHANGES)
             if (start := next(starts, None)) is not None:
                 check_statement(inner, SqlStatement(tokens=statement.tokens[start:]))
+    for finding in inner.findings:
+        if finding.rule in ("drop-column", "rename-column") and (table := batch.tables.get(batch.key(finding.name))):
+            table.columns[finding.column] = KnownColumn()
+            table.is_complete = False
     if not batch.statement.allowances.get("unknown"):
         breaking = (finding for finding in inner.findings if Effect.BREAKS in finding.effects)
         batch.findings += (evolve(finding, file=batch.file, statement=batch.statement) for finding in breaking)

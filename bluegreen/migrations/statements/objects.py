@@ -82,9 +82,14 @@ def create_object(batch: MigrationBatch, key: ObjectKey, *, may_exist: bool) -> 
 
     Returns True if the name was known to be free.
     """
+    # Objects of other kinds can exist without a mention, such as the schema `public` or a serial column's sequence.
+    is_free = key[0] in _RESTORABLE and batch.is_unmentioned(key[1])
     for candidate in (key, (key[0], key[1], None)):
         if candidate in batch.vacated_objects:
             finding, moved_to = batch.vacated_objects.pop(candidate)
+            if is_free and batch.dropped_nothing(key[1], finding):
+                finding.withdraw()
+                break
             if key[0] in _RESTORABLE and finding.file == batch.file:
                 finding.turn_into("change-object", f"{shown(*finding.name)} is replaced by a new definition")
                 if moved_to:
@@ -97,7 +102,9 @@ def create_object(batch: MigrationBatch, key: ObjectKey, *, may_exist: bool) -> 
                 "change-object", f"the table {shown(*finding.name)} is renamed, and a view takes its place"
             )
         return True
-    if not may_exist:
+    if is_free:
+        batch.new_objects |= {key, (key[0], key[1], None)}
+    elif not may_exist:
         batch.new_objects.add(key)
     return is_new_object(batch, key)
 
@@ -115,7 +122,7 @@ def drop_object(batch: MigrationBatch, kind: str, name: QualifiedName, key: Obje
         return
     message = f"the {kind.lower()} {{}} is dropped" if name else "an account is dropped"
     finding = batch.report("drop-object", name, message + (", with everything that depends on it" if cascades else ""))
-    if not cascades:
+    if not cascades or batch.dropped_nothing(key[1], finding):
         batch.vacated_objects[key] = (finding, None)
 
 

@@ -28,7 +28,11 @@ def create_table(
     if is_temporary:
         batch.temporary.add(batch.key(name)[1])
     key = batch.key(name)
-    is_free = is_temporary or key in batch.vacated_tables or batch.in_new_schema(key)
+    is_free = is_temporary or key in batch.vacated_tables or batch.in_new_schema(key) or batch.is_unmentioned(key)
+    if key in batch.vacated_tables and batch.dropped_nothing(key, batch.vacated_tables[key][1]):
+        dropped, finding = batch.vacated_tables.pop(key)
+        dropped.is_new = True
+        finding.withdraw()
     if if_not_exists and (key in batch.tables or not is_free):
         # The definition says nothing about a table that exists already.
         declared = KnownTable(name, is_new=True)
@@ -45,7 +49,8 @@ def define_table(batch: MigrationBatch, table: KnownTable, elements: SqlCursor) 
         constraints: list[ConstraintDefinition] = []
         try:
             if starts_constraint(element):
-                constraints = [read_constraint(element)]
+                while element.peek():
+                    constraints.append(read_constraint(element))
             elif element.peek() == "LIKE":
                 table.is_complete = False
             else:
@@ -74,7 +79,7 @@ def drop_table(batch: MigrationBatch, name: QualifiedName, message: str = "the t
     batch.locks(table)
     batch.forget_table(name)
     while table.dropped_constraints:
-        table.dropped_constraints.popitem()[1].withdraw()
+        table.dropped_constraints.popitem()[1][1].withdraw()
     if not table.is_new:
         batch.vacated_tables.setdefault(batch.key(name), (table, finding))
 
@@ -168,7 +173,7 @@ def _compare_columns(batch: MigrationBatch, table: KnownTable, copy: TableCopy) 
         column.is_new = old.is_new if old else not source or copy.source.is_complete
         if column.is_new:
             _check_added_column(batch, table, name, old_columns.get(source or name))
-        elif source not in kept:
+        elif source not in kept and (old or source != "rowid"):
             batch.report_on(table, "rename-column", f"the copy renames {{}} to {shown(name)}", column=source)
             old_columns.pop(source, None)
         elif column.not_null:

@@ -29,6 +29,7 @@ _SYNONYMS: Final = {
 }
 _LADDERS: Final = (
     ("tinyint", "smallint", "mediumint", "int", "bigint"),
+    ("serial", "bigint"),
     ("tinytext", "text", "mediumtext", "longtext"),
     ("tinyblob", "blob", "mediumblob", "longblob"),
 )

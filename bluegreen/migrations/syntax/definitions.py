@@ -89,7 +89,7 @@ def starts_constraint(cursor: SqlCursor) -> bool:
 
 
 def read_constraint(cursor: SqlCursor) -> ConstraintDefinition:
-    """Read a table constraint, up to the end of the cursor."""
+    """Read a table constraint, up to the end of the cursor or, as SQLite needs no comma, the next constraint."""
     name = ""
     if cursor.take("CONSTRAINT") and cursor.peek() not in _CONSTRAINT_KINDS:
         cursor.take("IF", "NOT", "EXISTS")
@@ -106,7 +106,7 @@ def read_constraint(cursor: SqlCursor) -> ConstraintDefinition:
         constraint.index = cursor.identifier()
     else:
         _read_body(cursor, constraint)
-    while cursor.peek():
+    while cursor.peek() and not (cursor.dialect is Dialect.SQLITE and starts_constraint(cursor)):
         if not _constraint_option(cursor, constraint) and not _ignored_option(cursor):
             cursor.end()
     return constraint

@@ -40,6 +40,15 @@ def test_a_prepared_statement_fails_when_its_result_type_changes(
             connection.execute("EXECUTE broken")
 
 
+@pytest.mark.parametrize(("zone", "is_rewritten"), [("UTC", False), ("Europe/Paris", True)])
+def test_a_timestamp_gets_a_time_zone_without_a_rewrite_only_in_utc(labs: Labs, zone: str, is_rewritten: bool) -> None:
+    with labs.postgres.copy() as connection:
+        connection.execute(f"SET timezone = '{zone}'; CREATE TABLE t (a timestamp)")
+        before = connection.execute("SELECT pg_relation_filenode('t')").fetchone()
+        connection.execute("ALTER TABLE t ALTER a TYPE timestamptz")
+        assert (connection.execute("SELECT pg_relation_filenode('t')").fetchone() != before) == is_rewritten
+
+
 def test_an_insert_without_column_names_fails_on_mariadb_after_a_column_is_added(labs: Labs) -> None:
     with labs.mariadb.copy() as cursor:
         cursor.execute("INSERT INTO notes VALUES (1, 'text')")
