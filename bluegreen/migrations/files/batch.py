@@ -11,6 +11,7 @@ from bluegreen.migrations.check import check_migrations
 from bluegreen.migrations.files import dialects, formats, names
 from bluegreen.migrations.files.since import files_that_have_run
 from bluegreen.migrations.files.sources import STDIN, InputFile, TextReader, list_files
+from bluegreen.migrations.history import UNKNOWN_CHANGE
 from bluegreen.migrations.report import (
     Dialect,
     Effect,
@@ -24,8 +25,6 @@ _NOT_SQL = "not-sql"
 _NO_MIGRATION = "not a migration"
 _UPDATE_SQL = "pipe `liquibase update-sql`, or the SQL that your tool prints, into `bluegreen migrations -`"
 _HAS_RUN = "already run, according to --since"
-# Stands for a migration that has run and is not SQL. It is not understood, so the schema is unknown after it.
-_UNKNOWN_CHANGE = "UNKNOWN"
 
 
 @frozen
@@ -89,7 +88,7 @@ def read_batch(arguments: Sequence[str], dialect: Dialect | None = None, since: 
     texts = _without_logs(texts, may_be_empty=bool(other_variants))
     left_out = [LeftOutPart(file.name, 0, reason) for file, reason in skipped.items()]
     have_run = files_that_have_run([*runnable, *remedies], since)
-    history = [_script(file, texts.pop(file, _UNKNOWN_CHANGE), dialect, []) for file in have_run]
+    history = [_script(file, texts.pop(file, UNKNOWN_CHANGE), dialect, []) for file in have_run]
     scripts = [_script(file, text, dialect, left_out) for file, text in texts.items()]
     left_out += [LeftOutPart(file.name, 0, _HAS_RUN) for file in have_run]
     old = set(have_run)
@@ -103,7 +102,8 @@ def _script(file: InputFile, text: str, dialect: Dialect, left_out: list[LeftOut
     sql, parts = formats.upgrade_sql(text, file.path, dialect)
     left_out += [LeftOutPart(file.name, line, reason) for line, reason in parts]
     left_out += [] if text.strip() else [LeftOutPart(file.name, 0, "empty file")]
-    return MigrationScript(file.name, sql, in_transaction=formats.runs_in_transaction(text, file.path))
+    script = MigrationScript(file.name, sql)
+    return evolve(script, in_transaction=formats.runs_in_transaction(script, text, file.path, dialect))
 
 
 def _remedy_if_unreadable(file: InputFile, reader: TextReader, *, has_sql: bool) -> str:

@@ -9,13 +9,21 @@ from pathlib import PurePath
 
 from bluegreen.migrations.files import liquibase
 from bluegreen.migrations.files.names import DATABASES, runs_whole
-from bluegreen.migrations.report import Dialect
+from bluegreen.migrations.report import Dialect, MigrationScript
+from bluegreen.migrations.syntax.cursor import levels
+from bluegreen.migrations.syntax.tokens import read_statements
 
 _LINES = re.IGNORECASE | re.MULTILINE
 _SECTION = re.compile(
     r"^[ \t]*--[ \t]*(?:\+(?:goose|migrate)[ \t]+|migrate:|(?=\w+ migration[ \t]*$))(up|down)\b.*", _LINES
 )
-_NO_TRANSACTION = re.compile(r"\bCONCURRENTLY\b|transaction:false|\bno ?transaction\b", re.IGNORECASE)
+_NO_TRANSACTION = re.compile(
+    r"^[ \t]*+--[ \t]*+(?:no-transaction|\+goose no transaction|\+migrate up\b.*\bnotransaction"
+    r"|(?:migrate:up|changeset)\b.*transaction:false)\b",
+    _LINES,
+)
+# The file names of Diesel, golang-migrate, sqlx and Supabase.
+_TRANSACTIONAL_NAME = re.compile(r"(?!.*\.autocommit\.)(?:(?:[0-9]+_.*\.)?up\.sql$|[0-9]{14})")
 _ALEMBIC_LOG = re.compile(r"^(?:DEBUG|INFO|WARNI|WARNING) +\[(?:alembic|sqlalchemy)[\w.]*\] .*", re.MULTILINE)
 _LIQUIBASE_START = re.compile(r"^Starting Liquibase at ", re.MULTILINE)
 _LIQUIBASE_LOG = re.compile(
@@ -49,12 +57,15 @@ def upgrade_sql(text: str, path: PurePath, dialect: Dialect) -> tuple[str, list[
     return (text, []) if runs_whole(path) else _without_down_sections(text)
 
 
-def runs_in_transaction(text: str, path: PurePath) -> bool:
-    """Return True if the migration tool wraps the file, or each of its changesets, in a transaction."""
-    has_tool = (
-        runs_whole(path) or path.name == "up.sql" or liquibase.is_changelog(text) or _SECTION.search(text) is not None
-    )
-    return has_tool and not _NO_TRANSACTION.search(text) and not os.path.exists(f"{path}.conf")
+def runs_in_transaction(upgrade: MigrationScript, text: str, path: PurePath, dialect: Dialect) -> bool:
+    """Return True if the migration tool wraps the file with this text, or each of its changesets, in a transaction."""
+    has_tool = runs_whole(path) or _TRANSACTIONAL_NAME.match(path.name) or liquibase.is_changelog(text)
+    if not (has_tool or _SECTION.search(text)) or _NO_TRANSACTION.search(text) or os.path.exists(f"{path}.conf"):
+        return False
+    statements = read_statements(upgrade, dialect) if "concurrently" in text.lower() else []
+    keys = ([token.key for level in levels(statement.tokens) for token in level] for statement in statements)
+    # Only REFRESH can run concurrently inside a transaction.
+    return not any("CONCURRENTLY" in each and each[0] != "REFRESH" for each in keys)
 
 
 def _without_down_sections(text: str) -> tuple[str, list[tuple[int, str]]]:

@@ -65,7 +65,8 @@ def why_not_run(path: PurePath) -> str:
     parts = path.name.lower().split(".")[:-1]
     if parts == ["down"] or (_DOWN_PARTS.intersection(parts[1:]) and "up" not in parts and path.name[:3] != "R__"):
         return "down migration"
-    return ""
+    up_name = re.sub(r"^(?!R__)(.*[_-])down(\.\w+)$", r"\1up\2", path.name)
+    return "down migration" if up_name != path.name and os.path.isfile(path.parent / up_name) else ""
 
 
 def database_in_name(path: PurePath) -> str:
@@ -108,6 +109,12 @@ def has_version(name: str, version: str) -> bool:
     return bool(wanted and own and _natural(wanted[1]) == _natural(own[1]))
 
 
+def stored_version(name: str) -> str:
+    """Return the digits before the first underscore, which Diesel, golang-migrate and sqlx store, or ""."""
+    digits = name.partition("_")[0].replace("-", "")
+    return (digits.lstrip("0") or "0") if digits.isdecimal() else ""
+
+
 def run_order(path: PurePath) -> tuple[int, tuple[_Natural, ...]]:
     """Return a key that sorts migrations in the order in which they run. Files without a number have equal keys."""
     if callback := _CALLBACK.fullmatch(path.name):
@@ -116,6 +123,9 @@ def run_order(path: PurePath) -> tuple[int, tuple[_Natural, ...]]:
         return 1, (_natural(flyway[2]),)  # Flyway ignores folders.
     if path.name.startswith("R__"):
         return 4, (((path.stem.replace("_", " "), ()),),)
+    if path.name == "up.sql" and len(version := stored_version(path.parent.name)) >= len("YYYYMMDD"):
+        # Diesel compares dates as text, without their dashes. The padding gives numbers the same order.
+        path = path.parent.with_name(f"{version:0<20} {path.parent.name}") / path.name
     if _VERSION.search(path.name) or is_numbered(path.parent.name):
         return 2, tuple(map(_natural, PurePath(os.path.abspath(path)).parts))
     return 3, ()

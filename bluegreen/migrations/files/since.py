@@ -28,6 +28,8 @@ def files_that_have_run(files: Sequence[InputFile], since: str | None) -> list[I
         # A folder with a version is one migration, as for Prisma, or one release.
         in_folder = [file for file in ordered if _is_in_folder(file.path.parent, since)]
         matches = list({file.path.parent: file for file in in_folder}.values())
+    if not matches and "_" not in since and (version := names.stored_version(since)):
+        matches = [file for file in ordered if version in map(names.stored_version, file.path.parts[-2:])]
     if len(matches) > 1:
         raise unclear_since(since, len(matches))
     return ordered[: ordered.index(matches[0]) + 1] if matches else []

@@ -200,6 +200,16 @@ def test_flyway_and_prisma_run_the_whole_file_whatever_its_comments_and_name_say
         ("2.sql", "-- +goose Up", True),
         ("2.sql", "-- +goose NO TRANSACTION\n-- +goose Up", False),
         ("2.sql", "", False),
+        ("7_a.autocommit.up.sql", "", False),
+        ("000007_state.up.sql", "", True),
+        ("20240313170000_a.sql", "", True),
+        ("20240313170000_a.sql", "-- no-transaction", False),
+        ("2.sql", "-- +migrate Up notransaction", False),
+        ("2.sql", "-- migrate:up transaction:false", False),
+        ("2.sql", "-- migrate:down transaction:false\nDROP INDEX CONCURRENTLY i;\n-- migrate:up", True),
+        ("V2__a.sql", "-- CONCURRENTLY needs no transaction\nSELECT 'concurrently';", True),
+        ("V2__a.sql", "REFRESH MATERIALIZED VIEW CONCURRENTLY v;", True),
+        ("V2__a.sql", "CREATE INDEX CONCURRENTLY ON t (a);", False),
     ],
 )
 def test_a_tools_own_transaction_keeps_the_lock_while_a_constraint_is_validated(name, header, blocks):

@@ -16,6 +16,10 @@ def failing(since):
     [
         ("V1_9__a.sql", "V1_10__a.sql", ["1.9", "V1_9", "V1_9__a", "V1_9__a.sql", "./db/V1_9__a.sql"]),
         ("0009_a.up.sql", "0010_a.up.sql", ["9", "0009"]),
+        ("0170_2.14.0_schema.up.sql", "0171_2.14.1_schema.up.sql", ["170", "0170", "170.2.14.0"]),
+        ("2024-03-13-170000_x/up.sql", "2025-01-01-000000_x/up.sql", ["20240313170000", "2024-03-13-170000", "2024"]),
+        ("20170801133919_x/up.sql", "2017-09-23-191545_x/up.sql", ["20170801133919"]),
+        ("2025-01-01-000000-0000_x/up.sql", "2025-02-01-000000_x/up.sql", ["202501010000000000"]),
         ("0_init/migration.sql", "2024_b/migration.sql", ["0", "0_init", "db/0_init/"]),
         ("V1__a.sql", "beforeMigrate.sql", ["1"]),
         ("V1__a.sql", "R__a.sql", ["1"]),
@@ -27,6 +31,16 @@ def test_only_the_files_after_it_are_checked(old, new, spellings):
     assert len(failing(None)) == len(failing("none")) == 2
     for since in spellings:
         assert failing(since) == [f"db/{new}"]
+
+
+def test_a_down_file_is_left_out_only_beside_its_up_file():
+    write({"db/1_a_up.sql": ADD, "db/1_a_down.sql": DROP, "db/2_scale_down.sql": DROP})
+    assert failing(None) == failing("1") == ["db/2_scale_down.sql"]
+
+
+def test_a_migration_that_is_not_sql_may_have_created_any_table():
+    write({"db/1.sql": "CREATE TABLE t ()", "db/2.go": "", "db/3.sql": f"CREATE TABLE IF NOT EXISTS orders ();{DROP}"})
+    assert failing("2") == ["db/3.sql"]
 
 
 def test_a_folder_with_a_version_stands_for_all_its_files():
