@@ -41,6 +41,7 @@ def check_migrations(
     if batch.partial_schemas:
         # The first reading trusted each CREATE TABLE IF NOT EXISTS in these schemas.
         batch = _learn_schema(applied, dialect, batch.partial_schemas)
+    batch.mentioned |= history.repeatable_names(pending) if applied else set()
     for migration in pending:
         _check_migration(batch, migration)
     findings = batch.findings

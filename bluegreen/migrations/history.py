@@ -20,6 +20,8 @@ NOTHING_HAS_RUN: Final = "none"
 # Stands for a migration that has run and is not SQL.
 UNKNOWN_CHANGE: Final = "UNKNOWN"
 _PASS_SINCE: Final = f"pass --since with the last migration that has run, or --since {NOTHING_HAS_RUN}"
+_VERSIONED: Final = re.compile(r"(?:^|/)(?:[vV]?\d[^/]*/(?!R__)|(?!R__|before|after)[^/\d]*\d)[^/]*$")
+_COMPUTED_NAME: Final = re.compile(r"(?i)'\s*+create [a-z ]{0,24}(?:table|view) (?:if not exists )?[\w.\"]*+[%']")
 _SEVERITY: Final = {Effect.BREAKS: 3, Effect.UNKNOWN: 3, Effect.MAY_BREAK: 2, Effect.BLOCKS: 1, Effect.MAY_BLOCK: 1}
 
 
@@ -80,13 +82,19 @@ def learn_from(batch: MigrationBatch, statement: SqlStatement) -> None:
     if names & {"create", "rename", "into"} and keys[0] in ("CREATE", "ALTER", "RENAME", "DO", "SELECT"):
         batch.defined |= _names(token for token in statement.tokens if token.is_name or keys[0] == "DO")
     hides_names = "not-sql" in rules or ("unknown" in rules and keys[0] in (UNKNOWN_CHANGE, COMMAND))
-    batch.has_history &= not hides_names
+    batch.has_history &= not (hides_names or any(_COMPUTED_NAME.search(token.text) for token in statement.tokens))
     if hides_names or ("unknown" in rules and (keys[0] != "DO" or names & {"execute", "perform", "call"})):
         batch.forget_schema()
     elif "unknown" in rules and names & {"alter", "drop"}:
         # A DO block that runs no other code changes only what it names.
         batch.tables = {key: table for key, table in batch.tables.items() if key[1].lower() not in names}
         batch.indexes = {key: is_unique for key, is_unique in batch.indexes.items() if key[1].lower() not in names}
+
+
+def repeatable_names(pending: Sequence[ParsedMigration]) -> set[str]:
+    """Return the names in migrations that may have run before. The SQL of a changeset does not show `runOnChange`."""
+    again = (each for each in pending if each.names or not _VERSIONED.search(each.script.name))
+    return _names(token for each in again for statement in each.statements for token in statement.tokens)
 
 
 def _names(tokens: Iterable[SqlToken]) -> set[str]:

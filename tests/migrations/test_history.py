@@ -26,6 +26,10 @@ OLD = "CREATE TABLE t (a text, b int NOT NULL DEFAULT 0)"
 KEPT = "a text, b int NOT NULL DEFAULT 0"
 COPY = "rebuild t: may break, blocks"
 NEW_KEY = "ALTER TABLE t DROP CONSTRAINT t_a_fkey, ADD FOREIGN KEY (a) REFERENCES"
+TRIGGER = "CREATE FUNCTION f() RETURNS trigger AS ''"
+UNIQUE = f"{USERS}; CREATE UNIQUE INDEX i ON t (a)"
+NEW_INDEX = "DROP INDEX i; CREATE UNIQUE INDEX CONCURRENTLY"
+LOST_INDEX = "drop-constraint i: may break"
 LEARNED = {
     "postgres": f"""
 {USERS} | ALTER TABLE t ALTER a TYPE varchar(50), ALTER id SET NOT NULL => ok
@@ -57,6 +61,27 @@ ALTER TABLE t ALTER c SET DEFAULT 1 | ALTER TABLE t ALTER c DROP DEFAULT => drop
 CREATE TABLE t (a int REFERENCES p) | {NEW_KEY} p ON DELETE CASCADE => constraint t: blocks
 CREATE TABLE t (a int REFERENCES p) | {NEW_KEY} q ON DELETE CASCADE => constraint t: may break, blocks
 CREATE TABLE t (a int REFERENCES p ON DELETE CASCADE) | {NEW_KEY} p => constraint t: may break, blocks
+CREATE TABLE t (a int REFERENCES p (id)) | {NEW_KEY} p (id) ON UPDATE CASCADE => constraint t: blocks
+CREATE TABLE t (a int REFERENCES p (id)) | {NEW_KEY} p (code) => constraint t: may break, blocks
+CREATE TABLE t (a int REFERENCES p ON UPDATE CASCADE) | {NEW_KEY} p => constraint t: may break, blocks
+CREATE TABLE t (a int REFERENCES p INITIALLY DEFERRED) | {NEW_KEY} p => constraint t: may break, blocks
+{TRIGGER} | DROP FUNCTION f => ok
+{TRIGGER} | DROP FUNCTION f() CASCADE => trigger f: may break
+{TRIGGER} | DROP FUNCTION f(int); DROP VIEW f => drop-object f: breaks; drop-object f: breaks
+{TRIGGER}; DROP FUNCTION f; CREATE FUNCTION f() RETURNS int AS '' | DROP FUNCTION f => drop-object f: breaks
+{TRIGGER}; DROP FUNCTION f; ALTER FUNCTION g RENAME TO f | DROP FUNCTION f => drop-object f: breaks
+{UNIQUE} | {NEW_INDEX} j ON t (b, a) => {LOST_INDEX}
+{UNIQUE} | {NEW_INDEX} i ON t (b, a) => {LOST_INDEX}
+{UNIQUE} | ALTER TABLE t ADD c int; {NEW_INDEX} i ON t (a, c) => {LOST_INDEX}
+{UNIQUE} | {NEW_INDEX} j ON t (b, lower(a)) => {LOST_INDEX}; unique t: may break
+{UNIQUE} | {NEW_INDEX} j ON t (b, a) NULLS NOT DISTINCT => {LOST_INDEX}; unique t: may break
+{UNIQUE} | {NEW_INDEX} j ON u (b, a) => {LOST_INDEX}; unique u: may break
+{UNIQUE} WHERE b > 0 | {NEW_INDEX} j ON t (b, a) => {LOST_INDEX}; unique t: may break
+{UNIQUE}; DROP INDEX i | ALTER TABLE t ADD UNIQUE (a, b) => unique t: may break, blocks
+CREATE TABLE t (a int UNIQUE, b int) | ALTER TABLE t DROP CONSTRAINT t_a_key, ADD UNIQUE (a, b)
+    => drop-constraint t: may break; unique t: blocks
+CREATE TABLE t (a int UNIQUE DEFERRABLE, b int) | ALTER TABLE t DROP CONSTRAINT t_a_key, ADD UNIQUE (a, b)
+    => drop-constraint t: may break; unique t: may break, blocks
 CREATE INDEX a_key ON t (a) | DROP INDEX a_key => ok
 CREATE UNIQUE INDEX i ON t (a); ALTER INDEX i RENAME TO j | DROP INDEX j => drop-constraint j: may break
 DROP TABLE t | CREATE TABLE IF NOT EXISTS t (a int); DROP TABLE t => drop-table t: breaks
@@ -70,10 +95,20 @@ ALTER TABLE t ADD CONSTRAINT k CHECK (c IS NOT NULL) | ALTER TABLE t ALTER c SET
 CREATE TABLE t (a decimal(12, 2)) | ALTER TABLE t MODIFY a decimal => change-type t.a: may break, blocks
 CREATE TABLE t (a int UNIQUE, KEY b_key (a)) | ALTER TABLE t DROP KEY a, DROP KEY b_key => drop-constraint t: may break
 CREATE UNIQUE INDEX i ON t (a) | CREATE INDEX i ON u (a); DROP INDEX i ON t => drop-constraint t: may break
+CREATE TABLE t (a int) | ALTER TABLE t ALTER a SET DEFAULT 1; ALTER TABLE t MODIFY a int NOT NULL
+    => set-not-null t.a: may break, blocks
 SET foreign_key_checks = 0 | ALTER TABLE t ADD FOREIGN KEY (a) REFERENCES p (a) => constraint t: may break, blocks
 """,
     "sqlite": f"""
 {OLD} | CREATE TABLE n (a, PRIMARY KEY (a) UNIQUE (a) FOREIGN KEY (a) REFERENCES t (a)) => constraint n: may break
+CREATE TABLE t (a REFERENCES p) | {REBUILD.format("a REFERENCES p", "a", "a")} => {COPY}
+CREATE TABLE t (a REFERENCES p ON DELETE CASCADE) | {REBUILD.format("a REFERENCES p", "a", "a")}
+    => constraint n: may break; {COPY}
+{OLD} | {REBUILD.format(KEPT + ", c text NOT NULL", "a, b, c", "a, b, a")} => {COPY}; add-required t.c: breaks
+{OLD}; DROP TABLE n | DROP TABLE IF EXISTS n; {REBUILD.format(KEPT, "a, b", "a, b")} => {COPY}
+{OLD} | DROP TABLE IF EXISTS o; ALTER TABLE t RENAME TO o; {OLD}; INSERT INTO t SELECT * FROM o => {COPY}
+{OLD}; CREATE TABLE n AS SELECT 1 | DROP TABLE IF EXISTS n; {REBUILD.format(KEPT, "a, b", "a, b")}
+    => drop-table n: breaks; {COPY}
 SELECT 1 | {REBUILD.format("id integer PRIMARY KEY", "id", "rowid")} => rebuild t?, blocks
 {OLD} | {REBUILD.format(KEPT, "a, b", "a, b")} => {COPY}
 CREATE TABLE t (a integer PRIMARY KEY) | {REBUILD.format("a integer, PRIMARY KEY (a)", "a", "a")} => {COPY}
@@ -122,6 +157,7 @@ def test_migrations_that_have_run_only_supply_the_schema(dialect, sql, expected)
         (f"{USERS}; DO 'CREATE TABLE N ()'", False),
         (f"{USERS}; ALTER TABLE a ADD c int", False),
         (f"{USERS}; DROP TABLE u", False),
+        (f"{USERS}; DO $$ EXECUTE format('CREATE TABLE %I ()', chr(110)) $$", False),
         (f"{USERS};\n\\i other.sql", False),
         (f"{USERS};\n-- THIS OPERATION CANNOT BE WRITTEN AS SQL", False),
         ("-- The database exists already.", False),

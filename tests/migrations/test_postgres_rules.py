@@ -179,7 +179,22 @@ ALTER TABLE t ADD IF NOT EXISTS c int; UPDATE t SET c = 1; ALTER TABLE t ALTER c
     => whole-table t: blocks; add-required t.c: breaks, blocks
 ALTER TABLE t ADD IF NOT EXISTS c int, ADD CHECK (c IS NOT NULL) => constraint t: breaks, blocks
 ALTER TABLE t ADD IF NOT EXISTS c int, ADD PRIMARY KEY (c) => add-required t: breaks; unique t: may break, blocks
-ALTER TABLE t ALTER c SET DEFAULT 1; ALTER TABLE t ALTER c DROP DEFAULT => ok
+ALTER TABLE t ALTER c SET DEFAULT 1; ALTER TABLE t ALTER c DROP DEFAULT => drop-default t.c: breaks
+ALTER TABLE t ALTER c SET DEFAULT 1, ALTER c SET NOT NULL; ALTER TABLE t ALTER c DROP DEFAULT
+    => set-not-null t.c: may break, blocks
+ALTER TABLE t ADD c int; ALTER TABLE t ALTER c SET NOT NULL, ALTER c SET DEFAULT 1 => set-not-null t.c: blocks
+BEGIN; ALTER TABLE t ADD c int, ALTER c SET NOT NULL; ALTER TABLE t ALTER c SET DEFAULT 1 => set-not-null t.c: blocks
+ALTER TABLE t ADD c int, ALTER c SET NOT NULL; ALTER TABLE t ALTER c SET DEFAULT 1 => add-required t.c: breaks, blocks
+ALTER TABLE t ADD c int, ALTER c SET NOT NULL, ALTER c SET DEFAULT 1; ALTER TABLE t ALTER c DROP DEFAULT
+    => set-not-null t.c: blocks; drop-default t.c: breaks
+ALTER TABLE t ADD c serial UNIQUE => rewrite t.c: blocks; unique t.c: blocks
+ALTER TABLE t ADD c text DEFAULT 'a' CHECK (c IN ('a', 'b')) => constraint t.c: blocks
+ALTER TABLE t ADD c text DEFAULT 'A' CHECK (c IN ('a', 'b')) => constraint t.c: may break, blocks
+ALTER TABLE t ADD c int DEFAULT 0 CHECK (c >= 0) => constraint t.c: blocks
+ALTER TABLE t ADD c int DEFAULT 0 CHECK (c >= 0 AND a > 0) => constraint t.c: may break, blocks
+ALTER TABLE t ADD c int DEFAULT 0, ALTER c SET DEFAULT -1, ADD CHECK (c >= 0) => constraint t: may break, blocks
+ALTER TABLE t ADD c int CHECK (c IS NULL OR a > 0) => constraint t.c: blocks
+ALTER TABLE t ADD c int CHECK (a IS NULL OR c IS NULL AND a > 0) => constraint t.c: may break, blocks
 ALTER TABLE t ALTER c DROP DEFAULT, ALTER c SET DEFAULT 1; ALTER TABLE t ALTER c DROP DEFAULT
     => drop-default t.c: breaks
 ALTER TABLE t ADD c int, ALTER c SET DEFAULT 1, ALTER c SET NOT NULL; ALTER TABLE t ALTER c DROP DEFAULT

@@ -18,7 +18,7 @@ _SECTION = re.compile(
     r"^[ \t]*--[ \t]*(?:\+(?:goose|migrate)[ \t]+|migrate:|(?=\w+ migration[ \t]*$))(up|down)\b.*", _LINES
 )
 _NO_TRANSACTION = re.compile(
-    r"^[ \t]*+--[ \t]*+(?:no-transaction|\+goose no transaction|\+migrate up\b.*\bnotransaction"
+    r"\A-- no-transaction|^[ \t]*+--[ \t]*+(?:\+goose no transaction|\+migrate up\b.*\bnotransaction"
     r"|(?:migrate:up|changeset)\b.*transaction:false)\b",
     _LINES,
 )

@@ -67,7 +67,10 @@ class KnownColumn:
     """True if the name was first seen in an expression, where it may also be a keyword, a function or a table."""
     may_be_new: bool = False
     """True if the release adds the column with IF NOT EXISTS, and the scripts do not show whether it existed."""
-    has_new_default: bool = False
+    has_new_default: bool | None = False  # None if the release sets a default, and there may have been one before.
+    default: Sequence[SqlToken] = ()
+    is_serial: bool = False
+    required: tuple[int, DraftFinding] | None = None  # The transaction that made it NOT NULL without a default.
 
     @property
     def stays_null(self) -> bool:
@@ -91,8 +94,13 @@ class KnownConstraint:
     is_validated: bool = False
     is_new: bool = True
     is_plain_index: bool = False
-    link: tuple[str, ...] = ()  # The table that a foreign key references, and then its own columns.
-    follows_deletes: bool = False
+    link: tuple[str, ...] = ()  # The table that a foreign key references, and then the columns on both sides.
+    allows: set[str] = Factory(set)
+    finding: DraftFinding | None = None
+
+    def keeps(self, old: KnownConstraint | None) -> bool:
+        """Return True if this is the same foreign key as `old`, and rejects no more writes."""
+        return bool(old and old.link and old.link == self.link and self.allows >= old.allows)
 
 
 @frozen
@@ -131,6 +139,7 @@ class KnownTable:
     may_be_new: bool = False
     is_complete: bool = False
     is_view: bool = False
+    is_assumed: bool = False  # No script creates it.
     columns: dict[str, KnownColumn] = Factory(dict)
     constraints: dict[str, KnownConstraint] = Factory(dict)
     dropped_constraints: dict[str, tuple[KnownConstraint | None, DraftFinding]] = Factory(dict)
@@ -165,6 +174,8 @@ class MigrationBatch:
         self.tables: dict[NameKey, KnownTable] = {}
         # Whether each index that the batch has created is unique.
         self.indexes: dict[NameKey, bool] = {}
+        self.unique_keys: dict[str, set[KnownColumn]] = {}
+        self.trigger_functions: set[NameKey] = set()
         # The objects that were created since `mark_in_use`.
         self.created: list[KnownTable | KnownColumn | KnownConstraint] = []
         self.new_objects: set[ObjectKey] = set()
@@ -212,6 +223,7 @@ class MigrationBatch:
     def mark_in_use(self) -> None:
         """Record that the old revision may use everything that the batch has created."""
         self.new_objects.clear()
+        self.dropped_keys: list[set[KnownColumn]] = []
         while self.created:
             created = self.created.pop()
             created.is_new = False
@@ -271,7 +283,7 @@ class MigrationBatch:
         """Return the table with this name. One that the batch has not created is taken to be in use."""
         key = self.key(name)
         if key not in self.tables:
-            self.tables[key] = KnownTable(name)
+            self.tables[key] = KnownTable(name, is_assumed=True)
         self.used_tables.append(key)
         table = self.tables[key]
         table.name = name

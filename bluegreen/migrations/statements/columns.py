@@ -15,6 +15,7 @@ from bluegreen.migrations.syntax.expressions import VOLATILE, calls, is_null, na
 from bluegreen.migrations.syntax.tokens import GROUP
 
 _FILL_LATER = "add a plain column, SET DEFAULT in a second statement, and fill the existing rows in batches"
+_NOT_NULL = "{} becomes NOT NULL, and every row is checked under a lock"
 _SEQUENCE_OPTIONS = ("INCREMENT", "START", "MINVALUE", "MAXVALUE", "NO", "CYCLE", "CACHE")
 
 
@@ -31,6 +32,8 @@ def add_column(batch: MigrationBatch, table: KnownTable, cursor: SqlCursor) -> N
     if may_exist and key in table.columns and table.columns[key].type:
         return
     table.columns[key] = KnownColumn(True, column.type, column.not_null, is_filled, column.is_computed)
+    table.columns[key].default = column.default
+    table.columns[key].is_serial = column.generated == "IDENTITY"
     batch.created.append(table.columns[key])
     if column.not_null and not is_filled:
         message = "{} is added as NOT NULL without a default, so the old revision's inserts fail"
@@ -145,8 +148,7 @@ def alter_column(batch: MigrationBatch, table: KnownTable, cursor: SqlCursor) ->
         expression = [cursor.next(), *cursor.rest()]
         column = batch.column(table, name)
         if not (is_null(expression) or column.is_filled or column.lost_default or column.may_stay_null):
-            # Django sets a default only to fill the rows. Dropping it again takes nothing from the old revision.
-            column.has_new_default = True
+            column.has_new_default = column.is_filled is False or (False if column.not_null else None)
             batch.created.append(column)
         (_drop_default if is_null(expression) else _set_default)(batch, table, name)
     elif cursor.take("DROP"):
@@ -193,6 +195,11 @@ def _alter_generation(batch: MigrationBatch, table: KnownTable, name: str, curso
 def _set_default(batch: MigrationBatch, table: KnownTable, name: str) -> None:
     column = batch.column(table, name)
     column.is_filled = True
+    column.default = ()
+    column.is_serial = False
+    if column.required and column.required[0] == batch.transaction and (finding := column.required[1]).effects:
+        finding.turn_into("set-not-null", _NOT_NULL.format(shown(*table.name, name)))
+        finding.effects = (() if column.is_new else MAY_BREAK) + BLOCKS
     if column.lost_default and column.lost_default.file == batch.file:
         column.lost_default.withdraw()
     column.lost_default = None
@@ -227,11 +234,13 @@ def _set_not_null(batch: MigrationBatch, table: KnownTable, name: str) -> None:
         return
     if column.may_stay_null:
         message = "the new column {} becomes NOT NULL without a default, so the old revision's inserts fail"
-        batch.report_on(table, "add-required", message, column=name, effects=BREAKS + BLOCKS)
+        finding = batch.report_on(table, "add-required", message, column=name, effects=BREAKS + BLOCKS)
+        column.required = (batch.transaction, finding) if batch.dialect is Dialect.POSTGRES else None
         return
+    # Django sets a default only for this step. The finding below covers the inserts that leave the column out.
+    column.has_new_default = column.has_new_default is not False
     effects = (() if column.is_new else MAY_BREAK) + (MAY_BLOCK if table.has_validated_unseen else BLOCKS)
-    message = "{} becomes NOT NULL, and every row is checked under a lock"
-    message += " unless a validated CHECK proves it" if table.has_validated_unseen else ""
+    message = _NOT_NULL + (" unless a validated CHECK proves it" if table.has_validated_unseen else "")
     remedy = "" if batch.dialect is Dialect.POSTGRES else f"once every revision writes the column, {ONLINE_REMEDY}"
     batch.report_on(table, "set-not-null", message, column=name, effects=effects, remedy=remedy)
 
@@ -282,10 +291,10 @@ def redefine_column(
     column.type = new.type
     if new.is_filled:
         _set_default(batch, table, new.name)
-    elif before.is_filled:
+    elif before.is_filled and not (new.not_null and before.has_new_default is not False):
         column.not_null = new.not_null
         _drop_default(batch, table, new.name)
-    if new.not_null and before.not_null is False and not (before.is_filled and not new.is_filled):
+    if new.not_null and before.not_null is False:
         _set_not_null(batch, table, new.name)
     elif new.not_null and before.not_null is None and not (new.is_filled and algorithm == "INSTANT"):
         message = "{} is redefined as NOT NULL" + ("" if new.is_filled else " without a default")

@@ -12,7 +12,7 @@ from bluegreen.migrations.syntax.column_types import ColumnType
 from bluegreen.migrations.syntax.cursor import QualifiedName, SqlCursor, unwrapped
 from bluegreen.migrations.syntax.definitions import ConstraintDefinition
 from bluegreen.migrations.syntax.expressions import names_in
-from bluegreen.migrations.syntax.tokens import SqlToken
+from bluegreen.migrations.syntax.tokens import GROUP, NUMBER, SqlToken
 
 ONLINE_REMEDY = "end the statement with ALGORITHM=INPLACE, LOCK=NONE, so that the server refuses instead of blocking"
 _NO_DUPLICATES = "make sure that the old revision writes no duplicates"
@@ -37,8 +37,7 @@ def add_constraint(
     elif constraint.kind != "INDEX":
         _add_condition(batch, table, constraint, column)
         old, replaced = table.dropped_constraints.pop(batch.fold(constraint.name), (None, None))
-        is_same_key = old and old.link and old.link == known.link and known.follows_deletes >= old.follows_deletes
-        if is_same_key and table.findings[-1].effects == MAY_BREAK_AND_BLOCKS:
+        if known.keeps(old) and table.findings[-1].effects == MAY_BREAK_AND_BLOCKS:
             table.findings[-1].effects = BLOCKS
         if replaced:
             replaced.withdraw()
@@ -51,13 +50,16 @@ def remember_constraint(
     """Record a new constraint of a table, and return what is known of it."""
     known = KnownConstraint(_not_null_columns(batch, table, constraint), is_plain_index=constraint.kind == "INDEX")
     batch.created.append(known)
+    columns = [batch.fold_token(token) for token in constraint.body if token.is_name]
+    default_name = "_".join([table.name[-1], *columns, "fkey" if constraint.references else "key"])
     if constraint.references:
-        columns = [batch.fold_token(token) for token in constraint.body if token.is_name]
-        known.link = (*batch.key(constraint.references), *columns)
-        known.follows_deletes = constraint.follows_deletes
-        default_name = "_".join([table.name[-1], *columns, "fkey"])
-        if batch.dialect is Dialect.POSTGRES and default_name not in table.constraints:
+        targets = map(batch.fold_token, constraint.referenced_columns)
+        known.link = (*batch.key(constraint.references), *columns, *targets)
+        known.allows = constraint.allows
+        if batch.dialect is not Dialect.MYSQL and default_name not in table.constraints:
             constraint.name = constraint.name or default_name
+    elif constraint.kind == "UNIQUE" and not constraint.allows:
+        batch.unique_keys[constraint.name or default_name] = _indexed_columns(batch, table, constraint.body)
     if constraint.name:
         table.constraints[batch.fold(constraint.name)] = known
     elif constraint.kind == "UNIQUE" and constraint.body and batch.dialect is Dialect.MYSQL:
@@ -84,19 +86,30 @@ def report_special_index(batch: MigrationBatch, table: KnownTable) -> None:
     batch.report_on(table, "index", message, remedy="build it in a maintenance window, or with an online tool")
 
 
-def has_null_column(batch: MigrationBatch, table: KnownTable, columns: Sequence[SqlToken]) -> bool:
-    """Return True if a list of columns has one that the old revision always leaves NULL."""
-    parts = SqlCursor(columns, batch.dialect).split()
-    return any(
-        _stays_null(batch, table, part.tokens[0])
-        for part in parts
-        if part.keys and part.keys[1:] in ([], ["ASC"], ["DESC"])
-    )
+def _indexed_columns(batch: MigrationBatch, table: KnownTable, body: Sequence[SqlToken]) -> set[KnownColumn]:
+    """Return the columns of a key. An expression or an unknown column is equal to no other."""
+    parts = [part for part in SqlCursor(body, batch.dialect).split() if part.keys]
+    names = (batch.fold_token(part.tokens[0]) if part.keys[1:] in ([], ["ASC"], ["DESC"]) else "" for part in parts)
+    return {table.columns.get(name, KnownColumn()) for name in names}
 
 
-def _stays_null(batch: MigrationBatch, table: KnownTable, token: SqlToken) -> bool:
-    column = table.columns.get(batch.fold_token(token))
-    return token.is_name and column is not None and column.stays_null
+def _stays_unique(batch: MigrationBatch, columns: set[KnownColumn]) -> bool:
+    """Return True if the old revision cannot write duplicates to a key in which NULLs are distinct."""
+    is_widened = any(key and key <= columns for key in batch.dropped_keys)
+    return is_widened or any(each.stays_null or (each.is_new and each.is_serial) for each in columns)
+
+
+def _is_satisfied(batch: MigrationBatch, table: KnownTable, condition: Sequence[SqlToken]) -> bool:
+    """Return True if a CHECK accepts the NULL or the default that the old revision leaves in new columns."""
+    columns = [table.columns.get(batch.fold_token(name), KnownColumn()) for name in names_in(condition)]
+    keys = [token.key for token in condition]
+    if not columns or not columns[0].is_new:
+        return False
+    if len(columns) == 1 and condition[0].is_name and keys[1:] in (["IN", GROUP], [">", "=", NUMBER]):
+        values = SqlCursor(unwrapped(condition[-1:]), batch.dialect).split()
+        return columns[0].stays_null or any(list(value.tokens) == list(columns[0].default) for value in values)
+    is_optional = condition[0].is_name and keys[1:4] == ["IS", "NULL", "OR"]
+    return all(column.stays_null for column in (columns[:1] if is_optional else columns))
 
 
 def _add_unique(batch: MigrationBatch, table: KnownTable, constraint: ConstraintDefinition, column: str) -> None:
@@ -111,7 +124,8 @@ def _add_unique(batch: MigrationBatch, table: KnownTable, constraint: Constraint
         elif not is_reported:
             batch.report_on(table, "unique", f"{what} is added to {{}}", effects=MAY_BREAK, remedy=_NO_DUPLICATES)
         return
-    is_safe = not is_primary and not constraint.nulls_are_equal and has_null_column(batch, table, constraint.body)
+    columns = _indexed_columns(batch, table, constraint.body)
+    is_safe = not is_primary and not constraint.nulls_are_equal and _stays_unique(batch, columns)
     is_postgres = batch.dialect is Dialect.POSTGRES
     effects = (() if is_safe else MAY_BREAK) + (BLOCKS if is_postgres else ())
     message = f"{what} is added to {{}}" + (", and its index is built under a lock" if is_postgres else "")
@@ -121,15 +135,14 @@ def _add_unique(batch: MigrationBatch, table: KnownTable, constraint: Constraint
 
 def _add_condition(batch: MigrationBatch, table: KnownTable, constraint: ConstraintDefinition, column: str) -> None:
     if constraint.kind == "FOREIGN":
-        is_safe = has_null_column(batch, table, constraint.body)
+        is_safe = any(each.stays_null for each in _indexed_columns(batch, table, constraint.body))
         if table.is_new or is_safe:
             check_reference(batch, table, constraint)
         # There is nothing to validate in a column that is added without a default.
         is_empty = bool(column) and is_safe and batch.dialect is not Dialect.MYSQL
         scans = constraint.is_validated and not is_empty and batch.checks_foreign_keys
     else:
-        names = names_in(constraint.body)
-        is_safe = constraint.kind == "CHECK" and bool(names) and all(_stays_null(batch, table, name) for name in names)
+        is_safe = constraint.kind == "CHECK" and _is_satisfied(batch, table, unwrapped(constraint.body))
         scans = constraint.is_validated
     kind = {"FOREIGN": "a FOREIGN KEY", "NULL": "a NOT NULL", "EXCLUDE": "an EXCLUDE"}.get(constraint.kind, "a CHECK")
     message = f"{kind} constraint is added to {{}}" + (", and every row is checked under a lock" if scans else "")
@@ -158,10 +171,11 @@ def check_reference(batch: MigrationBatch, table: KnownTable, constraint: Constr
     parent = batch.table(constraint.references)
     if parent.is_new or parent.may_be_new:
         return
-    if not constraint.follows_deletes:
+    if "DELETE" not in constraint.allows:
         message = f"a new foreign key in {{}} can stop the old revision from deleting rows of {shown(*parent.name)}"
         remedy = "add ON DELETE CASCADE or ON DELETE SET NULL, or make sure that it deletes no referenced rows"
-        batch.report("constraint", table.name, message, effects=MAY_BREAK, remedy=remedy)
+        finding = batch.report("constraint", table.name, message, effects=MAY_BREAK, remedy=remedy)
+        table.constraints.get(batch.fold(constraint.name), KnownConstraint()).finding = finding
     if table.is_new and table.has_copied_rows and constraint.is_validated and batch.dialect is Dialect.POSTGRES:
         message = f"writes to {shown(*parent.name)} wait while the rows of {{}} are checked against it"
         batch.report("constraint", table.name, message, effects=BLOCKS)
@@ -215,6 +229,7 @@ def rename_constraint(batch: MigrationBatch, table: KnownTable, old: str, new: s
 
 def drop_constraint(batch: MigrationBatch, table: KnownTable, name: str) -> None:
     """Check that a constraint is dropped. An empty name stands for MySQL's primary key."""
+    batch.dropped_keys.append(batch.unique_keys.pop(name, set()))
     if constraint := table.constraints.pop(batch.fold(name), None):
         for column in constraint.not_null:
             column.not_null_checks -= constraint.is_validated
@@ -231,6 +246,7 @@ def drop_constraint(batch: MigrationBatch, table: KnownTable, name: str) -> None
 def drop_index(batch: MigrationBatch, name: QualifiedName, table: KnownTable | None) -> None:
     """Check that an index is dropped, which matters if it is unique. Without its definition, its name decides."""
     key = ("INDEX", batch.key(name), None)
+    batch.dropped_keys.append(batch.unique_keys.pop(name[-1], set()))
     known = table.constraints.pop(batch.fold(name[-1]), None) if table else None
     is_unique = not known.is_plain_index if known else batch.indexes.pop(key[1], None)
     if key in batch.new_objects or (table and table.is_new) or (known and known.is_new):
@@ -262,15 +278,19 @@ def create_index(batch: MigrationBatch, cursor: SqlCursor, modifiers: set[str]) 
     table = batch.table(cursor.table_name())
     if cursor.take("USING"):
         cursor.next()
-    columns = cursor.group().tokens
-    nulls_are_equal = cursor.has("NULLS", "NOT", "DISTINCT")
+    columns = _indexed_columns(batch, table, cursor.group().tokens)
+    is_safe = not cursor.has("NULLS", "NOT", "DISTINCT") and _stays_unique(batch, columns)
     options = {token.key for token in cursor.rest()}
     if name:
+        dropped = batch.vacated_objects.get(("INDEX", batch.key((*table.name[:-1], name[-1])), None))
+        if dropped and "UNIQUE" in modifiers and (table.is_new or not is_safe):
+            dropped[0].withdraw()  # One warning must remain, because an upsert needs the exact key.
+        batch.unique_keys.setdefault(name[-1], columns if "UNIQUE" in modifiers and "WHERE" not in options else set())
         _remember_index(batch, table, name[-1], is_unique="UNIQUE" in modifiers, may_exist=may_exist)
     is_locking = batch.dialect is not Dialect.MYSQL and not is_concurrent
     remedy = RULES["index"].remedy if batch.dialect is Dialect.POSTGRES else "build it when there are few writes"
     locking = ((Effect.MAY_BLOCK,) if is_only else BLOCKS) if is_locking else ()
-    if "UNIQUE" in modifiers and (nulls_are_equal or not has_null_column(batch, table, columns)):
+    if "UNIQUE" in modifiers and not is_safe:
         message = "a unique index is added to {}" + (", and writes wait while it is built" if locking else "")
         remedy = _NO_DUPLICATES + (f", and {remedy.replace('INDEX', 'UNIQUE INDEX')}" if locking else "")
         batch.report_on(table, "unique", message, effects=MAY_BREAK + locking, remedy=remedy)
@@ -289,9 +309,7 @@ def _remember_index(batch: MigrationBatch, table: KnownTable, name: str, *, is_u
     key = ("INDEX", batch.key((*table.name[:-1], name)), None)
     dropped = batch.vacated_objects.pop(key, None)
     is_created = table.is_new or not may_exist
-    if dropped and is_unique:
-        dropped[0].withdraw()
-    elif is_created:
+    if is_created and not (dropped and is_unique):
         batch.new_objects.add(key)
     if batch.dialect is Dialect.MYSQL and is_created:
         # In MySQL, the indexes of different tables can have the same name.

@@ -123,6 +123,8 @@ def _create_other(batch: MigrationBatch, cursor: SqlCursor, kind: str, *, if_not
     was_free = create_object(batch, key, may_exist=if_not_exists or replaces)
     if replaces and not was_free and key[0] in ("VIEW", "FUNCTION"):
         batch.report("change-object", name, f"the {kind.lower()} {{}} is replaced, if it exists")
+    if cursor.at("RETURNS", "TRIGGER"):
+        batch.trigger_functions.add(key[1])
     if kind == "PUBLICATION" and cursor.has("FOR"):
         report_publication(batch, name)
     if kind.endswith("VIEW") and key in batch.new_objects:

@@ -82,6 +82,7 @@ def create_object(batch: MigrationBatch, key: ObjectKey, *, may_exist: bool) -> 
 
     Returns True if the name was known to be free.
     """
+    batch.trigger_functions.discard(key[1])
     # Objects of other kinds can exist without a mention, such as the schema `public` or a serial column's sequence.
     is_free = key[0] in _RESTORABLE and batch.is_unmentioned(key[1])
     for candidate in (key, (key[0], key[1], None)):
@@ -122,13 +123,18 @@ def drop_object(batch: MigrationBatch, kind: str, name: QualifiedName, key: Obje
         return
     message = f"the {kind.lower()} {{}} is dropped" if name else "an account is dropped"
     finding = batch.report("drop-object", name, message + (", with everything that depends on it" if cascades else ""))
-    if not cascades or batch.dropped_nothing(key[1], finding):
+    if key[0] == "FUNCTION" and not key[2] and key[1] in batch.trigger_functions:
+        # No query can call it, and without CASCADE the server refuses if a trigger does.
+        finding.turn_into("trigger", f"the triggers that call {shown(*name)} are dropped with it")
+        finding.effects = finding.effects if cascades else ()
+    elif not cascades or batch.dropped_nothing(key[1], finding):
         batch.vacated_objects[key] = (finding, None)
 
 
 def rename_object(batch: MigrationBatch, kind: str, name: QualifiedName, key: ObjectKey, new: QualifiedName) -> None:
     """Check that an object gets another name or schema."""
     new_key = (key[0], ("", new[-1]) if kind in _GLOBAL else batch.key(new), key[2])
+    batch.trigger_functions.discard(new_key[1])
     if kind == "INDEX" and key[1] in batch.indexes:
         batch.indexes[new_key[1]] = batch.indexes.pop(key[1])
     if is_new_object(batch, key):

@@ -7,7 +7,7 @@ from contextlib import suppress
 
 from bluegreen.migrations.report import Dialect, Effect
 from bluegreen.migrations.rules import MAY_BREAK, MAY_BREAK_AND_BLOCKS
-from bluegreen.migrations.statements.batch import KnownColumn, KnownTable, MigrationBatch, TableCopy, shown
+from bluegreen.migrations.statements.batch import KnownColumn, KnownTable, MigrationBatch, NameKey, TableCopy, shown
 from bluegreen.migrations.statements.constraints import check_reference, remember_constraint
 from bluegreen.migrations.syntax.cursor import NotUnderstood, QualifiedName, SqlCursor, levels
 from bluegreen.migrations.syntax.definitions import (
@@ -112,7 +112,7 @@ def rename_table(batch: MigrationBatch, table: KnownTable, new_name: QualifiedNa
         vacating.withdraw()
         finding.withdraw()
         del batch.vacated_tables[new_key]
-    elif table.is_new and not _check_rebuild(batch, table):
+    elif table.is_new and not _check_rebuild(batch, table, old_key):
         table.expose()
 
 
@@ -135,16 +135,19 @@ def record_copy(batch: MigrationBatch, table: KnownTable, columns: Sequence[str]
             is_partial |= source.copy.is_partial
             source = source.copy.source
         table.copy = TableCopy(source, values, is_partial, set(targets[-star:] if star else ()))
-        _check_rebuild(batch, table)
+        _check_rebuild(batch, table, batch.key(source.name))
 
 
-def _check_rebuild(batch: MigrationBatch, table: KnownTable) -> bool:
+def _check_rebuild(batch: MigrationBatch, table: KnownTable, temporary: NameKey) -> bool:
     """Check a copy that has taken the name of its source. Return False if the table is no such copy."""
     key = batch.key(table.name)
     copy = table.copy
     if copy is None or key not in batch.vacated_tables or batch.vacated_tables[key][0] is not copy.source:
         return False
     vacating = batch.vacated_tables.pop(key)[1]
+    leftover, drop = batch.vacated_tables.get(temporary, (None, None))
+    if batch.has_history and leftover and drop and leftover.is_assumed and drop.statement.tokens[2].key == "IF":
+        drop.withdraw()  # DROP TABLE IF EXISTS only cleared the temporary name.
     table.is_new = False
     table.copy = None
     copy.source.is_new = True
@@ -159,6 +162,9 @@ def _check_rebuild(batch: MigrationBatch, table: KnownTable) -> bool:
         vacating.message += ", and the script does not show whether the copy leaves a column out"
     else:
         vacating.message += ", whose types, defaults and constraints may differ"
+    for constraint in table.constraints.values():
+        if constraint.finding and any(map(constraint.keeps, copy.source.constraints.values())):
+            constraint.finding.withdraw()
     _compare_columns(batch, table, copy)
     return True
 
@@ -169,6 +175,8 @@ def _compare_columns(batch: MigrationBatch, table: KnownTable, copy: TableCopy) 
     for name, column in table.columns.items():
         value = None if copy.values is None else copy.values.get(name, ())
         source = name if value is None and name not in copy.appended else _source_column(batch, name, value or ())
+        if source in kept and copy.source.is_complete and name not in old_columns:
+            source = ""  # A new column that starts with the values of another.
         old = old_columns.get(source)
         column.is_new = old.is_new if old else not source or copy.source.is_complete
         if column.is_new:

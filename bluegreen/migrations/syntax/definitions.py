@@ -43,14 +43,16 @@ class ConstraintDefinition:
     """A constraint, or a MySQL index.
 
     `kind` is PRIMARY, UNIQUE, FOREIGN, CHECK, EXCLUDE, NULL (for NOT NULL), INDEX, FULLTEXT or SPATIAL. `body` holds
-    the columns or the condition. `follows_deletes` is True if deleting a referenced row succeeds.
+    the columns or the condition. `allows` has DELETE and UPDATE if they succeed on a referenced row, and DEFERRABLE
+    and DEFERRED if the check can wait.
     """
 
     kind: str
     name: str = ""
     body: Sequence[SqlToken] = ()
     references: QualifiedName = ()
-    follows_deletes: bool = False
+    referenced_columns: Sequence[SqlToken] = ()
+    allows: set[str] = Factory(set)
     is_validated: bool = True
     nulls_are_equal: bool = False
     index: str = ""
@@ -124,7 +126,7 @@ def _read_body(cursor: SqlCursor, constraint: ConstraintDefinition) -> None:
     if constraint.kind == "FOREIGN":
         cursor.expect("REFERENCES")
         constraint.references = cursor.name()
-        cursor.take(GROUP)
+        constraint.referenced_columns = cursor.next().inner if cursor.peek() == GROUP else ()
 
 
 def _constraint_option(cursor: SqlCursor, constraint: ConstraintDefinition) -> bool:
@@ -139,7 +141,9 @@ def _constraint_option(cursor: SqlCursor, constraint: ConstraintDefinition) -> b
         if action in ("SET", "NO"):
             cursor.next()
             cursor.take(GROUP)
-        constraint.follows_deletes |= event == "DELETE" and action in ("CASCADE", "SET")
+        constraint.allows |= {event} if action in ("CASCADE", "SET") else set()
+    elif cursor.take("DEFERRABLE") or cursor.take("INITIALLY", "DEFERRED"):
+        constraint.allows |= {"DEFERRABLE", cursor.keys[cursor.index - 1]}
     else:
         return False
     return True
@@ -214,7 +218,7 @@ def _inline_constraint(cursor: SqlCursor, column: ColumnDefinition, name: str) -
     constraint.body = cursor.group().tokens if kind == "CHECK" else [SqlToken(QUOTED, column.name, True)]
     if kind == "REFERENCES":
         constraint.references = cursor.name()
-        cursor.take(GROUP)
+        constraint.referenced_columns = cursor.next().inner if cursor.peek() == GROUP else ()
     elif kind != "CHECK":
         cursor.take("KEY")
     if constraint.kind == "PRIMARY":

@@ -204,6 +204,7 @@ def test_flyway_and_prisma_run_the_whole_file_whatever_its_comments_and_name_say
         ("000007_state.up.sql", "", True),
         ("20240313170000_a.sql", "", True),
         ("20240313170000_a.sql", "-- no-transaction", False),
+        ("20240313170000_a.sql", "-- Orders\n-- no-transaction", True),
         ("2.sql", "-- +migrate Up notransaction", False),
         ("2.sql", "-- migrate:up transaction:false", False),
         ("2.sql", "-- migrate:down transaction:false\nDROP INDEX CONCURRENTLY i;\n-- migrate:up", True),

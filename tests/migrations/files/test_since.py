@@ -43,6 +43,20 @@ def test_a_migration_that_is_not_sql_may_have_created_any_table():
     assert failing("2") == ["db/3.sql"]
 
 
+@pytest.mark.parametrize(
+    ("name", "header"),
+    [
+        ("R__1_totals.sql", ""),
+        ("afterMigrate.sql", ""),
+        ("totals.sql", ""),
+        ("2.sql", "--liquibase formatted sql\n--changeset shop:2 runOnChange:true\n"),
+    ],
+)
+def test_what_a_repeatable_migration_creates_may_be_in_use(name, header):
+    write({"db/V1__a.sql": "CREATE TABLE t ()", f"db/{name}": f"{header}DROP TABLE IF EXISTS n; CREATE TABLE n ()"})
+    assert failing("V1__a.sql") == [f"db/{name}"]
+
+
 def test_a_folder_with_a_version_stands_for_all_its_files():
     write(dict.fromkeys(["db/v1.9/a.sql", "db/v1.9/b.sql", "db/v1.10/a.sql"], DROP))
     assert failing("v1.9") == ["db/v1.10/a.sql"]
