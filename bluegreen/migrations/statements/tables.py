@@ -7,7 +7,7 @@ from contextlib import suppress
 
 from bluegreen.migrations.report import Dialect, Effect
 from bluegreen.migrations.rules import MAY_BREAK, MAY_BREAK_AND_BLOCKS
-from bluegreen.migrations.statements.batch import KnownColumn, KnownTable, MigrationBatch, TableCopy, shown
+from bluegreen.migrations.statements.batch import KnownColumn, KnownTable, MigrationBatch, NameKey, TableCopy, shown
 from bluegreen.migrations.statements.constraints import check_reference, remember_constraint
 from bluegreen.migrations.syntax.cursor import NotUnderstood, QualifiedName, SqlCursor, levels
 from bluegreen.migrations.syntax.definitions import (
@@ -28,7 +28,11 @@ def create_table(
     if is_temporary:
         batch.temporary.add(batch.key(name)[1])
     key = batch.key(name)
-    is_free = is_temporary or key in batch.vacated_tables or batch.in_new_schema(key)
+    is_free = is_temporary or key in batch.vacated_tables or batch.in_new_schema(key) or batch.is_unmentioned(key)
+    if key in batch.vacated_tables and batch.dropped_nothing(key, batch.vacated_tables[key][1]):
+        dropped, finding = batch.vacated_tables.pop(key)
+        dropped.is_new = True
+        finding.withdraw()
     if if_not_exists and (key in batch.tables or not is_free):
         # The definition says nothing about a table that exists already.
         declared = KnownTable(name, is_new=True)
@@ -45,7 +49,8 @@ def define_table(batch: MigrationBatch, table: KnownTable, elements: SqlCursor) 
         constraints: list[ConstraintDefinition] = []
         try:
             if starts_constraint(element):
-                constraints = [read_constraint(element)]
+                while element.peek():
+                    constraints.append(read_constraint(element))
             elif element.peek() == "LIKE":
                 table.is_complete = False
             else:
@@ -74,7 +79,7 @@ def drop_table(batch: MigrationBatch, name: QualifiedName, message: str = "the t
     batch.locks(table)
     batch.forget_table(name)
     while table.dropped_constraints:
-        table.dropped_constraints.popitem()[1].withdraw()
+        table.dropped_constraints.popitem()[1][1].withdraw()
     if not table.is_new:
         batch.vacated_tables.setdefault(batch.key(name), (table, finding))
 
@@ -107,7 +112,7 @@ def rename_table(batch: MigrationBatch, table: KnownTable, new_name: QualifiedNa
         vacating.withdraw()
         finding.withdraw()
         del batch.vacated_tables[new_key]
-    elif table.is_new and not _check_rebuild(batch, table):
+    elif table.is_new and not _check_rebuild(batch, table, old_key):
         table.expose()
 
 
@@ -130,16 +135,19 @@ def record_copy(batch: MigrationBatch, table: KnownTable, columns: Sequence[str]
             is_partial |= source.copy.is_partial
             source = source.copy.source
         table.copy = TableCopy(source, values, is_partial, set(targets[-star:] if star else ()))
-        _check_rebuild(batch, table)
+        _check_rebuild(batch, table, batch.key(source.name))
 
 
-def _check_rebuild(batch: MigrationBatch, table: KnownTable) -> bool:
+def _check_rebuild(batch: MigrationBatch, table: KnownTable, temporary: NameKey) -> bool:
     """Check a copy that has taken the name of its source. Return False if the table is no such copy."""
     key = batch.key(table.name)
     copy = table.copy
     if copy is None or key not in batch.vacated_tables or batch.vacated_tables[key][0] is not copy.source:
         return False
     vacating = batch.vacated_tables.pop(key)[1]
+    leftover, drop = batch.vacated_tables.get(temporary, (None, None))
+    if batch.has_history and leftover and drop and leftover.is_assumed and drop.statement.tokens[2].key == "IF":
+        drop.withdraw()  # DROP TABLE IF EXISTS only cleared the temporary name.
     table.is_new = False
     table.copy = None
     copy.source.is_new = True
@@ -154,6 +162,9 @@ def _check_rebuild(batch: MigrationBatch, table: KnownTable) -> bool:
         vacating.message += ", and the script does not show whether the copy leaves a column out"
     else:
         vacating.message += ", whose types, defaults and constraints may differ"
+    for constraint in table.constraints.values():
+        if constraint.finding and any(map(constraint.keeps, copy.source.constraints.values())):
+            constraint.finding.withdraw()
     _compare_columns(batch, table, copy)
     return True
 
@@ -164,11 +175,13 @@ def _compare_columns(batch: MigrationBatch, table: KnownTable, copy: TableCopy) 
     for name, column in table.columns.items():
         value = None if copy.values is None else copy.values.get(name, ())
         source = name if value is None and name not in copy.appended else _source_column(batch, name, value or ())
+        if source in kept and copy.source.is_complete and name not in old_columns:
+            source = ""  # A new column that starts with the values of another.
         old = old_columns.get(source)
         column.is_new = old.is_new if old else not source or copy.source.is_complete
         if column.is_new:
             _check_added_column(batch, table, name, old_columns.get(source or name))
-        elif source not in kept:
+        elif source not in kept and (old or source != "rowid"):
             batch.report_on(table, "rename-column", f"the copy renames {{}} to {shown(name)}", column=source)
             old_columns.pop(source, None)
         elif column.not_null:

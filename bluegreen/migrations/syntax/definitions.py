@@ -43,14 +43,16 @@ class ConstraintDefinition:
     """A constraint, or a MySQL index.
 
     `kind` is PRIMARY, UNIQUE, FOREIGN, CHECK, EXCLUDE, NULL (for NOT NULL), INDEX, FULLTEXT or SPATIAL. `body` holds
-    the columns or the condition. `follows_deletes` is True if deleting a referenced row succeeds.
+    the columns or the condition. `allows` has DELETE and UPDATE if they succeed on a referenced row, and DEFERRABLE
+    and DEFERRED if the check can wait.
     """
 
     kind: str
     name: str = ""
     body: Sequence[SqlToken] = ()
     references: QualifiedName = ()
-    follows_deletes: bool = False
+    referenced_columns: Sequence[SqlToken] = ()
+    allows: set[str] = Factory(set)
     is_validated: bool = True
     nulls_are_equal: bool = False
     index: str = ""
@@ -89,7 +91,7 @@ def starts_constraint(cursor: SqlCursor) -> bool:
 
 
 def read_constraint(cursor: SqlCursor) -> ConstraintDefinition:
-    """Read a table constraint, up to the end of the cursor."""
+    """Read a table constraint, up to the end of the cursor or, as SQLite needs no comma, the next constraint."""
     name = ""
     if cursor.take("CONSTRAINT") and cursor.peek() not in _CONSTRAINT_KINDS:
         cursor.take("IF", "NOT", "EXISTS")
@@ -106,7 +108,7 @@ def read_constraint(cursor: SqlCursor) -> ConstraintDefinition:
         constraint.index = cursor.identifier()
     else:
         _read_body(cursor, constraint)
-    while cursor.peek():
+    while cursor.peek() and not (cursor.dialect is Dialect.SQLITE and starts_constraint(cursor)):
         if not _constraint_option(cursor, constraint) and not _ignored_option(cursor):
             cursor.end()
     return constraint
@@ -124,7 +126,7 @@ def _read_body(cursor: SqlCursor, constraint: ConstraintDefinition) -> None:
     if constraint.kind == "FOREIGN":
         cursor.expect("REFERENCES")
         constraint.references = cursor.name()
-        cursor.take(GROUP)
+        constraint.referenced_columns = cursor.next().inner if cursor.peek() == GROUP else ()
 
 
 def _constraint_option(cursor: SqlCursor, constraint: ConstraintDefinition) -> bool:
@@ -139,7 +141,9 @@ def _constraint_option(cursor: SqlCursor, constraint: ConstraintDefinition) -> b
         if action in ("SET", "NO"):
             cursor.next()
             cursor.take(GROUP)
-        constraint.follows_deletes |= event == "DELETE" and action in ("CASCADE", "SET")
+        constraint.allows |= {event} if action in ("CASCADE", "SET") else set()
+    elif cursor.take("DEFERRABLE") or cursor.take("INITIALLY", "DEFERRED"):
+        constraint.allows |= {"DEFERRABLE", cursor.keys[cursor.index - 1]}
     else:
         return False
     return True
@@ -214,7 +218,7 @@ def _inline_constraint(cursor: SqlCursor, column: ColumnDefinition, name: str) -
     constraint.body = cursor.group().tokens if kind == "CHECK" else [SqlToken(QUOTED, column.name, True)]
     if kind == "REFERENCES":
         constraint.references = cursor.name()
-        cursor.take(GROUP)
+        constraint.referenced_columns = cursor.next().inner if cursor.peek() == GROUP else ()
     elif kind != "CHECK":
         cursor.take("KEY")
     if constraint.kind == "PRIMARY":
