@@ -11,14 +11,7 @@ from attrs import evolve
 from bluegreen.core.snapshot import Nothing, RouterState, Shown, Slot, Target
 from bluegreen.core.spec import ProbeSpec, RevisionId
 from bluegreen.ports import Router
-from bluegreen.ports.abilities import (
-    Closable,
-    RarelyPolledRouter,
-    RateLimitedRouter,
-    SlowAdapter,
-    has_ability,
-    is_watched,
-)
+from bluegreen.ports.abilities import Closable, RarelyPolledRouter, SlowAdapter, has_ability, is_watched
 
 TIMES: Final = 5
 """Number of consecutive probes that the expected revision must answer."""
@@ -69,11 +62,9 @@ class Probed:
         self._settle_s = settle_s
         self.call_timeout_s: float = router.call_timeout_s if has_ability(router, SlowAdapter) else 0.0
         self.resync_s: float | None = router.resync_s if has_ability(router, RarelyPolledRouter) else None
-        self._again_s = router._observe_every_s if has_ability(router, RateLimitedRouter) else AGAIN_S
-        per_check = round(self._again_s / AGAIN_S)  # fewer observations must not make a stale node easier to miss
-        self._probes = {Slot.ACTIVE: _SlotProbe(url, header, {}, per_check)}
+        self._probes = {Slot.ACTIVE: _SlotProbe(url, header, {})}
         if preview_url or preview_headers:
-            self._probes[Slot.PREVIEW] = _SlotProbe(preview_url or url, header, preview_headers or {}, per_check)
+            self._probes[Slot.PREVIEW] = _SlotProbe(preview_url or url, header, preview_headers or {})
 
     @classmethod
     def of(cls, router: Router, spec: ProbeSpec, *, settle_s: float = SETTLE_S) -> Probed:
@@ -128,13 +119,12 @@ class Probed:
         """Wait until the wrapped router changes.
 
         While probes have not yet confirmed a switch, wait at most `AGAIN_S` seconds, so that the caller probes again.
-        The limit is higher for a router with a small API quota, because each observation also reads that router.
         """
         inner = self._router.changed() if is_watched(self._router) else asyncio.sleep(POLL_S)
         if not any(probe.waiting for probe in self._probes.values()):
             return await inner
         try:
-            async with asyncio.timeout(self._again_s):
+            async with asyncio.timeout(AGAIN_S):
                 await inner
         except TimeoutError:
             return
@@ -143,11 +133,10 @@ class Probed:
 class _SlotProbe:
     """Probes the active or the preview route, and counts consecutive responses from the expected revision."""
 
-    def __init__(self, url: str, header: str, request_headers: Mapping[str, str], per_check: int) -> None:
+    def __init__(self, url: str, header: str, request_headers: Mapping[str, str]) -> None:
         self._url = url
         self._header = header
         self._request_headers = request_headers
-        self._per_check = per_check
         self._target: RevisionId | None = None
         self._answers: list[float] = []
         self._required = TIMES
@@ -206,8 +195,7 @@ class _SlotProbe:
             self._began_at = loop.time()
         began_at = self._began_at
         answers = self._answers
-        desired = BATCH if self._required - len(answers) > TIMES else self._per_check
-        count = min(desired, self._batch) if answers else 1
+        count = self._batch if answers and self._required - len(answers) > TIMES else 1
         results = await asyncio.gather(*(self._probe() for _ in range(count)))
         if answers is not self._answers:
             return ""  # the slot was written during the probe, so these responses may predate the write

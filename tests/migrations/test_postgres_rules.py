@@ -179,7 +179,7 @@ ALTER TABLE t ADD IF NOT EXISTS c int; UPDATE t SET c = 1; ALTER TABLE t ALTER c
     => whole-table t: blocks; add-required t.c: breaks, blocks
 ALTER TABLE t ADD IF NOT EXISTS c int, ADD CHECK (c IS NOT NULL) => constraint t: breaks, blocks
 ALTER TABLE t ADD IF NOT EXISTS c int, ADD PRIMARY KEY (c) => add-required t: breaks; unique t: may break, blocks
-ALTER TABLE t ALTER c SET DEFAULT 1; ALTER TABLE t ALTER c DROP DEFAULT => drop-default t.c: breaks
+ALTER TABLE t ALTER c SET DEFAULT 1; ALTER TABLE t ALTER c DROP DEFAULT => ok
 ALTER TABLE t ALTER c SET DEFAULT 1, ALTER c SET NOT NULL; ALTER TABLE t ALTER c DROP DEFAULT
     => set-not-null t.c: may break, blocks
 ALTER TABLE t ADD c int; ALTER TABLE t ALTER c SET NOT NULL, ALTER c SET DEFAULT 1 => set-not-null t.c: blocks

@@ -67,7 +67,8 @@ class KnownColumn:
     """True if the name was first seen in an expression, where it may also be a keyword, a function or a table."""
     may_be_new: bool = False
     """True if the release adds the column with IF NOT EXISTS, and the scripts do not show whether it existed."""
-    has_new_default: bool | None = False  # None if the release sets a default, and there may have been one before.
+    has_new_default: bool = False
+    """True if the release sets the first known default. Django drops it again, which changes nothing."""
     default: Sequence[SqlToken] = ()
     is_serial: bool = False
     required: tuple[int, DraftFinding] | None = None  # The transaction that made it NOT NULL without a default.

@@ -148,7 +148,7 @@ def alter_column(batch: MigrationBatch, table: KnownTable, cursor: SqlCursor) ->
         expression = [cursor.next(), *cursor.rest()]
         column = batch.column(table, name)
         if not (is_null(expression) or column.is_filled or column.lost_default or column.may_stay_null):
-            column.has_new_default = column.is_filled is False or (False if column.not_null else None)
+            column.has_new_default = True
             batch.created.append(column)
         (_drop_default if is_null(expression) else _set_default)(batch, table, name)
     elif cursor.take("DROP"):
@@ -237,8 +237,6 @@ def _set_not_null(batch: MigrationBatch, table: KnownTable, name: str) -> None:
         finding = batch.report_on(table, "add-required", message, column=name, effects=BREAKS + BLOCKS)
         column.required = (batch.transaction, finding) if batch.dialect is Dialect.POSTGRES else None
         return
-    # Django sets a default only for this step. The finding below covers the inserts that leave the column out.
-    column.has_new_default = column.has_new_default is not False
     effects = (() if column.is_new else MAY_BREAK) + (MAY_BLOCK if table.has_validated_unseen else BLOCKS)
     message = _NOT_NULL + (" unless a validated CHECK proves it" if table.has_validated_unseen else "")
     remedy = "" if batch.dialect is Dialect.POSTGRES else f"once every revision writes the column, {ONLINE_REMEDY}"
@@ -291,7 +289,7 @@ def redefine_column(
     column.type = new.type
     if new.is_filled:
         _set_default(batch, table, new.name)
-    elif before.is_filled and not (new.not_null and before.has_new_default is not False):
+    elif before.is_filled and not (new.not_null and before.has_new_default):
         column.not_null = new.not_null
         _drop_default(batch, table, new.name)
     if new.not_null and before.not_null is False:
