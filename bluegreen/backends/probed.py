@@ -3,15 +3,22 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Collection, Mapping
+from collections.abc import Awaitable, Collection, Mapping
 from typing import Final
 
-from attrs import evolve
+from attrs import define, evolve
 
 from bluegreen.core.snapshot import Nothing, RouterState, Shown, Slot, Target
 from bluegreen.core.spec import ProbeSpec, RevisionId
 from bluegreen.ports import Router
-from bluegreen.ports.abilities import Closable, RarelyPolledRouter, SlowAdapter, has_ability, is_watched
+from bluegreen.ports.abilities import (
+    Closable,
+    RarelyPolledRouter,
+    RateLimitedRouter,
+    SlowAdapter,
+    has_ability,
+    is_watched,
+)
 
 TIMES: Final = 5
 """Number of consecutive probes that the expected revision must answer."""
@@ -29,6 +36,12 @@ AGAIN_S: Final = 0.2
 """Delay until the next observation while a slot is unconfirmed, in seconds."""
 POLL_S: Final = 1.0
 """Polling interval if the wrapped router cannot report changes, in seconds."""
+
+
+@define
+class _LatestState:
+    state: RouterState | None = None
+    expires_s: float = 0.0
 
 
 class Probed:
@@ -62,6 +75,8 @@ class Probed:
         self._settle_s = settle_s
         self.call_timeout_s: float = router.call_timeout_s if has_ability(router, SlowAdapter) else 0.0
         self.resync_s: float | None = router.resync_s if has_ability(router, RarelyPolledRouter) else None
+        self._reuse_s = router._observe_every_s if has_ability(router, RateLimitedRouter) else 0.0
+        self._latest = _LatestState()
         self._probes = {Slot.ACTIVE: _SlotProbe(url, header, {})}
         if preview_url or preview_headers:
             self._probes[Slot.PREVIEW] = _SlotProbe(preview_url or url, header, preview_headers or {})
@@ -77,7 +92,7 @@ class Probed:
         return self._router.name
 
     async def observe(self) -> RouterState:
-        state = await self._router.observe()
+        state = await self._router_state()
         active = self._probes[Slot.ACTIVE]
         preview = self._probes.get(Slot.PREVIEW)
         settle_s = self._settle_s if state.settle_s is None else state.settle_s
@@ -96,6 +111,24 @@ class Probed:
             state = evolve(state, preview_followed=not preview.waiting)
         return state
 
+    async def _router_state(self) -> RouterState:
+        """Observe the wrapped router. If its API has a small quota, consecutive probes share one observation."""
+        latest = self._latest  # a write replaces it, so that a state that was read meanwhile is not reused
+        now_s = asyncio.get_running_loop().time()
+        if latest.state is None or now_s >= latest.expires_s or not self._is_waiting():
+            latest.state = await self._router.observe()
+            latest.expires_s = now_s + self._reuse_s
+        return latest.state
+
+    def _is_waiting(self) -> bool:
+        return any(probe.waiting for probe in self._probes.values())
+
+    async def _write(self, write: Awaitable[None]) -> None:
+        try:
+            await write
+        finally:
+            self._latest = _LatestState()
+
     async def _observe_without_probes(self) -> RouterState:
         """Observe only the wrapped router. The engine does this while the rollout is scaled to zero."""
         for probe in self._probes.values():
@@ -103,12 +136,12 @@ class Probed:
         return await self._router.observe()
 
     async def prepare(self, targets: Collection[Target]) -> None:
-        await self._router.prepare(targets)
+        await self._write(self._router.prepare(targets))
 
     async def point(self, slot: Slot, revision: RevisionId | Nothing, *, if_version: str) -> None:
         if probe := self._probes.get(slot):
             probe.begin(None)  # first, because a write that fails or is cancelled may still have been applied
-        await self._router.point(slot, revision, if_version=if_version)
+        await self._write(self._router.point(slot, revision, if_version=if_version))
 
     async def close(self) -> None:
         """Close the wrapped router, if it has a `close` method."""
@@ -121,7 +154,7 @@ class Probed:
         While probes have not yet confirmed a switch, wait at most `AGAIN_S` seconds, so that the caller probes again.
         """
         inner = self._router.changed() if is_watched(self._router) else asyncio.sleep(POLL_S)
-        if not any(probe.waiting for probe in self._probes.values()):
+        if not self._is_waiting():
             return await inner
         try:
             async with asyncio.timeout(AGAIN_S):

@@ -79,7 +79,7 @@ class RarelyPolledRouter(Protocol):
 
 
 class RateLimitedRouter(Protocol):
-    """A router whose API has a small quota. Its probes request an observation only every `_observe_every_s` seconds."""
+    """A router whose API has a small quota. While its probes wait, it is read only every `_observe_every_s` seconds."""
 
     @property
     def _observe_every_s(self) -> float: ...

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from contextlib import suppress
 
-from bluegreen.backends.kubernetes.cache.informer import CacheMiss
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import Forbidden, NotFound
 from bluegreen.backends.kubernetes.client.kinds import NAMESPACE, SERVICE, VIRTUAL_SERVICE, Object
@@ -14,13 +13,12 @@ from bluegreen.core.spec import JSON, Rollout
 from bluegreen.lint import Finding, Surroundings, ambient
 
 
-async def waypoint_warnings(api: Api, rollout: Rollout, declared: JSON, cache: Api | None = None) -> list[Finding]:
+async def waypoint_warnings(api: Api, rollout: Rollout, declared: JSON) -> list[Finding]:
     """Return the rule's warnings, or none if the account may not read the objects. Raises `BackendError`.
 
-    `declared` is the Rollout manifest, which may suppress the rule. Reads go to `cache` where it can answer them.
+    `declared` is the Rollout manifest, which may suppress the rule.
     """
-    cache = cache or api
-    client = IstioClient(cache, rollout.namespace)
+    client = IstioClient(api, rollout.namespace)
     objects = list[Object]()
     context = Surroundings(rollout, objects)
     with suppress(Forbidden, NotFound):  # the router reports a missing VirtualService
@@ -31,11 +29,7 @@ async def waypoint_warnings(api: Api, rollout: Rollout, declared: JSON, cache: A
         for _, name in hosts:
             with suppress(NotFound):
                 objects.append({**await client.get(SERVICE, name), "kind": SERVICE.name})
-        try:
-            namespace = await cache.get(NAMESPACE, "", rollout.namespace)
-        except CacheMiss:
-            namespace = await api.get(NAMESPACE, "", rollout.namespace)
-        objects.append({**namespace, "kind": NAMESPACE.name})
+        objects.append({**await api.get(NAMESPACE, "", rollout.namespace), "kind": NAMESPACE.name})
         if any(ambient.no_waypoint(context)):  # the other rules are slower, and lack objects that they need
             findings = object_warnings(rollout, declared, objects)
             return [finding for finding in findings if finding.problem.rule == "no-waypoint"]

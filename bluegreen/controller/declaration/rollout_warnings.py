@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Iterator
 from contextlib import suppress
 from typing import Final
 
+from bluegreen.backends.kubernetes.cache.informer import CacheLags, CacheMiss
 from bluegreen.backends.kubernetes.client import json_text
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import NotFound
@@ -21,6 +23,7 @@ from bluegreen.backends.kubernetes.client.kinds import (
 from bluegreen.backends.kubernetes.preflight import object_warnings
 from bluegreen.backends.kubernetes.waypoints import waypoint_warnings
 from bluegreen.backends.kubernetes.workloads.workload_ref import KINDS as WORKLOADS
+from bluegreen.controller.declaration.missing_secrets import READ_S, RECHECK_S
 from bluegreen.controller.declaration.spec_reader import format_problems
 from bluegreen.core.spec import Rollout
 from bluegreen.errors import BackendError
@@ -41,11 +44,18 @@ class RolloutWarnings:
         self._fingerprints: tuple[str, ...] = ()
         self._related_warnings = ""
         self._waypoint_warnings = ""
+        self._uncached_due_s = 0.0
 
-    async def check_waypoints(self, api: Api, cache: Api, declared: Object, rollout: Rollout) -> None:
+    async def check_waypoints(self, api: Api, cache: Api, declared: Object, rollout: Rollout, uptime_s: float) -> None:
         """Update the warnings about Istio's ambient mode. They stay as they are if an object cannot be read."""
-        with suppress(BackendError):
-            findings = await waypoint_warnings(api, rollout, declared, cache)
+        with suppress(BackendError, TimeoutError):
+            try:
+                findings = await waypoint_warnings(cache, rollout, declared)
+            except CacheMiss as miss:  # the controller of one namespace cannot watch it
+                if isinstance(miss, CacheLags) or uptime_s < self._uncached_due_s:
+                    return
+                self._uncached_due_s = uptime_s + RECHECK_S
+                findings = await asyncio.wait_for(waypoint_warnings(api, rollout, declared), READ_S)
             self._waypoint_warnings = format_problems(finding.problem for finding in findings)
 
     async def read(self, api: Api, declared: Object, loaded: Loaded, secrets_warning: str) -> str | None:

@@ -30,7 +30,9 @@ SETTLE_S: Final = 0.25
 """Default settle time, in seconds. After a reload, the old workers accept connections for another 100 ms."""
 _KEEPALIVE_VERSION: Final = (1, 27, 4)
 """The first version that has `keepalive_min_timeout`."""
-_BEFORE_UPSTREAM: Final = re.compile(r"""(_pass|\bdefault|\bset\s+\S+)\s+["']?(\w+://)?$""")
+_BEFORE_UPSTREAM: Final = re.compile(
+    r"""(_pass|\bset\s+\S+|\b(map|split_clients)\s[^;]*\s\{[^}]*[^\s;{}])\s+["']?(\w+://)?\Z"""
+)
 """The text before a reference to a user's upstream. Unlike a revision's name, `app` can also be a path or a host."""
 log = logging.getLogger("bluegreen")
 
@@ -88,12 +90,14 @@ class Nginx(FileRouter):
             with suppress(OSError, ValueError):
                 if (master.directory / path).samefile(self._file):
                     searched = IncludedFile(self._names, text).without_routes()
-            for number, line in enumerate(searched.split("\n"), 1):
-                for match in name.finditer(line.partition("#")[0]):
-                    definition, pool = match.groups()
-                    is_route = self._names.revisions([pool]) or _BEFORE_UPSTREAM.search(line[: match.start()])
-                    if is_route and not definition:
-                        rules.setdefault(pool, []).append(f"line {number} of {path}")
+            searched = re.sub("#.*", "", searched)
+            for match in name.finditer(searched):
+                definition, pool = match.groups()
+                block = searched.rfind("}\n", 0, match.start()) + 1
+                is_route = self._names.revisions([pool]) or _BEFORE_UPSTREAM.search(searched, block, match.start())
+                if is_route and not definition:
+                    number = searched.count("\n", 0, match.start()) + 1
+                    rules.setdefault(pool, []).append(f"line {number} of {path}")
         self._direct = frozenset(rules)
         return rules
 

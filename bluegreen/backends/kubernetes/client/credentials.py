@@ -2,8 +2,8 @@
 
 | Source | Is read again |
 |---|---|
-| Token, certificate and CA files | every minute, after a 401, and after a failed connection or TLS handshake |
-| The kubeconfig | after a 401, and after a failed connection or TLS handshake |
+| Token, certificate and CA files | every minute, after a 401, and after a disconnect or a failed TLS handshake |
+| The kubeconfig | after a 401, and after a disconnect or a failed TLS handshake |
 | An exec plugin | shortly before its credentials expire, when they expire, and after a 401 |
 """
 

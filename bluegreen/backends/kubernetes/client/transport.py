@@ -7,6 +7,7 @@ and drop the nulls that a patch needs.
 from __future__ import annotations
 
 import asyncio
+import errno
 from collections import Counter
 from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping
 from contextlib import AsyncExitStack, asynccontextmanager
@@ -31,6 +32,8 @@ from bluegreen.io.keep_alive import keep_alive
 if TYPE_CHECKING:
     from kubernetes_asyncio.client import ApiClient
 
+_UNREACHABLE: Final = (errno.ECONNREFUSED, errno.EHOSTUNREACH, errno.ENETUNREACH)
+"""Errors before any handshake. Reading the credentials again cannot help, and is slow for a large kubeconfig."""
 TIMEOUT_S: Final = 35.0
 """Default timeout for one request, in seconds. The API server gives a write and its admission webhooks 34 seconds."""
 CONNECT_S: Final = 4.0
@@ -150,6 +153,8 @@ class KubeconfigTransport(Transport):
             try:
                 response = await stack.enter_async_context(self._stream_once(request, limits))
             except ClientConnectionError as error:
+                if isinstance(error, TimeoutError) or getattr(error, "errno", None) in _UNREACHABLE:
+                    raise
                 # A server may reject a client certificate by disconnecting. With TLS 1.3, the client has sent its
                 # request by then, and cannot tell this from any other disconnect.
                 await self._reload()

@@ -123,3 +123,13 @@ async def test_a_takeover_continues_if_the_routes_cannot_be_searched(tmp_path, m
         await switch(router, new)
         assert await proxy.answers(Slot.ACTIVE) == "aaa"
         assert "HTTP 500" in caplog.text
+
+
+async def test_nginx_names_the_values_of_a_map_or_a_split(tmp_path, caplog) -> None:
+    routes = ["api.example legacy;", "default legacy;", "10% legacy;"]
+    by_host = ["map $host $by_host {", "legacy other;", *routes[:2], "}"]
+    async with NginxProxy(tmp_path, UNUSED).running() as proxy:
+        proxy.add_before("upstream legacy", *by_host, 'split_clients "${remote_addr}" $by_share {', routes[2], "}")
+        await proxy.router().prepare([UNUSED])
+    lines = (tmp_path / "nginx.conf").read_text().splitlines()
+    assert [lines[int(number) - 1].strip() for number in re.findall(r"line (\d+) of", caplog.text)] == routes

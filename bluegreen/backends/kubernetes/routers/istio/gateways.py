@@ -76,13 +76,13 @@ async def _unreached(api: Api, rule: Object, gateway: str, virtual_service: Obje
     namespace, _, name = gateway.partition("/")
     # A shared Gateway is usually beside its pods. One beside the application says nothing about where they run.
     assumed = {namespace} - {own, *_exported(rule)}
-    if assumed and _exported(rule) == {own}:
-        return assumed
+    without_lookup = assumed if _exported(rule) == {own} else set()
     if not is_new:
-        return set()
+        return without_lookup
     if not (pods := await _pods(api, namespace, name)):
         return assumed
-    return {pod["metadata"]["namespace"] for pod in pods if _gets(pod, virtual_service) and not _gets(pod, rule)}
+    found = {pod["metadata"]["namespace"] for pod in pods if _gets(pod, virtual_service) and not _gets(pod, rule)}
+    return found or without_lookup  # refuse now what would hold up the promotion
 
 
 async def _pods(api: Api, namespace: str, name: str) -> list[Object]:
