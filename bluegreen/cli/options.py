@@ -196,11 +196,13 @@ def _as_callback(function: CommandFunction, *, checks: bool = False) -> Callable
         unused = UNUSED_OPTIONS.get(str(ctx.command.name), ())
         allows_cluster_options = (checks and backend is None) or {"state_dir", "backend"} <= set(unused)
         # A variable in a shell profile must not make a machine's supervisor take over the rollouts of a cluster.
-        if not (backend or state_dir or "backend" in unused or ctx.command.name == "serve"):
+        ignores_variable = state_dir or "backend" in unused or ctx.command.name == "serve"
+        if not (backend or ignores_variable):
             backend = os.environ.get(BACKEND_VARIABLE) or None
         if backend not in (None, LOCAL, KUBERNETES):
             raise click.UsageError(f"{BACKEND_VARIABLE} is {backend!r}: set it to local or kubernetes")
-        if (context or namespace) and backend != KUBERNETES and not allows_cluster_options:
+        allows_cluster_options |= backend == KUBERNETES
+        if (context or namespace) and not allows_cluster_options:
             raise click.UsageError("--context and --namespace apply only to a cluster: add --backend kubernetes")
         state_dir, secrets = (path.absolute() if path else None for path in (state_dir, secrets))
         common = CommonOptions(

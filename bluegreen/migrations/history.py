@@ -83,7 +83,8 @@ def learn_from(batch: MigrationBatch, statement: SqlStatement) -> None:
         batch.defined |= _names(token for token in statement.tokens if token.is_name or keys[0] == "DO")
     hides_names = "not-sql" in rules or ("unknown" in rules and keys[0] in (UNKNOWN_CHANGE, COMMAND))
     batch.has_history &= not (hides_names or any(_COMPUTED_NAME.search(token.text) for token in statement.tokens))
-    if hides_names or ("unknown" in rules and (keys[0] != "DO" or names & {"execute", "perform", "call"})):
+    may_run_anything = keys[0] != "DO" or names & {"execute", "perform", "call"}
+    if hides_names or ("unknown" in rules and may_run_anything):
         batch.forget_schema()
     elif "unknown" in rules and names & {"alter", "drop"}:
         # A DO block that runs no other code changes only what it names.

@@ -61,7 +61,8 @@ def is_routine(view: RolloutView) -> bool:
     has_errors = view.troubles or view.workloads_error or any(layer.error for layer in view.layers)
     is_moving = view.phase in (Progressing.__name__, Promoting.__name__) and not view.reason
     is_due = view.phase == Healthy.__name__ and view.declared != view.current  # that is the last release's result
-    return (is_due or is_moving) and not lacks_replicas and not has_errors
+    is_fine = not lacks_replicas and not has_errors
+    return (is_due or is_moving) and is_fine
 
 
 class UnreadyReasons:
@@ -138,10 +139,11 @@ def _layer_changes(before: RolloutView | None, after: RolloutView, brief: bool) 
     known = {layer.name: layer for layer in before.layers} if before else {}
     for layer in after.layers:
         old = known.get(layer.name)
+        starts_as_expected = before is None and layer.active == (after.stable or NO_TARGET)
         if layer.error:
             if old is None or old.error != layer.error:
                 yield f"Cannot observe router {layer.name}: {layer.error}"
-        elif brief and before is None and layer.active == (after.stable or NO_TARGET):
+        elif brief and starts_as_expected:
             continue
         elif old is None or old.active != layer.active or old.error:
             if layer.active == NO_TARGET:

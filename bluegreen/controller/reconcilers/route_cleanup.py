@@ -124,7 +124,8 @@ class RouteCleanup(CleanupReconciler):
         deployed_by = await self._rollouts_behind(routes)
         owner = marks.route_owners(body).get(service, "")
         marked = marks.marked_name(body)  # by an earlier version, for the whole object
-        if (deployed_by == {marked} and owner != marks.STANDALONE + marked) or not (owner or deployed_by):
+        is_mark_confirmed = deployed_by == {marked} and owner != marks.STANDALONE + marked
+        if is_mark_confirmed or not (owner or deployed_by):
             owner = marks.STANDALONE + marked if marks.is_standalone(body) else marked
         name = owner.removeprefix(marks.STANDALONE)
         if service in users.get(name, ()):

@@ -60,7 +60,8 @@ def upgrade_sql(text: str, path: PurePath, dialect: Dialect) -> tuple[str, list[
 def runs_in_transaction(upgrade: MigrationScript, text: str, path: PurePath, dialect: Dialect) -> bool:
     """Return True if the migration tool wraps the file with this text, or each of its changesets, in a transaction."""
     has_tool = runs_whole(path) or _TRANSACTIONAL_NAME.match(path.name) or liquibase.is_changelog(text)
-    if not (has_tool or _SECTION.search(text)) or _NO_TRANSACTION.search(text) or os.path.exists(f"{path}.conf"):
+    is_turned_off = _NO_TRANSACTION.search(text) or os.path.exists(f"{path}.conf")
+    if not (has_tool or _SECTION.search(text)) or is_turned_off:
         return False
     statements = read_statements(upgrade, dialect) if "concurrently" in text.lower() else []
     keys = ([token.key for level in levels(statement.tokens) for token in level] for statement in statements)

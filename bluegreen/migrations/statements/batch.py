@@ -101,7 +101,9 @@ class KnownConstraint:
 
     def keeps(self, old: KnownConstraint | None) -> bool:
         """Return True if this is the same foreign key as `old`, and rejects no more writes."""
-        return bool(old and old.link and old.link == self.link and self.allows >= old.allows)
+        if old is None or not old.link:
+            return False
+        return old.link == self.link and self.allows >= old.allows
 
 
 @frozen

@@ -147,7 +147,8 @@ def alter_column(batch: MigrationBatch, table: KnownTable, cursor: SqlCursor) ->
     elif cursor.take("SET", "DEFAULT"):
         expression = [cursor.next(), *cursor.rest()]
         column = batch.column(table, name)
-        if not (is_null(expression) or column.is_filled or column.lost_default or column.may_stay_null):
+        had_default = column.is_filled or column.lost_default
+        if not (is_null(expression) or had_default or column.may_stay_null):
             column.has_new_default = True
             batch.created.append(column)
         (_drop_default if is_null(expression) else _set_default)(batch, table, name)
@@ -258,10 +259,11 @@ def _change_type(batch: MigrationBatch, table: KnownTable, name: str, new: Colum
         " unless the type only widens" if may_widen else ""
     )
     remedy = ""
+    stays_timestamp = {new.name, (old or new).name} <= {"timestamp", "timestamptz"} and not new.arguments
     if batch.dialect is Dialect.MYSQL:
         message = "{} is redefined, and the table is copied if its type changes"
         remedy = f"add a column of the new type; or, if the type only widens, {ONLINE_REMEDY}"
-    elif not is_converted and {new.name, (old or new).name} <= {"timestamp", "timestamptz"} and not new.arguments:
+    elif not is_converted and stays_timestamp:
         effects = effects[:-1] + MAY_BLOCK
         message += " unless it was a timestamp and the session's time zone is UTC"
     batch.report_on(table, "change-type", message, column=name, effects=effects, remedy=remedy)

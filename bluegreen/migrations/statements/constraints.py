@@ -96,7 +96,8 @@ def _indexed_columns(batch: MigrationBatch, table: KnownTable, body: Sequence[Sq
 def _stays_unique(batch: MigrationBatch, columns: set[KnownColumn]) -> bool:
     """Return True if the old revision cannot write duplicates to a key in which NULLs are distinct."""
     is_widened = any(key and key <= columns for key in batch.dropped_keys)
-    return is_widened or any(each.stays_null or (each.is_new and each.is_serial) for each in columns)
+    has_distinct_column = any(each.stays_null or (each.is_new and each.is_serial) for each in columns)
+    return is_widened or has_distinct_column
 
 
 def _is_satisfied(batch: MigrationBatch, table: KnownTable, condition: Sequence[SqlToken]) -> bool:
@@ -283,7 +284,8 @@ def create_index(batch: MigrationBatch, cursor: SqlCursor, modifiers: set[str]) 
     options = {token.key for token in cursor.rest()}
     if name:
         dropped = batch.vacated_objects.get(("INDEX", batch.key((*table.name[:-1], name[-1])), None))
-        if dropped and "UNIQUE" in modifiers and (table.is_new or not is_safe):
+        is_redundant = table.is_new or not is_safe
+        if dropped and "UNIQUE" in modifiers and is_redundant:
             dropped[0].withdraw()  # One warning must remain, because an upsert needs the exact key.
         batch.unique_keys.setdefault(name[-1], columns if "UNIQUE" in modifiers and "WHERE" not in options else set())
         _remember_index(batch, table, name[-1], is_unique="UNIQUE" in modifiers, may_exist=may_exist)

@@ -1,6 +1,6 @@
 """Finds the gateways that would get a route to a subset, but not the DestinationRule that defines the subset.
 
-Such a gateway answers with HTTP 503, and Istio reports nothing. What counts is the namespace of the gateway's pods,
+Such a gateway answers with HTTP 503, and Istio reports nothing. Istio uses the namespace of the gateway's pods,
 which is often not that of the Gateway object.
 """
 
