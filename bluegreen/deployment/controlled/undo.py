@@ -93,7 +93,7 @@ class ObjectSource:
         warnings = self.edited.sync_warnings("pod template")
         seen = observation.snapshot.workloads
         if problems and not (isinstance(seen, Observed) and seen.value.template == target):
-            raise refusal(f"the controller starts no release until the rest of the spec is fixed: {problems}")
+            raise refusal(f"with the template of revision {target}, the rest of the spec must be fixed: {problems}")
         if problems:
             warnings.append(f"the Rollout stays Degraded until the rest of its spec is fixed: {problems}")
         parts = (layer.seen for layer in observation.snapshot.layers)

@@ -9,6 +9,7 @@ from datetime import datetime
 from pathlib import Path
 
 from bluegreen.backends import local
+from bluegreen.backends.default_backend import local_option
 from bluegreen.backends.local.declare.inputs import check_applied
 from bluegreen.backends.local.declare.sources import SecretSources
 from bluegreen.backends.local.state import access, inventory
@@ -184,7 +185,6 @@ class LocalRolloutStore(RolloutStore):
     """The rollouts in one state directory. A `state_dir` of None selects the default directory."""
 
     backend = "local"
-    hint = ", or pass --state-dir"
     check = staticmethod(local.check)
     check_around = staticmethod(local.check_around)
 
@@ -192,6 +192,7 @@ class LocalRolloutStore(RolloutStore):
         self._state_dir = state_dir
         self._secrets = secrets
         self._known: set[local.Place] | None = None
+        self.hint = f"{local_option()}, or pass --state-dir"
         self.where = f"state directory {local.place(state_dir, 'any').state_dir}"
 
     async def all(self) -> list[RolloutHandle]:

@@ -3,12 +3,15 @@
 import pytest
 from aiohttp import ClientSession
 
+from bluegreen.backends.kubernetes.client.api import connect
 from bluegreen.backends.kubernetes.client.kinds import DESTINATION_RULE, ISTIO_GATEWAY, POD
 from bluegreen.backends.kubernetes.routers.istio import IstioRouter
 from bluegreen.core.snapshot import Slot, Target
+from bluegreen.core.spec import RolloutPolicy, RouterSpec
 from bluegreen.errors import PermanentBackendError
 from tests.backends.kubernetes import releases, shop
 from tests.backends.kubernetes.releases import NEW, OLD, assert_only_rollback_works, promote
+from tests.backends.kubernetes.test_rbac import allowed
 from tests.backends.kubernetes.virtual_services import SERVICES, SUBSETS, Shop, to
 from tests.support.waiting import until
 
@@ -84,6 +87,7 @@ async def test_a_rule_that_is_restricted_during_a_release_allows_only_the_rollba
     await promote(router)
     await restrict(front, PRIVATE)
     await assert_only_rollback_works(router, "edge/public")
+    assert "edge/public" in (await router.observe()).note
 
 
 @pytest.mark.parametrize(
@@ -112,16 +116,21 @@ async def test_a_delegate_has_the_gateways_of_its_parent(front, caches):
     assert await is_refused(IstioRouter(front.api, caches, front.layer(SUBSETS, virtualService={"name": "pages"})))
 
 
-@pytest.mark.parametrize(("tier", "refused"), [("edge", False), ("web", True)])
-async def test_a_workload_selector_must_match_a_gateway_in_the_same_namespace(front, caches, tier, refused):
+@pytest.mark.parametrize(
+    ("tier", "is_local", "refused"), [("edge", True, False), ("web", True, True), ("edge", False, True)]
+)
+async def test_a_role_can_check_a_gateway_in_its_namespace(front, caches, tmp_path, tier, is_local, refused):
     selector = {"gateway": front.namespace}
     metadata = {"name": "gateway", "labels": {**selector, "tier": "edge"}}
     spec = {"containers": [{"name": "envoy", "image": "envoy"}]}
     await front.api.create(POD, front.namespace, {"metadata": metadata, "spec": spec})
-    await create_gateway(front, selector)
+    await create_gateway(front, selector if is_local else INGRESS)
     await front.open(gateways=["own"])
     await restrict(front, {"workloadSelector": {"matchLabels": {"tier": tier}}})
-    assert await is_refused(IstioRouter(front.api, caches, front.layer(SUBSETS))) == refused
+    layer = front.layer(SUBSETS)
+    rollout = shop.rollout(front.namespace, policy=RolloutPolicy((RouterSpec("istio", "mesh", layer.options),)))
+    async with connect(kubeconfig=str(allowed(front.cluster, front.namespace, [rollout], tmp_path))) as api:
+        assert await is_refused(IstioRouter(api, caches, layer)) == refused
 
 
 async def test_gateway_pods_that_do_not_get_the_routes_need_no_subsets(front, mesh, caches):

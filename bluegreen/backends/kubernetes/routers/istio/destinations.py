@@ -144,9 +144,12 @@ class SubsetDestinations:
     def __init__(self, client: IstioClient, rule: str) -> None:
         self._client = client
         self._rule = rule
+        self.last_read: Object = {}
+        """The DestinationRule as `read` last saw it."""
 
     async def read(self, hosts: Collection[str]) -> Root:
-        return root_of(await self._client.get(DESTINATION_RULE, self._rule), self._client.namespace)
+        self.last_read = await self._client.get(DESTINATION_RULE, self._rule)
+        return root_of(self.last_read, self._client.namespace)
 
     async def ensure_only(self, revisions: Collection[RevisionId]) -> None:
         rule = await self._client.get(DESTINATION_RULE, self._rule)

@@ -16,6 +16,7 @@ from bluegreen.backends.kubernetes.client.kinds import ISTIO_GATEWAY, POD, Objec
 from bluegreen.backends.kubernetes.routers.istio.routes import Route, SlotRoutes, routes_of
 from bluegreen.errors import BackendError, Problem
 
+_ELSEWHERE: Final = "the namespace of its pods"
 LOOKUP_S: Final = 10.0
 """Seconds after which a gateway's pods count as unknown."""
 
@@ -36,7 +37,7 @@ async def gateway_problems(
             field = "workloadSelector" if "workloadSelector" in rule["spec"] else "exportTo"
             message = (
                 f"the {field} of DestinationRule {rule['metadata']['name']} hides its subsets from gateway {gateway} "
-                f"in namespace {namespaces}, and a proxy without them answers with HTTP 503"
+                f"in {namespaces}, and a proxy without them answers with HTTP 503"
             )
             change = f"add {namespaces} to exportTo" if field == "exportTo" else "remove workloadSelector"
             remedy = f"{change} in the DestinationRule, or set the router's `rootService` option instead"
@@ -76,24 +77,29 @@ async def _unreached(api: Api, rule: Object, gateway: str, virtual_service: Obje
     namespace, _, name = gateway.partition("/")
     # A shared Gateway is usually beside its pods. One beside the application says nothing about where they run.
     assumed = {namespace} - {own, *_exported(rule)}
-    without_lookup = assumed if _exported(rule) == {own} else set()
+    is_private = _exported(rule) == {own}
+    without_lookup = assumed if is_private else set()
     if not is_new:
         return without_lookup
-    if not (pods := await _pods(api, namespace, name)):
+    pods = await _pods(api, namespace, name, within="")
+    if pods is None and is_private and not assumed:  # a Role can still show that the pods are not beside the rule
+        pods = await _pods(api, namespace, name, within=own)
+        assumed = {_ELSEWHERE} if pods == [] else assumed
+    if not pods:
         return assumed
     found = {pod["metadata"]["namespace"] for pod in pods if _gets(pod, virtual_service) and not _gets(pod, rule)}
     return found or without_lookup  # refuse now what would hold up the promotion
 
 
-async def _pods(api: Api, namespace: str, name: str) -> list[Object]:
-    """Return the pods that a Gateway selects in any namespace, or none if they cannot be read."""
+async def _pods(api: Api, namespace: str, name: str, *, within: str) -> list[Object] | None:
+    """Return the pods that a Gateway selects `within` a namespace, or in all for "". None means unknown."""
     with suppress(BackendError, TimeoutError):
         async with asyncio.timeout(LOOKUP_S):
             gateway = await api.get(ISTIO_GATEWAY, namespace, name)
             if selector := (gateway.get("spec") or {}).get("selector"):
                 labels = ",".join(f"{key}={value}" for key, value in selector.items())
-                return (await api.list(POD, "", labels=labels))[0]
-    return []
+                return (await api.list(POD, within, labels=labels))[0]
+    return None
 
 
 def _gets(pod: Object, body: Object) -> bool:

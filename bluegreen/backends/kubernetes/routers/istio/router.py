@@ -139,13 +139,11 @@ class IstioRouter:
         return slots
 
     async def _problems(self, slots: SlotRoutes, *, with_others: bool = False, is_new: bool = False) -> list[Problem]:
-        """Return the problems of the VirtualService, and optionally of its gateways and the other VirtualServices."""
+        """Return the problems of the VirtualService and its gateways, and optionally of the other VirtualServices."""
         errors = problems(slots.virtual_service, self._rollout, self._options, slots.root)
-        if not with_others:
-            return errors
-        others = await self._client.all(VIRTUAL_SERVICE)
-        if name := self._options.destination_rule:
-            rule = await self._client.get(DESTINATION_RULE, name)
+        others = await self._client.all(VIRTUAL_SERVICE) if with_others else []
+        if isinstance(self._destinations, SubsetDestinations):
+            rule = self._destinations.last_read
             errors += await gateway_problems(self._client.api, rule, slots, others, is_new=is_new)
         return errors + other_service_problems(others, self._rollout, self._options, slots.root)
 
