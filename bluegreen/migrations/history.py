@@ -21,7 +21,11 @@ NOTHING_HAS_RUN: Final = "none"
 UNKNOWN_CHANGE: Final = "UNKNOWN"
 _PASS_SINCE: Final = f"pass --since with the last migration that has run, or --since {NOTHING_HAS_RUN}"
 _VERSIONED: Final = re.compile(r"(?:^|/)(?:[vV]?\d[^/]*/(?!R__)|(?!R__|before|after)[^/\d]*\d)[^/]*$")
-_COMPUTED_NAME: Final = re.compile(r"(?i)'\s*+create [a-z ]{0,24}(?:table|view) (?:if not exists )?[\w.\"]*+[%']")
+_COMPUTED_TABLE: Final = re.compile(r"(?i)'\s*+create [a-z ]{0,24}(?:table|view) (?:if not exists )?[\w.\"]*+[%']")
+# Trigger functions are left out, because no query calls them.
+_COMPUTED_OBJECT: Final = re.compile(
+    r"(?i)'\s*+create (?:or replace )?(?:function|procedure|type) [\w.\"]*+[%'](?!\w\(\) returns trigger)"
+)
 _SEVERITY: Final = {Effect.BREAKS: 3, Effect.UNKNOWN: 3, Effect.MAY_BREAK: 2, Effect.BLOCKS: 1, Effect.MAY_BLOCK: 1}
 
 
@@ -73,7 +77,7 @@ def learn_from(batch: MigrationBatch, statement: SqlStatement) -> None:
     rules = {finding.rule for finding in batch.findings}
     batch.findings.clear()
     may_lack_tables = keys[:2] in (["CREATE", "TABLE"], ["DROP", "INDEX"]) or (keys[0] == "DROP" and "EXISTS" in keys)
-    for schema, name in () if may_lack_tables else batch.used_tables:
+    for schema, name in () if may_lack_tables or batch.has_computed_tables else batch.used_tables:
         # ALTER TABLE also accepts the sequence of a serial column, which no statement creates by name.
         if not (name.lower() in batch.defined or name.lower() in BOOKKEEPING or name.endswith("_seq")):
             batch.partial_schemas.add(schema)
@@ -82,7 +86,8 @@ def learn_from(batch: MigrationBatch, statement: SqlStatement) -> None:
     if names & {"create", "rename", "into"} and keys[0] in ("CREATE", "ALTER", "RENAME", "DO", "SELECT"):
         batch.defined |= _names(token for token in statement.tokens if token.is_name or keys[0] == "DO")
     hides_names = "not-sql" in rules or ("unknown" in rules and keys[0] in (UNKNOWN_CHANGE, COMMAND))
-    batch.has_history &= not (hides_names or any(_COMPUTED_NAME.search(token.text) for token in statement.tokens))
+    batch.has_history &= not (hides_names or any(_COMPUTED_OBJECT.search(token.text) for token in statement.tokens))
+    batch.has_computed_tables |= any(_COMPUTED_TABLE.search(token.text) for token in statement.tokens)
     may_run_anything = keys[0] != "DO" or names & {"execute", "perform", "call"}
     if hides_names or ("unknown" in rules and may_run_anything):
         batch.forget_schema()

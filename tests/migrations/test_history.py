@@ -30,8 +30,47 @@ TRIGGER = "CREATE FUNCTION f() RETURNS trigger AS ''"
 UNIQUE = f"{USERS}; CREATE UNIQUE INDEX i ON t (a)"
 NEW_INDEX = "DROP INDEX i; CREATE UNIQUE INDEX CONCURRENTLY"
 LOST_INDEX = "drop-constraint i: may break"
+ENUM = "CREATE TYPE e AS ENUM ('a', 'b'); CREATE TABLE t (c e)"
+SWAP = "CREATE TYPE n AS ENUM ('b', 'a', 'x'); ALTER TYPE e RENAME TO o; ALTER TYPE n RENAME TO e; DROP TYPE o"
+CONVERT = "CREATE TYPE n AS ENUM ('a'); ALTER TABLE t ALTER c TYPE n USING c::text::n"
+VIEW = "CREATE VIEW v AS SELECT t.a, f(x) AS b FROM t"
+NEW_VIEW = "DROP VIEW v; CREATE VIEW v"
+COMPUTED = f"{USERS}; CREATE FUNCTION g() RETURNS int AS $$ EXECUTE format('CREATE {{}} %s ()', n) $$"
+FUNCTION = "CREATE OR REPLACE FUNCTION f({}) RETURNS int AS ''"
+NO_KEY = "ALTER TABLE t DROP CONSTRAINT t_pkey"
+LOST_KEY = "drop-constraint t: may break"
 LEARNED = {
     "postgres": f"""
+{ENUM} | {SWAP} => change-object e: may break
+{USERS} | {SWAP} => change-object e?
+{ENUM}; ALTER TYPE e ADD VALUE 'c' AFTER 'a' | {SWAP} => change-object e: breaks
+{ENUM}; DO $$ BEGIN ALTER TYPE e ADD VALUE 'c'; END $$; CALL f() | {SWAP} => change-object e: breaks
+{ENUM}; ALTER TYPE e RENAME VALUE 'b' TO 'c' | {SWAP} => change-object e: breaks
+{ENUM}; {SWAP} | DROP TYPE e; CREATE TYPE e AS ENUM ('a', 'b') => change-object e: breaks
+{ENUM} | ALTER TYPE e RENAME TO o; CREATE TYPE e AS ENUM ('a'); DROP TYPE o => change-object e: breaks
+{ENUM} | {CONVERT} => change-type t.c: breaks, blocks
+CREATE TYPE e AS ENUM ('b'); CREATE TABLE t (c e); ALTER TYPE e RENAME VALUE 'b' TO 'a' | {CONVERT}
+    => change-type t.c: may break, blocks
+{VIEW} | {NEW_VIEW} AS SELECT a FROM t => change-object v: breaks
+{VIEW} | {NEW_VIEW} (a, c) AS SELECT a, b FROM t => change-object v: breaks
+{VIEW} | {NEW_VIEW} AS SELECT a, t.* FROM t => change-object v: may break
+{VIEW}; ALTER VIEW v RENAME b TO c | {NEW_VIEW} AS SELECT c, A FROM t => change-object v: may break
+{USERS} | ALTER TABLE t DROP a, ADD a text => drop-column t.a: breaks
+{COMPUTED.format("TABLE")}; CREATE INDEX ON t_1 (a) | {FUNCTION.format("")} => ok
+{COMPUTED.format("TABLE")} | DROP TABLE IF EXISTS n; CREATE TABLE n (a int) => drop-table n: breaks
+{COMPUTED.format("FUNCTION")} | {FUNCTION.format("")} => change-object f: may break
+{FUNCTION.format("int")} | DROP FUNCTION f(int); {FUNCTION.format("")} => drop-object f: breaks
+{FUNCTION.format("int")}; {FUNCTION.format("")} | DROP FUNCTION f(int); {FUNCTION.format("")}
+    => drop-object f: breaks; change-object f: may break
+{USERS} | {NO_KEY}, ADD PRIMARY KEY (id) => unique t: blocks
+{USERS} | {NO_KEY}, ADD PRIMARY KEY (id); {NO_KEY} => unique t: blocks; {LOST_KEY}
+{USERS} | {NO_KEY}; ALTER TABLE t ADD PRIMARY KEY (id) => {LOST_KEY}; unique t: blocks
+{USERS} | {NO_KEY}, ADD CONSTRAINT t_pkey PRIMARY KEY (id) DEFERRABLE => {LOST_KEY}; unique t: blocks
+{USERS} | {NO_KEY}, ADD PRIMARY KEY (id, b) => {LOST_KEY}; unique t: blocks
+{USERS} | {NO_KEY}, ADD PRIMARY KEY (id, a) => {LOST_KEY}; unique t: may break, blocks
+{USERS} | BEGIN; ALTER TABLE t DROP CONSTRAINT k; ALTER TABLE t ADD CONSTRAINT k UNIQUE (a) => unique t: blocks
+{USERS} | ALTER TABLE t DROP IF EXISTS x, DROP IF EXISTS a, DROP y => drop-column t.a: breaks; drop-column t.y: breaks
+{USERS}; CALL f() | ALTER TABLE t DROP IF EXISTS x => drop-column t.x: breaks
 {USERS} | ALTER TABLE t ALTER a TYPE varchar(50), ALTER id SET NOT NULL => ok
 {USERS} | ALTER TABLE t ALTER a TYPE varchar(5) => change-type t.a: may break, blocks
 {USERS} | ALTER TABLE t ALTER a TYPE text COLLATE "C" => change-type t.a: may break, blocks
@@ -88,6 +127,9 @@ DROP TABLE t | CREATE TABLE IF NOT EXISTS t (a int); DROP TABLE t => drop-table 
 ALTER TABLE t ADD CONSTRAINT k CHECK (c IS NOT NULL) | ALTER TABLE t ALTER c SET NOT NULL, DROP CONSTRAINT k => ok
 """,
     "mysql": f"""
+CREATE TABLE t (c enum('a', 'b')) | ALTER TABLE t MODIFY c enum('a') => change-type t.c: breaks, blocks
+CREATE TABLE t (c enum('a', 'b')) | ALTER TABLE t MODIFY c enum('b', 'a') => change-type t.c: may break, blocks
+{VIEW} | CREATE OR REPLACE VIEW v AS SELECT a FROM t => change-object v: breaks
 {USERS} | ALTER TABLE t MODIFY a varchar(50), MODIFY b int NOT NULL DEFAULT 1 => ok
 {USERS} | ALTER TABLE t MODIFY b int NOT NULL => drop-default t.b: breaks
 {USERS} | ALTER TABLE t MODIFY a varchar(20) CHARACTER SET latin1 => change-type t.a: may break, blocks
@@ -100,6 +142,8 @@ CREATE TABLE t (a int) | ALTER TABLE t ALTER a SET DEFAULT 1; ALTER TABLE t MODI
 SET foreign_key_checks = 0 | ALTER TABLE t ADD FOREIGN KEY (a) REFERENCES p (a) => constraint t: may break, blocks
 """,
     "sqlite": f"""
+{OLD}; CREATE UNIQUE INDEX i ON t (a) | {REBUILD.format(KEPT, "a, b", "a, b")}; CREATE UNIQUE INDEX i ON t (a);
+    CREATE UNIQUE INDEX j ON t (b) => {COPY}; index t: blocks; unique t: may break, blocks
 {OLD} | CREATE TABLE n (a, PRIMARY KEY (a) UNIQUE (a) FOREIGN KEY (a) REFERENCES t (a)) => constraint n: may break
 CREATE TABLE t (a REFERENCES p) | {REBUILD.format("a REFERENCES p", "a", "a")} => {COPY}
 CREATE TABLE t (a REFERENCES p ON DELETE CASCADE) | {REBUILD.format("a REFERENCES p", "a", "a")}
@@ -157,7 +201,6 @@ def test_migrations_that_have_run_only_supply_the_schema(dialect, sql, expected)
         (f"{USERS}; DO 'CREATE TABLE N ()'", False),
         (f"{USERS}; ALTER TABLE a ADD c int", False),
         (f"{USERS}; DROP TABLE u", False),
-        (f"{USERS}; DO $$ EXECUTE format('CREATE TABLE %I ()', chr(110)) $$", False),
         (f"{USERS};\n\\i other.sql", False),
         (f"{USERS};\n-- THIS OPERATION CANNOT BE WRITTEN AS SQL", False),
         ("-- The database exists already.", False),

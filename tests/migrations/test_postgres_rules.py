@@ -236,7 +236,7 @@ CREATE FUNCTION f(a text) RETURNS int RETURN 1; DROP FUNCTION f(int) => drop-obj
 CREATE OR REPLACE VIEW v AS SELECT 1; DROP VIEW v => change-object v: may break; drop-object v: breaks
 CREATE MATERIALIZED VIEW v AS SELECT 1; CREATE INDEX ON v (a); REFRESH MATERIALIZED VIEW v => ok
 CREATE TYPE n AS ENUM ('a'); ALTER TYPE e RENAME TO o; ALTER TYPE n RENAME TO e; DROP TYPE o
-    => change-object e: may break
+    => change-object e?
 CREATE DOMAIN d AS int NOT NULL; ALTER TABLE t ADD c d => add-required t.c: breaks; rewrite t.c: blocks
 """
 

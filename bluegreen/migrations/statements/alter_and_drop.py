@@ -10,6 +10,7 @@ from bluegreen.migrations.statements.alter_table import alter_table
 from bluegreen.migrations.statements.batch import MigrationBatch
 from bluegreen.migrations.statements.constraints import drop_index
 from bluegreen.migrations.statements.create import read_modifiers
+from bluegreen.migrations.statements.members import alter_members
 from bluegreen.migrations.statements.objects import (
     ROLES,
     ROUTINES,
@@ -178,6 +179,7 @@ def _alter_object(batch: MigrationBatch, cursor: SqlCursor, kind: str) -> None:
         return
     first = len(batch.findings)
     for action in cursor.split() if kind == "TYPE" else [cursor]:
+        alter_members(batch, key[1], action)
         _check_action(batch, action, kind, name)
         action.rest()
     if is_new_object(batch, key) and kind != "PUBLICATION":

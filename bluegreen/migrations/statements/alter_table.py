@@ -176,7 +176,7 @@ def _drop(batch: MigrationBatch, table: KnownTable, action: SqlCursor) -> None:
     kind = action.take_any("COLUMN", "CONSTRAINT", *(("CHECK", "INDEX", "KEY", "PARTITION") if is_mysql else ()))
     if not kind and action.take("FOREIGN", "KEY"):
         kind = "CONSTRAINT"
-    action.take("IF", "EXISTS")
+    if_exists = action.take("IF", "EXISTS")
     name = action.identifier()
     action.take_any("CASCADE", "RESTRICT")
     if kind in ("CONSTRAINT", "CHECK"):
@@ -186,7 +186,7 @@ def _drop(batch: MigrationBatch, table: KnownTable, action: SqlCursor) -> None:
     elif kind == "PARTITION":
         batch.report_on(table, *_ROWS_LEAVE)
     else:
-        columns.drop_column(batch, table, name)
+        columns.drop_column(batch, table, name, if_exists=if_exists)
 
 
 def _alter(batch: MigrationBatch, table: KnownTable, action: SqlCursor) -> None:

@@ -97,6 +97,8 @@ class KnownConstraint:
     is_plain_index: bool = False
     link: tuple[str, ...] = ()  # The table that a foreign key references, and then the columns on both sides.
     allows: set[str] = Factory(set)
+    unique_columns: frozenset[str] = frozenset()  # Empty if the key is deferrable, because no upsert can use it then.
+    dropped_in_transaction: int = -1
     finding: DraftFinding | None = None
 
     def keeps(self, old: KnownConstraint | None) -> bool:
@@ -179,6 +181,9 @@ class MigrationBatch:
         self.indexes: dict[NameKey, bool] = {}
         self.unique_keys: dict[str, set[KnownColumn]] = {}
         self.trigger_functions: set[NameKey] = set()
+        self.signatures: dict[NameKey, set[ObjectKey]] = {}
+        # The values of the enum, or the columns of the view, that last had each name.
+        self.members: dict[NameKey, set[str] | None] = {}
         # The objects that were created since `mark_in_use`.
         self.created: list[KnownTable | KnownColumn | KnownConstraint] = []
         self.new_objects: set[ObjectKey] = set()
@@ -196,6 +201,7 @@ class MigrationBatch:
         self.has_history = False
         self.mentioned: set[str] = set()
         self.defined: set[str] = set()
+        self.has_computed_tables = False
         # The tables that statements have used, and the schemas in which the history uses one that it never defines.
         self.used_tables: list[NameKey] = []
         self.partial_schemas: set[str] = set()
@@ -237,14 +243,16 @@ class MigrationBatch:
                 created.may_be_new = False
                 created.has_new_default = False
 
-    def is_unmentioned(self, key: NameKey) -> bool:
+    def is_unmentioned(self, key: NameKey, kind: str = "TABLE") -> bool:
         """Return True if the history of a schema is complete and never mentions this name, so that it was free."""
+        if self.has_computed_tables and kind not in ("FUNCTION", "PROCEDURE", "TYPE"):
+            return False
         return self.has_history and key[0] not in self.partial_schemas and key[1].lower() not in self.mentioned
 
     def dropped_nothing(self, key: NameKey, drop: DraftFinding) -> bool:
         """Return True if a finding is about a DROP ... IF EXISTS of a name that was free."""
         keys = [token.key for token in drop.statement.tokens[:5]]
-        return keys[0] == "DROP" and "EXISTS" in keys and self.is_unmentioned(key)
+        return keys[0] == "DROP" and "EXISTS" in keys and self.is_unmentioned(key, keys[1])
 
     def forget_schema(self) -> None:
         """Forget all definitions. From here on, every name counts as that of an object in use."""

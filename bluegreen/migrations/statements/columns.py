@@ -8,6 +8,7 @@ from bluegreen.migrations.report import Dialect, Effect
 from bluegreen.migrations.rules import BLOCKS, BREAKS, MAY_BLOCK, MAY_BREAK
 from bluegreen.migrations.statements.batch import KnownColumn, KnownTable, MigrationBatch, shown
 from bluegreen.migrations.statements.constraints import ONLINE_REMEDY, add_constraint
+from bluegreen.migrations.statements.members import enum_values, report_lost_members
 from bluegreen.migrations.syntax.column_types import ColumnType, read_collation, read_type, widens, widens_in_place
 from bluegreen.migrations.syntax.cursor import NotUnderstood, SqlCursor
 from bluegreen.migrations.syntax.definitions import ColumnDefinition, read_column
@@ -84,10 +85,11 @@ def _check_filling(batch: MigrationBatch, table: KnownTable, column: ColumnDefin
         batch.report_on(table, "rewrite", message, column=column.name, effects=MAY_BLOCK, remedy=_FILL_LATER)
 
 
-def drop_column(batch: MigrationBatch, table: KnownTable, name: str) -> None:
+def drop_column(batch: MigrationBatch, table: KnownTable, name: str, *, if_exists: bool) -> None:
     """Check DROP COLUMN."""
+    never_existed = table.is_complete and batch.is_unmentioned((batch.key(table.name)[0], name))
     column = table.columns.pop(batch.fold(name), KnownColumn())
-    if not column.is_new:
+    if not column.is_new and not (if_exists and never_existed):
         # SQLite rewrites every row to remove a column.
         effects = BREAKS + (BLOCKS if batch.dialect is Dialect.SQLITE else ())
         finding = batch.report_on(table, "drop-column", "the column {} is dropped", column=name, effects=effects)
@@ -246,6 +248,8 @@ def _set_not_null(batch: MigrationBatch, table: KnownTable, name: str) -> None:
 
 def _change_type(batch: MigrationBatch, table: KnownTable, name: str, new: ColumnType, *, is_converted: bool) -> None:
     column = batch.column(table, name)
+    schema = batch.key(table.name)[0]
+    used_values = enum_values(batch, schema, column.type) if column.type and not column.is_new else None
     old = None if is_converted else column.type
     column.type = new
     if old and widens_in_place(old, new, batch.dialect):
@@ -266,7 +270,8 @@ def _change_type(batch: MigrationBatch, table: KnownTable, name: str, new: Colum
     elif not is_converted and stays_timestamp:
         effects = effects[:-1] + MAY_BLOCK
         message += " unless it was a timestamp and the session's time zone is UTC"
-    batch.report_on(table, "change-type", message, column=name, effects=effects, remedy=remedy)
+    finding = batch.report_on(table, "change-type", message, column=name, effects=effects, remedy=remedy)
+    report_lost_members(finding, used_values, enum_values(batch, schema, new))
 
 
 def redefine_column(

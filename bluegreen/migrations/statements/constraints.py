@@ -26,17 +26,23 @@ def add_constraint(
     batch: MigrationBatch, table: KnownTable, constraint: ConstraintDefinition, *, column: str = ""
 ) -> None:
     """Check a constraint that is added to a table. `column` is the new column in whose definition it stands."""
-    if any(each.may_stay_null and not each.not_null for each in _key_columns(batch, table, constraint)):
+    nullable = [each for each in _key_columns(batch, table, constraint) if not each.not_null]
+    if any(each.may_stay_null for each in nullable):
         message = "a primary key makes a new column of {} NOT NULL, so the old revision's inserts fail"
         batch.report_on(table, "add-required", message)
     known = remember_constraint(batch, table, constraint, is_validated=constraint.is_validated)
+    old, replaced = table.dropped_constraints.get(batch.fold(constraint.name), (None, None))
     if constraint.kind in ("PRIMARY", "UNIQUE"):
-        _add_unique(batch, table, constraint, column)
+        _add_unique(batch, table, constraint, column, forbids_null=bool(nullable))
+        is_same_key = old and old.unique_columns and old.unique_columns == known.unique_columns
+        has_no_gap = old and old.dropped_in_transaction == batch.transaction
+        if replaced and is_same_key and has_no_gap:
+            replaced.withdraw()
+            known.is_new = False
     elif constraint.kind in ("FULLTEXT", "SPATIAL"):
         report_special_index(batch, table)
     elif constraint.kind != "INDEX":
         _add_condition(batch, table, constraint, column)
-        old, replaced = table.dropped_constraints.pop(batch.fold(constraint.name), (None, None))
         if known.keeps(old) and table.findings[-1].effects == MAY_BREAK_AND_BLOCKS:
             table.findings[-1].effects = BLOCKS
         if replaced:
@@ -58,7 +64,12 @@ def remember_constraint(
         known.allows = constraint.allows
         if batch.dialect is not Dialect.MYSQL and default_name not in table.constraints:
             constraint.name = constraint.name or default_name
-    elif constraint.kind == "UNIQUE" and not constraint.allows:
+    elif constraint.kind in ("PRIMARY", "UNIQUE") and not constraint.allows:
+        known.unique_columns = frozenset(columns)
+        if constraint.kind == "PRIMARY":
+            default_name = f"{table.name[-1]}_pkey"
+        if batch.dialect is Dialect.POSTGRES and columns and default_name not in table.constraints:
+            constraint.name = constraint.name or default_name
         batch.unique_keys[constraint.name or default_name] = _indexed_columns(batch, table, constraint.body)
     if constraint.name:
         table.constraints[batch.fold(constraint.name)] = known
@@ -113,7 +124,9 @@ def _is_satisfied(batch: MigrationBatch, table: KnownTable, condition: Sequence[
     return all(column.stays_null for column in (columns[:1] if is_optional else columns))
 
 
-def _add_unique(batch: MigrationBatch, table: KnownTable, constraint: ConstraintDefinition, column: str) -> None:
+def _add_unique(
+    batch: MigrationBatch, table: KnownTable, constraint: ConstraintDefinition, column: str, *, forbids_null: bool
+) -> None:
     is_primary = constraint.kind == "PRIMARY"
     what = "a primary key" if is_primary else "a unique constraint"
     if constraint.index:
@@ -126,7 +139,9 @@ def _add_unique(batch: MigrationBatch, table: KnownTable, constraint: Constraint
             batch.report_on(table, "unique", f"{what} is added to {{}}", effects=MAY_BREAK, remedy=_NO_DUPLICATES)
         return
     columns = _indexed_columns(batch, table, constraint.body)
-    is_safe = not is_primary and not constraint.nulls_are_equal and _stays_unique(batch, columns)
+    may_be_null = any(each.stays_null or not each.not_null for each in columns)
+    may_reject_null = forbids_null or (is_primary and may_be_null) or constraint.nulls_are_equal
+    is_safe = not may_reject_null and _stays_unique(batch, columns)
     is_postgres = batch.dialect is Dialect.POSTGRES
     effects = (() if is_safe else MAY_BREAK) + (BLOCKS if is_postgres else ())
     message = f"{what} is added to {{}}" + (", and its index is built under a lock" if is_postgres else "")
@@ -230,8 +245,9 @@ def rename_constraint(batch: MigrationBatch, table: KnownTable, old: str, new: s
 
 def drop_constraint(batch: MigrationBatch, table: KnownTable, name: str) -> None:
     """Check that a constraint is dropped. An empty name stands for MySQL's primary key."""
-    batch.dropped_keys.append(batch.unique_keys.pop(name, set()))
+    batch.dropped_keys.append(batch.unique_keys.pop(name or f"{table.name[-1]}_pkey", set()))
     if constraint := table.constraints.pop(batch.fold(name), None):
+        constraint.dropped_in_transaction = batch.transaction
         for column in constraint.not_null:
             column.not_null_checks -= constraint.is_validated
         is_redundant = constraint.not_null and all(column.not_null for column in constraint.not_null)

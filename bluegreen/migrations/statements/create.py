@@ -8,6 +8,7 @@ from bluegreen.migrations.report import Dialect
 from bluegreen.migrations.statements.batch import KnownDomain, KnownTable, MigrationBatch
 from bluegreen.migrations.statements.constraints import create_index
 from bluegreen.migrations.statements.data import check_copied_rows, check_query
+from bluegreen.migrations.statements.members import members_key, read_members, report_lost_members
 from bluegreen.migrations.statements.objects import ROUTINES, create_object, read_kind, read_object, report_publication
 from bluegreen.migrations.statements.tables import create_table, define_table, drop_table, record_copy
 from bluegreen.migrations.syntax.column_types import read_type
@@ -120,9 +121,18 @@ def _create_other(batch: MigrationBatch, cursor: SqlCursor, kind: str, *, if_not
     name, key = read_object(batch, cursor, kind)
     if replaces and kind in ("DATABASE", "SCHEMA", "SEQUENCE", "USER", "ROLE"):
         batch.report("drop-object", name, f"CREATE OR REPLACE drops the existing {kind.lower()}")
-    was_free = create_object(batch, key, may_exist=if_not_exists or replaces)
+    members = read_members(batch, cursor, key[0])
+    was_free = create_object(batch, key, members, may_exist=if_not_exists or replaces)
+    if key[0] == "FUNCTION":
+        signatures = batch.signatures.setdefault(key[1], set())
+        follows_drop = not batch.vacated_objects.keys().isdisjoint(signatures)
+        was_free |= follows_drop and key not in signatures
+        signatures.add(key)
     if replaces and not was_free and key[0] in ("VIEW", "FUNCTION"):
-        batch.report("change-object", name, f"the {kind.lower()} {{}} is replaced, if it exists")
+        finding = batch.report("change-object", name, f"the {kind.lower()} {{}} is replaced, if it exists")
+        report_lost_members(finding, batch.members.get(members_key(key[1])), members)
+    if key[0] in ("TYPE", "VIEW"):
+        batch.members[members_key(key[1])] = members
     if cursor.at("RETURNS", "TRIGGER"):
         batch.trigger_functions.add(key[1])
     if kind == "PUBLICATION" and cursor.has("FOR"):

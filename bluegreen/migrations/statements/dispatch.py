@@ -55,6 +55,8 @@ def _do(batch: MigrationBatch, cursor: SqlCursor) -> None:
     body = "".join(token.text for token in cursor.tokens if token.key == STRING)
     # Each statement of the block may or may not run, so the batch only forgets the columns that it removes.
     inner = MigrationBatch(batch.dialect)
+    inner.schema = batch.schema
+    inner.members = batch.members
     with suppress(MigrationError):
         for statement in read_statements(MigrationScript(batch.file, body), batch.dialect):
             keys = pairwise(["BEGIN", *(token.key for token in statement.tokens)])

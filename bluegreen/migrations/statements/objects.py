@@ -5,7 +5,9 @@ from __future__ import annotations
 from typing import Final
 
 from bluegreen.migrations.report import Dialect
+from bluegreen.migrations.rules import UNKNOWN
 from bluegreen.migrations.statements.batch import MigrationBatch, ObjectKey, shown
+from bluegreen.migrations.statements.members import members_key, report_lost_members
 from bluegreen.migrations.syntax.column_types import read_type
 from bluegreen.migrations.syntax.cursor import NotUnderstood, QualifiedName, SqlCursor, words
 from bluegreen.migrations.syntax.tokens import GROUP
@@ -77,14 +79,15 @@ def is_new_object(batch: MigrationBatch, key: ObjectKey) -> bool:
     return key in batch.new_objects or batch.in_new_schema(key[1])
 
 
-def create_object(batch: MigrationBatch, key: ObjectKey, *, may_exist: bool) -> bool:
+def create_object(batch: MigrationBatch, key: ObjectKey, members: set[str] | None, *, may_exist: bool) -> bool:
     """Record that an object is created. If it takes the place of one that was dropped, that is only a change.
 
     Returns True if the name was known to be free.
     """
     batch.trigger_functions.discard(key[1])
+    old_members = batch.members.get(members_key(key[1]))
     # Objects of other kinds can exist without a mention, such as the schema `public` or a serial column's sequence.
-    is_free = key[0] in _RESTORABLE and batch.is_unmentioned(key[1])
+    is_free = key[0] in _RESTORABLE and batch.is_unmentioned(key[1], key[0])
     for candidate in (key, (key[0], key[1], None)):
         if candidate in batch.vacated_objects:
             finding, moved_to = batch.vacated_objects.pop(candidate)
@@ -93,6 +96,11 @@ def create_object(batch: MigrationBatch, key: ObjectKey, *, may_exist: bool) -> 
                 break
             if key[0] in _RESTORABLE and finding.file == batch.file:
                 finding.turn_into("change-object", f"{shown(*finding.name)} is replaced by a new definition")
+                report_lost_members(finding, old_members, members)
+                if key[0] == "TYPE" and members and old_members is None:
+                    finding.effects = UNKNOWN
+                    finding.message += ", and the input does not show whether the enum loses a value"
+                    finding.remedy = "pass the earlier migrations with --since, or compare the values and then allow it"
                 if moved_to:
                     batch.new_objects.add(moved_to)
             return True
@@ -135,14 +143,17 @@ def rename_object(batch: MigrationBatch, kind: str, name: QualifiedName, key: Ob
     """Check that an object gets another name or schema."""
     new_key = (key[0], ("", new[-1]) if kind in _GLOBAL else batch.key(new), key[2])
     batch.trigger_functions.discard(new_key[1])
+    members = batch.members.get(members_key(key[1]))
     if kind == "INDEX" and key[1] in batch.indexes:
         batch.indexes[new_key[1]] = batch.indexes.pop(key[1])
     if is_new_object(batch, key):
         batch.new_objects.discard(key)
-        create_object(batch, new_key, may_exist=False)
+        create_object(batch, new_key, members, may_exist=False)
     elif kind not in ("INDEX", "STATISTICS", "PUBLICATION"):
         finding = batch.report("rename-object", name, f"the {kind.lower()} {{}} is renamed to {shown(*new)}")
         batch.vacated_objects[key] = (finding, new_key)
+    if key[0] in ("TYPE", "VIEW"):
+        batch.members[members_key(new_key[1])] = members
     if key[0] == "VIEW":
         batch.tables.pop(key[1], None)
 

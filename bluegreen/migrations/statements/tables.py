@@ -165,8 +165,18 @@ def _check_rebuild(batch: MigrationBatch, table: KnownTable, temporary: NameKey)
     for constraint in table.constraints.values():
         if constraint.finding and any(map(constraint.keeps, copy.source.constraints.values())):
             constraint.finding.withdraw()
+    _drop_unique_keys(batch, table, copy.source)
     _compare_columns(batch, table, copy)
     return True
+
+
+def _drop_unique_keys(batch: MigrationBatch, table: KnownTable, source: KnownTable) -> None:
+    """Record the keys that go with the source of a copy, so that creating them again is no new restriction."""
+    copies = {old: table.columns.get(name, KnownColumn()) for name, old in source.columns.items()}
+    for name, key in list(batch.unique_keys.items()):
+        if key and key <= copies.keys():
+            del batch.unique_keys[name]
+            batch.dropped_keys.append({copies[old] if copies[old].type == old.type else old for old in key})
 
 
 def _compare_columns(batch: MigrationBatch, table: KnownTable, copy: TableCopy) -> None:

@@ -43,7 +43,6 @@ ALTER TABLE users ADD handle varchar(20) UNIQUE;
 ALTER TABLE orders ADD buyer int, ADD FOREIGN KEY (buyer) REFERENCES users (id);
   -- false alarm: The key can prevent a later DELETE, once rows refer to the deleted one.
 ALTER TABLE notes ADD number int AUTO_INCREMENT PRIMARY KEY;
-  -- false alarm: The generated values cannot collide.
 ALTER TABLE `users` DROP `bio`, ALGORITHM=INSTANT;
 ALTER TABLE users MODIFY name varchar(10);
 ALTER TABLE users MODIFY age int unsigned;
