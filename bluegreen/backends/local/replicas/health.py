@@ -10,8 +10,9 @@ from attrs import evolve, frozen
 
 from bluegreen.backends.local.proxy.proxy import Proxy
 from bluegreen.backends.local.replicas.launcher import Launcher
+from bluegreen.backends.local.runtime.http_probe import is_https_only
 from bluegreen.backends.local.runtime.pod import Exec, HttpGet, LocalPod, Probe, TcpSocket
-from bluegreen.backends.local.runtime.probe import ProbeResult, ReadinessCounter, perform
+from bluegreen.backends.local.runtime.probe import HOST, ProbeResult, ReadinessCounter, perform
 from bluegreen.backends.local.runtime.process import Launch
 from bluegreen.backends.local.state.image_files import store_fingerprint
 from bluegreen.backends.local.state.store import ReplicaRow, RevisionRow, age_s, now_s
@@ -128,14 +129,18 @@ class HealthChecks:
                 await asyncio.sleep(_next_check_s(probe) if count.ready and not failure else probe.period_s)
 
     async def _check_reachable(self, readiness: Probe) -> ProbeResult:
-        """Check that the proxy could reach a new revision. Neither an HTTPS probe nor a command shows that."""
+        """Check that the proxy could reach a new revision. Only a plain HTTP probe shows that."""
         if self._revision.was_ready or not self._proxy.is_used:  # a rollback or a restart never waits for this
             return ProbeResult()
         for probe in filter(None, (readiness, self._pod.startup, self._pod.liveness)):
             if isinstance(probe.action, HttpGet) and probe.action.scheme.upper() == "HTTPS":
                 result = await self._perform(evolve(probe, action=evolve(probe.action, scheme="HTTP")))
                 return evolve(result, failure=result.failure + _TLS_HINT) if result.failure else result
-        return await self._perform(DEFAULT_PROBE) if isinstance(readiness.action, Exec) else ProbeResult()
+        if isinstance(readiness.action, Exec) and (result := await self._perform(DEFAULT_PROBE)).failure:
+            return result
+        if not isinstance(readiness.action, HttpGet) and await is_https_only(f"{HOST}:{self._row.port}"):
+            return ProbeResult(f"port {self._row.port} answers only HTTPS{_TLS_HINT}")
+        return ProbeResult()
 
     async def _perform(self, probe: Probe) -> ProbeResult:
         if self._environment is None and isinstance(probe.action, Exec):

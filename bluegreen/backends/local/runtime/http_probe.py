@@ -21,6 +21,7 @@ MAX_REQUESTS: Final = 10
 _REDIRECTS: Final = (301, 302, 303, 307, 308)
 _BODY_BYTES: Final = 10240
 _BODY_WAIT_S: Final = 0.05
+_PROTOCOL_WAIT_S: Final = 5.0
 _MAX_HEADERS: Final = 256
 _STATUS_LINE: Final = re.compile(rb"HTTP/1\.\d +(\d{3})\b")
 
@@ -54,6 +55,22 @@ async def get(url: str, headers: tuple[tuple[str, str], ...], *, follow_redirect
             raise ProbeFailed("redirected to a URL that is not HTTP")
         url = target.geturl()
     raise ProbeFailed(f"stopped after {MAX_REQUESTS} redirects")
+
+
+async def is_https_only(address: str) -> bool:
+    """Return True if a server rejects plain HTTP, and answers differently over HTTPS. A slow server gives False."""
+    with suppress(TimeoutError):
+        async with asyncio.timeout(_PROTOCOL_WAIT_S):
+            plain = await _status(f"http://{address}")
+            if plain in (None, 400):  # a TLS handshake would put garbage in the log of an ordinary program
+                return await _status(f"https://{address}") not in (None, plain)
+    return False
+
+
+async def _status(origin: str) -> int | None:
+    with suppress(OSError, ProbeFailed):  # an unknown path has a quick, short answer and no side effect
+        return (await _request(urlsplit(f"{origin}/.bluegreen"), ()))[0]
+    return None
 
 
 async def _request(url: SplitResult, headers: tuple[tuple[str, str], ...]) -> tuple[int, str]:
