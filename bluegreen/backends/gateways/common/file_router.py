@@ -71,6 +71,8 @@ class FileRouter(ABC):
     query for the loaded routes.
     """
 
+    _SLOT_PREFIX = ""  # precedes the name of a slot in the user's configuration
+
     def __init__(
         self, layer: RouterContext, options: OptionReader, api: JsonApi, *, like: str, settle_s: float
     ) -> None:
@@ -222,7 +224,7 @@ class FileRouter(ABC):
         for pool, rules in direct.items():
             return PermanentBackendError(
                 f"{rules[0]} names {pool} directly, so its traffic would not follow a switch",
-                remedy=f"use {self._names.slot(Slot.ACTIVE)} or {self._names.slot(Slot.PREVIEW)} there",
+                remedy=f"use {' or '.join(self._SLOT_PREFIX + self._names.slot(slot) for slot in Slot)} there",
             )
         with self._translating_file_errors():
             lost = lost_by_replacing(self._file)
@@ -260,7 +262,8 @@ class FileRouter(ABC):
             return
         for rule in direct.get(upstream, ()):
             problem = f"{rule} names {upstream} directly, so a switch does not move its traffic"
-            log.warning("router %s: %s; if it serves this application, use %s there", self.name, problem, active)
+            remedy = f"if it serves this application, use {self._SLOT_PREFIX}{active} there"
+            log.warning("router %s: %s; %s", self.name, problem, remedy)
 
     async def _left_behind(self, routes: FileRoutes) -> str:
         """Describe a rule that keeps traffic on an older revision after a release, or return an empty string.

@@ -45,6 +45,8 @@ class Nginx(FileRouter):
     the variable `$shop_status`, which the file defines.
     """
 
+    _SLOT_PREFIX = "$"
+
     def __init__(self, layer: RouterContext) -> None:
         options = OptionReader(layer.options)
         remedy = "use the path from the `pid` directive in nginx's configuration, for example /run/nginx.pid"

@@ -72,8 +72,9 @@ async def test_a_rule_that_names_a_revision_holds_up_a_release_but_not_a_rollbac
 
         await until(is_reported, within_s=20)
         rule = r"(line \d+ of \S+nginx.conf|router direct@file|virtual host shop) names shop-aaa directly"
-        with pytest.raises(PermanentBackendError, match=rule):
+        with pytest.raises(PermanentBackendError, match=rule) as refusal:
             await router.prepare([a, b, evolve(a, revision="ccc")])
+        assert ("$shop_active or $shop_preview" in refusal.value.remedy) == ("nginx.conf" in str(refusal.value))
         await switch(router, a)
         await switch(router, b, Slot.PREVIEW)
         await router.point(Slot.ACTIVE, b.revision, if_version=(await router.observe()).version)

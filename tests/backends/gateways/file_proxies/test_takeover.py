@@ -71,6 +71,7 @@ async def test_a_route_that_stays_on_the_existing_application_gets_one_warning(k
         (warning,) = [record for record in caplog.records if "legacy" in record.message]
         assert warning.levelname == "WARNING"
         assert re.search(route, warning.message)
+        assert ("$shop_active" in warning.message) == ("nginx.conf" in warning.message)
 
 
 async def test_nginx_names_each_route_and_no_other_use_of_the_upstreams_name(tmp_path, caplog) -> None:
