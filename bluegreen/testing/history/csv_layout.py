@@ -228,10 +228,11 @@ def _with_values(layout: CsvLayout, sample: list[list[str]], wanted: Collection[
     times = list[int]()
     for column in (column for column in range(layout.width) if column not in layout.time):
         cells = [row[column] for row in sample if not is_missing(row[column])]
-        if cells and (is_date(cells[0]) or (_is_time_heading(layout.heading(column)) and is_epoch(cells[0]))):
+        heading = layout.heading(column)
+        if cells and (is_date(cells[0]) or (_is_time_heading(heading) and is_epoch(cells[0]))):
             times.append(column)
         else:
-            has_values = not cells or any(map(is_number, cells))
+            has_values = not cells or any(map(is_number, cells)) or _VALUE_HEADING.fullmatch(heading.lower())
             (values if has_values else texts).append(column)
     if not values:
         cell = next((row[column] for column in texts[-1:] for row in sample if not is_missing(row[column])), "")
@@ -266,8 +267,19 @@ def _series_columns(layout: CsvLayout, sample: list[list[str]], headings: dict[i
     columns = [column for column, heading in headings.items() if not _LABEL_HEADING.fullmatch(heading)]
     values = [at for at in columns if not headings[at].startswith("_") and not _has_epoch_times(layout, sample, at)]
     if any(is_number(row[column]) for row in sample for column in values):
-        return values
+        label = next((at for at in values[:-1] if _is_row_id(layout, sample, at)), None)
+        return [at for at in values if at != label]
     return columns or [max(headings)]
+
+
+def _is_row_id(layout: CsvLayout, sample: list[list[str]], column: int) -> bool:
+    """Return True if the rows of most times are told apart by the same whole numbers in a column, such as shards."""
+    ids = sorted({row[column] for row in sample})
+    groups = dict[tuple[str, ...], list[str]]()
+    for row in sample if len(ids) > 1 and all(map(str.isdigit, ids)) else ():
+        texts = (cell for cell in row if not (is_number(cell) or is_missing(cell)))
+        groups.setdefault((layout.time_of(row), *texts), []).append(row[column])
+    return sum(sorted(group) == ids for group in groups.values()) > max(len(groups) / 2, 1)
 
 
 def _has_epoch_times(layout: CsvLayout, sample: list[list[str]], column: int) -> bool:

@@ -121,6 +121,16 @@ def test_a_table_is_split_by_its_labels_and_not_by_another_measurement(read: Rea
     assert samples(history) == {"web 0.5": [(0, 7), (60, 9)], "web +Inf": [(0, 8)]}
 
 
+def test_ids_that_repeat_at_each_time_name_series(read: Read) -> None:
+    history = read("Time,shard,p95\n1706695200,7,1\n1706695200,8,2\n1706695260,8,2\n1706695260,7,1\n")
+    assert samples(history) == {"7": [(0, 1), (60, 1)], "8": [(0, 2), (60, 2)]}
+
+
+def test_a_steady_count_for_each_pod_is_not_an_id(read: Read) -> None:
+    rows = "".join(f"{time:.0f},a,0,0.5\n{time:.0f},b,1,0.5\n" for time in (T, T + 60))
+    assert set(samples(read(f"Time,pod,errors,p95\n{rows}"))) == {"a errors", "a p95", "b errors", "b p95"}
+
+
 def test_a_growing_number_of_bytes_is_not_a_time(read: Read) -> None:
     assert list(samples(read("time,a,b\n1706695200,900000000,1\n1706695260,900004096,2\n"))) == ["a", "b"]
 
@@ -282,6 +292,7 @@ def test_each_assumption_has_a_note(read: Read, content: str, note: str) -> None
         ("time,value\n01/02/2024 10:00,1\n01/02/2024 11:00,2\n", 2, "'01/02/2024' is ambiguous"),
         ("01/02/2024,1\n02/03/2024,2\n", 1, "'01/02/2024' is ambiguous"),
         ("Metric,p95\nweb,0.25,2024-01-31T10:00:00Z\n", 2, "only 2 headings"),
+        ("Time,le,Value\n1706695200,5,İnf\n", 2, "is not a number"),
         (column("1", "İnf"), 3, "is not a number"),
         ("13/01/2024,1\n01/14/2024,2\n", 2, "order the day and month differently"),
         ("24/01/30,1\n24/01/31,2\n", 1, "the year may be first or last"),
@@ -308,7 +319,8 @@ def test_each_assumption_has_a_note(read: Read, content: str, note: str) -> None
         (column("5 m"), 2, "unknown unit"),
         (column("1e999"), 2, "too large"),
         *[(column("1", cell), 3, "is not a number") for cell in ("1_000", "1.2.3", "#DIV/0!", "<1", "1 2")],
-        (column("up"), 2, "no column has numbers: found 'up'"),
+        (column("up"), 2, "'up' is not a number"),
+        ("time,state\n1706695200,up\n", 2, "no column has numbers: found 'up'"),
         (column("null"), 2, "every value is missing"),
         ("time,a,b\n1706695200,1,2\n1706695260,1\n", 3, "expected 3 cells, found 2"),
         ("time,value\n1706695200,0,5\n", 2, "expected 2 cells, found 3"),
