@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import math
+import re
 from collections.abc import Mapping
 from itertools import chain, islice
 from typing import Final
@@ -16,6 +17,8 @@ VALUE_MAX: Final = 8 * 1024 * 1024
 """Maximum size of a measured value, in characters of JSON. JSON escapes make a response of 1 MiB at most 6 MiB long."""
 SHOWN_MAX: Final = 2000
 """Maximum number of characters of a value that are stored after it has been evaluated."""
+TERMINAL_CODES = re.compile(r"\x1b\[[0-?]*[ -/]*[@-~]|\x1b\][^\x07\x1b\n]*(?:\x07|\x1b\\)|\x1b\(B")
+"""Matches the common escape sequences, which set colors, move the cursor or set the window's title."""
 _DEPTH_MAX: Final = 50
 _FLOAT: Final = "$float"
 _NON_FINITE: Final[Mapping[str, float]] = {"NaN": math.nan, "+Inf": math.inf, "-Inf": -math.inf}

@@ -25,6 +25,7 @@ from bluegreen.errors import BackendError, PermanentBackendError, Problem
 from bluegreen.io.processes import base_environment, start_child, wait_for_child
 from bluegreen.metrics.context import Context
 from bluegreen.metrics.fields import Fields, parse_query, problems_of
+from bluegreen.ports.masking import as_displayed
 from bluegreen.ports.measured_release import measured_release
 
 OUTPUT_MAX: Final = 64 * 1024
@@ -208,7 +209,7 @@ def _without_cut_word(text: str) -> str:
 def _printable(text: str) -> str:
     """Return the last lines of the text, with terminal control characters replaced."""
     kept = _without_cut_word(text[-STDERR_MAX - 1 :]) if len(text) > STDERR_MAX else text
-    return "".join(char if char.isprintable() or char == "\n" else "\N{REPLACEMENT CHARACTER}" for char in kept)
+    return as_displayed(kept)
 
 
 def _parse_output(text: str) -> JSON:

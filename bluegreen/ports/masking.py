@@ -11,6 +11,7 @@ from typing import Final
 from urllib.parse import quote, quote_plus, unquote
 
 from bluegreen.core.escaping import escaped_forms
+from bluegreen.core.json_values import TERMINAL_CODES
 from bluegreen.core.spec import JSON
 from bluegreen.ports.passwords import passwords_in
 
@@ -60,7 +61,7 @@ def _forms(secret: str) -> set[str]:
     for a query, escaped inside quotes, URL-encoded, base64-encoded, and as quoted in a server's error.
     """
     exact = {secret, secret.strip()} - {""}
-    plain = exact | {_as_displayed(text) for text in exact}
+    plain = exact | ({as_displayed(text) for text in exact} - {""})
     escaped = plain | {form for text in exact for form in (*escaped_forms(text), unquote(text))}
     quoted = {form for text in escaped for form in _quoted(text)}
     quoted |= {form for text in quoted for form in _quoted(text)}  # a JSON response that is quoted again in an error
@@ -93,9 +94,9 @@ def _url_encoded(secret: str) -> set[str]:
     return {encode(secret, safe=safe) for encode in (quote, quote_plus) for safe in ("", "/", _KEPT_IN_URLS)}
 
 
-def _as_displayed(secret: str) -> str:
-    """Return the secret as it would appear in a command hook's output: newlines normalized, unprintables replaced."""
-    lines = secret.replace("\r\n", "\n").replace("\r", "\n")
+def as_displayed(text: str) -> str:
+    """Remove colors from a program's output, and replace unprintable characters. Secrets are masked in this form."""
+    lines = TERMINAL_CODES.sub("", text).replace("\r\n", "\n").replace("\r", "\n")
     return "".join(char if char.isprintable() or char in "\n\t" else "\ufffd" for char in lines)
 
 

@@ -6,7 +6,7 @@ import re
 from datetime import UTC, datetime
 from typing import Final
 
-from bluegreen.views.text import TERMINAL_CODES
+from bluegreen.core.json_values import TERMINAL_CODES
 
 TEXT_MAX: Final = 4000
 """Maximum length of one message in a report, in characters."""

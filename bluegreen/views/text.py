@@ -8,6 +8,7 @@ from datetime import UTC, datetime
 from itertools import dropwhile
 from zoneinfo import ZoneInfo
 
+from bluegreen.core.json_values import TERMINAL_CODES
 from bluegreen.core.record import Record
 from bluegreen.core.spec.windows import Window, midnight_warning
 from bluegreen.core.units import split_duration
@@ -25,8 +26,6 @@ PENDING_PROMOTION = (
 _REVISION = re.compile(r"(?<![\w-])([Rr]evision) (\w+)(?![\w-])")
 _ADVICE = re.compile(r"\. Use (?:abort|promote(?: --full)?|resume|retry) to [^;\n]*")
 _HOOK_FAILED = r"gate \w+/\S+ failed: (?:exit code|killed by signal) \d+:"
-TERMINAL_CODES = re.compile(r"\x1b\[[0-?]*[ -/]*[@-~]|\x1b\][^\x07\x1b\n]*(?:\x07|\x1b\\)|\x1b\(B")
-"""Matches the common escape sequences, which set colors, move the cursor or set the window's title."""
 _CONTROLS = re.compile(r"[\x00-\x08\x0b-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069\ud800-\udfff]")
 
 

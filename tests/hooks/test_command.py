@@ -10,6 +10,7 @@ import pytest
 from attrs import evolve
 
 from bluegreen import hooks
+from bluegreen.backends.kubernetes.jobs.completion import log_tail
 from bluegreen.errors import PermanentBackendError
 from bluegreen.hooks import LocalHooks
 from bluegreen.hooks.command import runner
@@ -210,7 +211,15 @@ def test_a_secret_that_cannot_be_shown_is_found_as_it_is_shown(tmp_path: Path, s
     shown = last_lines(file, 20, 2000)
     assert all(letter.isprintable() or letter in "\n\t" for letter in shown)
     assert "hunter2SESAME" not in shown, "a break stays one"
-    assert redacted(shown, {"args.token": secret}) == "pw: ***!\n\ufffd[31mred\ufffd[0m"
+    assert redacted(shown, {"args.token": secret}) == "pw: ***!\nred"
+
+
+@pytest.mark.parametrize("secret", ["hunter2SESAME", "hunter2\x1b[1mSESAME"])
+def test_colors_are_removed_and_do_not_hide_a_secret_from_masking(tmp_path: Path, secret: str) -> None:
+    file = tmp_path / "output.log"
+    file.write_text("\x1b[31mFAILED\x1b[0m\x1b[K hunter2\x1b[1mSESAME\n")
+    for shown in (last_lines(file, 20, 2000), log_tail(file.read_text())):
+        assert redacted(shown, {"args.token": secret, "args.color": "\x1b[0m"}) == "FAILED ***"
 
 
 async def test_a_step_runs_once_under_its_key_whoever_asks(folder: Path, tmp_path: Path) -> None:

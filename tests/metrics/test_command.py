@@ -116,7 +116,7 @@ async def test_the_end_of_what_it_complains_of_is_kept_and_fit_to_be_shown() -> 
     assert lines == [f"no {n}" for n in range(50_000 - len(lines), 50_000)]
     assert STDERR_MAX - 10 < len(found["stderr"]) <= STDERR_MAX
     odd = await script(r"import sys; sys.stderr.buffer.write(b'\x1b[31mno\tway\x00\xff\r\nbye\n')")
-    assert odd["stderr"] == "?[31mno?way???\nbye".replace("?", "\N{REPLACEMENT CHARACTER}")
+    assert odd["stderr"] == "no\tway??\nbye".replace("?", "\N{REPLACEMENT CHARACTER}")
 
 
 async def test_it_sees_nothing_of_this_process_but_three_variables(monkeypatch: pytest.MonkeyPatch) -> None:

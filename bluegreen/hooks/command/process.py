@@ -12,6 +12,7 @@ from typing import Final
 from bluegreen.hooks.command import runner
 from bluegreen.io.processes import Process
 from bluegreen.io.processes import spawn as spawn_program
+from bluegreen.ports.masking import as_displayed
 
 _TAIL_BYTES: Final = 16384
 """The number of bytes that are read from the end of a program's output."""
@@ -36,8 +37,7 @@ def last_lines(path: Path, lines: int, characters: int) -> str:
     secret, so half a word would leak.
     """
     written = _read_tail(path)
-    text = written.decode(errors="replace").replace("\r\n", "\n").replace("\r", "\n")
-    plain = "".join(character if character.isprintable() or character in "\n\t" else "\ufffd" for character in text)
+    plain = as_displayed(written.decode(errors="replace"))
     if len(written) >= _TAIL_BYTES:
         plain = _drop_partial_word(plain)
     last = "\n".join(plain.strip().splitlines()[-lines:])

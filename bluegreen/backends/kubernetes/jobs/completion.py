@@ -37,6 +37,7 @@ from bluegreen.backends.kubernetes.workloads.containers import (
 from bluegreen.backends.kubernetes.workloads.pod_logs import main_container, read_log
 from bluegreen.backends.kubernetes.workloads.pods import NOT_CREATED, stuck_reason
 from bluegreen.errors import BackendError, Conflict, PermanentBackendError
+from bluegreen.ports.masking import as_displayed
 from bluegreen.ports.task_obstacles import report_obstacle
 
 POLL_S: Final = 2.0
@@ -278,8 +279,7 @@ def log_tail(text: str) -> str:
     could split a secret that contains spaces. The code that masks secrets therefore looks for the tail of a secret
     after a "… ".
     """
-    plain = "".join(char if char.isprintable() or char in "\n\t" else "\ufffd" for char in text.replace("\r\n", "\n"))
-    last = "\n".join(plain.strip().splitlines()[-LOG_LINES:])
+    last = "\n".join(as_displayed(text).strip().splitlines()[-LOG_LINES:])
     if len(last) <= LOG_CHARACTERS:
         return last
     rest = last[2 - LOG_CHARACTERS :].split(maxsplit=1)[1:]
