@@ -51,7 +51,7 @@ def seconds(text: str) -> float:
         with suppress(ValueError):
             if (value := parse(text)) >= 0:
                 return value
-    raise click.BadParameter(f"{text!r} is not a length of time; use seconds or a duration, such as 120, 90s or 5m")
+    raise click.BadParameter(f"{text!r} is not a length of time; use seconds or the units s, m and h, as in 120 or 5m")
 
 
 timeout_option = click.option(

@@ -25,6 +25,10 @@ def test_a_timeout_is_seconds_or_a_duration(text: str, seconds: float) -> None:
     assert (given.params["timeout_s"], given.params["rollback_timeout_s"]) == (seconds, seconds)
 
 
+def test_the_error_for_an_unknown_unit_names_the_units(tmp_path: Path) -> None:
+    assert "s, m and h" in invoke("status", "--timeout=1d", f"--state-dir={tmp_path}").stderr
+
+
 @pytest.mark.parametrize("text", ["-1", "-5m", "nan", "", "5 minutes"])
 def test_any_other_timeout_is_refused(text: str, tmp_path: Path) -> None:
     result = invoke("status", f"--timeout={text}", f"--state-dir={tmp_path}")

@@ -42,7 +42,8 @@ def clean_log_messages() -> None:
 
     class TerminalSafeFormatter(logging.Formatter):
         def format(self, record: logging.LogRecord) -> str:
-            return printable(super().format(record))
+            prefix = "warning: " if record.levelno == logging.WARNING else ""
+            return prefix + printable(super().format(record))
 
     if logging.lastResort is not None:
         logging.lastResort.setFormatter(TerminalSafeFormatter())

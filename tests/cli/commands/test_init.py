@@ -201,3 +201,16 @@ def test_the_manifest_is_released_and_its_comments_lead_to_the_next_version(cli:
     cli("set", "image", "shop", "releases/v2")
     assert ask(port) == "version 2"
     assert (tmp_path / "migrated").read_text() == "version 1\nversion 2\n"
+
+
+@pytest.mark.parametrize("option", ["--listen-addr ", "-http-addr ", "--http.addr=", "--web.listen-address="])
+@pytest.mark.parametrize("port", [9000, None])
+def test_a_listen_address_is_told_from_that_of_another_server(option: str, port: int | None) -> None:
+    start = f"serve --redis-addr :6379 --consul-http-addr :8500 {option}:"
+    command = read_command([f"{start}{port or ''}"], None, Path())
+    assert (" ".join(command.args), command.port) == (f"{start}$(PORT)", port)
+
+
+def test_the_advice_on_new_versions_overrides_the_default_backend(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("BLUEGREEN_BACKEND", "kubernetes")
+    assert "releases/v2 --backend local" in run_init("shop", "--backend=local", "--", *SERVER, "$(PORT)").stderr

@@ -88,7 +88,7 @@ async def init(
     if Path(image) == Path():
         start.notes.append(
             "the first version is the current directory, and changing its files is not a release; put each later "
-            f"version in a new directory, and release it with: bluegreen set image {name} releases/v2"
+            f"version in a new directory, and release it with: bluegreen set image {name} releases/v2{common.flags}"
         )
     port = port or start.port or DEFAULT_PORT
     preview_port = preview_port or (port + 1 if port < 65535 else port - 1)

@@ -26,8 +26,9 @@ _CODE_FOLLOWS: Final = re.compile(r"-[a-z]*[ce]")
 """Matches an interpreter option such as `-c`. The next argument is source code, in which `$PORT` may be a variable."""
 _HOST: Final = r"(?:(?:tcp|http)://)?(?:127\.0\.0\.1|0\.0\.0\.0|localhost|\[::1?\]|\*)?:"
 _NUMBER: Final = r"(?P<number>[1-9]\d{1,4})(?![\w.:/@-])"
+_ADDRESS_NAME: Final = r"bind|listen|http|(?:(?:bind|listen|http|(?:web|http)[.-]listen)[._-]?)?addr(?:ess)?"
 _LISTEN_OPTION: Final = (
-    r"(?:--?(?:port|bind|listen|addr|address|http|http-port|http-socket|server\.port)[= ]|-Dserver\.port=|PORT="
+    rf"(?:--?(?:port|{_ADDRESS_NAME}|http-port|http-socket|server\.port)[= ]|-Dserver\.port=|PORT="
     r"|-b(?=\S*:)|(?:-[blS]|runserver|http\.server) )"
 )
 _CERTAIN_PORT: Final = re.compile(rf"""(?<![^\s'"]){_LISTEN_OPTION}['"]?(?:{_HOST})?{_NUMBER}""")
@@ -36,7 +37,7 @@ _LIKELY_PORT: Final = re.compile(rf"""(?<![^\s'"=])(?:-p ?|{_HOST})?{_NUMBER}"""
 """Matches a number that is taken for the port only if it is the one that the user has named."""
 _LOST_PORT: Final = re.compile(r"(?:-[\w-]+=)?(?:127\.0\.0\.1|0\.0\.0\.0|localhost|\[::1?\]):|--?port=")
 """Matches what is left of an argument if the user's shell has replaced `$PORT` with nothing."""
-_ADDRESS_OPTION: Final = r"(?:-b|--?(?:bind|listen|addr|address|http))"
+_ADDRESS_OPTION: Final = rf"(?:-b|--?(?:{_ADDRESS_NAME}))"
 _PYTHON: Final = re.compile(
     r"(?<![^\s/])(?:(?:python|pypy)[\d.]*|\S+\.py|uvx?|poetry|pipenv|pdm|django-admin|flask|fastapi|sanic|streamlit"
     r"|gunicorn|uvicorn|hypercorn|daphne|granian|uwsgi|waitress-serve)(?!\S)"
