@@ -14,7 +14,7 @@ from tests.cli.one_machine.test_revision_settings import COMMAND, get
 pytestmark = [pytest.mark.real, pytest.mark.search]
 
 
-def test_code_that_changes_in_place_is_reported_and_is_no_new_revision(cli, manifest, tmp_path):
+def test_code_that_changes_in_place_is_reported_and_is_no_new_revision(cli, manifest, tmp_path, monkeypatch):
     code = tmp_path / "views.py"
     code.write_text("old")
     command = ["sh", "-c", f"test -e built.css || touch built.css; exec {shlex.join(COMMAND)}"]
@@ -29,7 +29,11 @@ def test_code_that_changes_in_place_is_reported_and_is_no_new_revision(cli, mani
         warnings = cli(*words).stderr
         assert (warnings.count(str(code)), warnings.count("bluegreen set image")) == (1, 1), words
     assert cli("set", "image", "shop", "shop:v2").stderr == ""
-    assert str(code) in cli("undo").stderr
+    monkeypatch.setenv("BLUEGREEN_BACKEND", "kubernetes")
+    warnings = cli("undo", "--backend=local").stderr
+    assert f"warning: {tmp_path}" in warnings
+    assert str(code) in warnings
+    assert "bluegreen set image --backend local" in warnings
     assert get(manifest, "/env")["BLUEGREEN_REVISION"] == revision
 
 

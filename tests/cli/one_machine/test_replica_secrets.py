@@ -229,3 +229,28 @@ def test_a_damaged_copy_is_repaired_and_a_backup_is_left_unchanged(cli, manifest
     before = sorted(backup.state_dir.rglob("*"))
     assert "is a copy" in backup("set", "image", "shop:v3", code=6).stderr
     assert sorted(backup.state_dir.rglob("*")) == before
+
+
+def test_an_unusable_env_file_gets_a_warning_and_stops_nothing(cli, manifest, tmp_path):
+    container = {"envFrom": [{"secretRef": {"name": name}} for name in ("shop", "inline")]}
+    more = [kubernetes_object("Secret", "inline", stringData={"X": "y"})]
+    file = Path(save(tmp_path / "vault"), "shop.env")
+    cli("run", "-f", manifest.write(command=COMMAND, container=container, more=more), "--secrets", str(file.parent))
+
+    def warnings(*words):
+        output = cli(*words).stderr
+        assert CHANGED not in output
+        assert get(manifest, "/env")["PASSWORD"] == PASSWORD
+        return [line for line in output.splitlines() if line.startswith("warning: ")]
+
+    save(file.parent, f'"{CHANGED}')
+    (invalid,) = warnings("restart")
+    assert f"{file}:1" in invalid
+    file.chmod(0o666)
+    (writable,) = warnings("set", "image", "shop:v2")
+    assert "chmod" in writable
+    file.unlink()
+    (missing,) = warnings("restart")
+    assert str(file) in missing
+    file.parent.rmdir()  # as when a CI job's checkout is removed
+    assert warnings("restart") == []

@@ -12,9 +12,10 @@ from typing import Final
 
 from attrs import evolve, frozen
 
+from bluegreen.backends.default_backend import local_option
 from bluegreen.backends.dropped_values import alike_revision
 from bluegreen.backends.local.declare.inputs import RevisionInputs, collect, collect_applied
-from bluegreen.backends.local.declare.sources import SecretSources
+from bluegreen.backends.local.declare.sources import SecretSources, not_found
 from bluegreen.backends.local.runtime.env_sources import SECRET, Inputs, references, resolve
 from bluegreen.backends.local.runtime.pod import Exec, LocalPod, read_pod
 from bluegreen.backends.local.runtime.user import User, read_user
@@ -84,7 +85,8 @@ class Declarer:
             self.sources.copies.write(revision, inputs.values)
             _warn_of_secret_arguments(pod, inputs)
         if applied:
-            self.sources.copies.write_applied(await collect_applied(evolve(self.sources, rollout=rollout)))
+            sources = evolve(self.sources, rollout=rollout)
+            sources.copies.write_applied(await collect_applied(sources, references(pod.variables)))
         else:
             await self._warn_of_changed_secrets(pod, revision)
         self._forget_unused(revision, before)
@@ -224,24 +226,27 @@ class Declarer:
             log.warning(
                 "%s has changed since revision %s was released (newest file: %s). Its replicas load the change at "
                 "their next start, without any gate: put each version in a new directory, and release it with "
-                "bluegreen set image. Keep data outside that directory",
+                "bluegreen set image%s. Keep data outside that directory",
                 settings.image_path,
                 revision,
                 newest or "none",
+                local_option(),
             )
 
     async def _warn_of_changed_secrets(self, pod: LocalPod, revision: RevisionId) -> None:
         copied = self._stored_inputs(revision).values
-        for reference in references(pod.variables):
-            with suppress(BackendError):
-                current = await self.sources.find(reference, self.sources.own or self.sources.remembered())
-                if current is not None and current != copied.get(reference.id, current):
-                    log.warning(
-                        "%s has changed, and revision %s uses its earlier value: use bluegreen run to release the "
-                        "current value",
-                        reference.id,
-                        revision,
-                    )
+        for reference in (one for one in references(pod.variables) if one.id in copied):
+            try:
+                source = self.sources.own or self.sources.remembered()
+                current = await self.sources.find(reference, source)
+                if current is None and source and reference.id in self.sources.copies.applied().in_directory:
+                    raise not_found(reference, source)
+            except BackendError as error:
+                log.warning("revision %s uses its earlier value of %s: %s", revision, reference.id, error)
+                continue
+            if current not in (None, copied[reference.id]):
+                change = f"{reference.id} has changed, and revision {revision} uses its earlier value"
+                log.warning("%s: use bluegreen run%s to release the current value", change, local_option())
 
 
 def _pod_of(rollout: Rollout) -> LocalPod | None:

@@ -63,7 +63,7 @@ async def collect(
     return RevisionInputs(values, tuple(external))
 
 
-async def collect_applied(sources: SecretSources) -> AppliedSecrets:
+async def collect_applied(sources: SecretSources, of_pod: Sequence[ObjectReference] = ()) -> AppliedSecrets:
     """Return the secrets directory and the values that later commands need for hooks, metrics and routers.
 
     Values from a source other than a directory are not copied. A secret that cannot be read is reported when it is
@@ -84,7 +84,8 @@ async def collect_applied(sources: SecretSources) -> AppliedSecrets:
                 found = {secret.key: await directory.read(secret.name, secret.key)}
             if found := found or (in_copy(before.inputs, reference) if keeps_copies else None):
                 values[reference.id] = found
-    return AppliedSecrets(str(directory._directory) if directory else before.directory, values)
+    in_directory = tuple(one.id for one in of_pod if directory and sources.in_manifest(one) is None)
+    return AppliedSecrets(str(directory._directory) if directory else before.directory, values, in_directory)
 
 
 async def check_applied(sources: SecretSources, secrets: Iterable[SecretKeyRef]) -> None:

@@ -87,6 +87,8 @@ class AppliedSecrets:
 
     directory: str = ""
     inputs: Inputs = field(factory=dict[str, Mapping[str, str]], repr=False)
+    in_directory: tuple[str, ...] = ()
+    """The IDs of the pod template's references to Secrets in that directory, rather than in the manifest."""
 
 
 @frozen
@@ -124,8 +126,8 @@ class SecretCopies:
 
     def applied(self) -> AppliedSecrets:
         """Return what the last applied rollout left. Raises `BackendError` if it cannot be read."""
-        data = self._read(_APPLIED)
-        return AppliedSecrets() if data is None else AppliedSecrets(str(data.get("directory", "")), data["inputs"])
+        data = self._read(_APPLIED) or {"inputs": {}}
+        return AppliedSecrets(str(data.get("directory", "")), data["inputs"], tuple(data.get("in_directory", ())))
 
     def write_applied(self, applied: AppliedSecrets) -> None:
         """Replace what `applied` returns."""
