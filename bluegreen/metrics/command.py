@@ -19,6 +19,7 @@ from typing import Final
 
 from attrs import evolve, field, frozen
 
+from bluegreen.core.json_values import TERMINAL_CODES
 from bluegreen.core.release_variables import expand_variables, image_variables
 from bluegreen.core.spec import JSON
 from bluegreen.errors import BackendError, PermanentBackendError, Problem
@@ -154,7 +155,7 @@ async def _run(command: _CommandQuery, folder: str) -> JSON:
             async with asyncio.timeout(_PIPE_DRAIN_S):
                 await stdout.closed.wait()
                 await stderr.closed.wait()
-        text = stdout.text()
+        text = TERMINAL_CODES.sub("", stdout.text())  # a color inside a secret would hide it from masking
         return {
             "exitCode": code,
             "output": text if stdout.truncated else _parse_output(text),

@@ -67,6 +67,7 @@ def _forms(secret: str) -> set[str]:
     quoted |= {form for text in quoted for form in _quoted(text)}  # a JSON response that is quoted again in an error
     urls = {form for text in escaped for form in _url_encoded(text)}
     derived = escaped | quoted | urls | {form for text in plain for form in _base64(text)}
+    derived |= {as_displayed(f"\x1b[{text}") for text in exact}  # an unfinished color code takes the first letter
     fragments = {fragment for text in plain | derived for fragment in _fragments(text)}
     return plain | {text for text in derived if len(text) >= _DERIVED_MIN} | fragments | _in_errors(exact, escaped)
 

@@ -222,6 +222,10 @@ def test_colors_are_removed_and_do_not_hide_a_secret_from_masking(tmp_path: Path
         assert redacted(shown, {"args.token": secret, "args.color": "\x1b[0m"}) == "FAILED ***"
 
 
+def test_a_secret_after_an_unfinished_color_code_is_masked() -> None:
+    assert redacted(log_tail("pw: \x1b[1;hunter2SESAME"), {"args.token": "hunter2SESAME"}) == "pw: ***"
+
+
 async def test_a_step_runs_once_under_its_key_whoever_asks(folder: Path, tmp_path: Path) -> None:
     file = tmp_path / "ran"
     drivers = [LocalHooks(folder) for _ in range(5)]

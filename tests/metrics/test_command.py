@@ -119,6 +119,10 @@ async def test_the_end_of_what_it_complains_of_is_kept_and_fit_to_be_shown() -> 
     assert odd["stderr"] == "no\tway??\nbye".replace("?", "\N{REPLACEMENT CHARACTER}")
 
 
+async def test_colors_are_removed_from_the_output() -> None:
+    assert (await script(r"print('\x1b[31mhunter\x1b[m2', end='')"))["output"] == "hunter2"
+
+
 async def test_it_sees_nothing_of_this_process_but_three_variables(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("ENGINE_TOKEN", "s3cret")
     monkeypatch.setenv("LANG", "C.UTF-8")

@@ -11,7 +11,7 @@ from __future__ import annotations
 import asyncio
 import json
 import re
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from typing import Any, Final
 
 from bluegreen.backends.gateways.common.addresses import join_address, split_address
@@ -36,8 +36,6 @@ SETTLE_S: Final = 0.1
 """Default settle time, in seconds. The admin API reports the main thread's state. Workers follow in milliseconds."""
 _API: Final = "type.googleapis.com/envoy"
 _AGGREGATE: Final = "envoy.clusters.aggregate"
-_NO_CLUSTERS: Final = dict.fromkeys(("name", "match", "decorator", "stat_prefix"))
-"""Blanks the fields of a route that can equal a cluster's name without referring to it."""
 
 
 class Envoy(FileRouter):
@@ -118,9 +116,10 @@ class Envoy(FileRouter):
         for resource in ("static_route_configs", "dynamic_route_configs"):
             for entry in (await self._get(f"/config_dump?resource={resource}")).get("configs", ()):
                 for host in entry.get("route_config", {}).get("virtual_hosts", ()):
-                    for number, route in enumerate(host.get("routes", ()), 1):
-                        rule = f"route {number} of Envoy's virtual host {safe_excerpt(host.get('name'))}"
-                        for pool in sorted(set(strings(route | _NO_CLUSTERS)) & set(pools)):
+                    routes = {f"route {number}": route for number, route in enumerate(host.get("routes", ()), 1)}
+                    for name, route in {**routes, "the matcher": host.get("matcher")}.items():
+                        rule = f"{name} of Envoy's virtual host {safe_excerpt(host.get('name'))}"
+                        for pool in sorted(set(_clusters_in(route)) & set(pools)):
                             rules.setdefault(pool, []).append(rule)
         return rules
 
@@ -202,3 +201,13 @@ def _set_endpoints(cluster: dict[str, Any], addresses: Collection[str]) -> None:
     assignment = cluster.setdefault("load_assignment", {"cluster_name": cluster["name"]})
     first, *others = assignment.get("endpoints") or [{}]
     assignment["endpoints"] = [first | {"lb_endpoints": kept + added}, *others]
+
+
+def _clusters_in(value: object) -> Iterator[str]:
+    """Yield the strings in the fields of a route that refer to clusters, at any depth."""
+    if isinstance(value, dict):
+        for key, child in value.items():
+            yield from strings(child) if "cluster" in key else _clusters_in(child)
+    elif isinstance(value, list):
+        for child in value:
+            yield from _clusters_in(child)

@@ -146,7 +146,8 @@ def _check_rebuild(batch: MigrationBatch, table: KnownTable, temporary: NameKey)
         return False
     vacating = batch.vacated_tables.pop(key)[1]
     leftover, drop = batch.vacated_tables.get(temporary, (None, None))
-    if batch.has_history and leftover and drop and leftover.is_assumed and drop.statement.tokens[2].key == "IF":
+    was_never_created = batch.has_history and leftover and leftover.is_assumed
+    if was_never_created and drop and drop.statement.tokens[2].key == "IF":
         drop.withdraw()  # DROP TABLE IF EXISTS only cleared the temporary name.
     table.is_new = False
     table.copy = None

@@ -20,6 +20,7 @@ from bluegreen.backends.gateways.common.file_router import ANSWER_S, DirectRoute
 from bluegreen.backends.gateways.common.file_routes import FileRoutes, LoadedRoutes
 from bluegreen.backends.gateways.common.http import JsonApi, safe_excerpt
 from bluegreen.backends.gateways.common.options import api_url
+from bluegreen.backends.gateways.nginx.destinations import destination_offsets
 from bluegreen.backends.gateways.nginx.included_file import IncludedFile
 from bluegreen.backends.gateways.nginx.processes import ConfigurationTest, NginxMaster
 from bluegreen.backends.router_context import RouterContext
@@ -30,10 +31,6 @@ SETTLE_S: Final = 0.25
 """Default settle time, in seconds. After a reload, the old workers accept connections for another 100 ms."""
 _KEEPALIVE_VERSION: Final = (1, 27, 4)
 """The first version that has `keepalive_min_timeout`."""
-_BEFORE_UPSTREAM: Final = re.compile(
-    r"""(_pass|\bset\s+\S+|\b(map|split_clients)\s[^;]*\s\{[^}]*[^\s;{}])\s+["']?(\w+://)?\Z"""
-)
-"""The text before a reference to a user's upstream. Unlike a revision's name, `app` can also be a path or a host."""
 log = logging.getLogger("bluegreen")
 
 
@@ -93,11 +90,11 @@ class Nginx(FileRouter):
                 if (master.directory / path).samefile(self._file):
                     searched = IncludedFile(self._names, text).without_routes()
             searched = re.sub("#.*", "", searched)
+            # Any mention of a revision counts. A user's name, such as `app`, can also be a path or a host.
+            destinations = set(destination_offsets(searched))
             for match in name.finditer(searched):
                 definition, pool = match.groups()
-                block = searched.rfind("}\n", 0, match.start()) + 1
-                is_route = self._names.revisions([pool]) or _BEFORE_UPSTREAM.search(searched, block, match.start())
-                if is_route and not definition:
+                if not definition and (match.start() in destinations or self._names.revisions([pool])):
                     number = searched.count("\n", 0, match.start()) + 1
                     rules.setdefault(pool, []).append(f"line {number} of {path}")
         self._direct = frozenset(rules)

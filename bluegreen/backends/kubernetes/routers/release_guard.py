@@ -56,14 +56,15 @@ class ReleaseGuard:
         Service or the pools, whose ports a new revision must serve.
         """
         added = {target.revision for target in targets if target.revision not in known}
-        if not added:
+        older = await self.rollback_targets() if added and known else frozenset()
+        if added <= older:  # a rollback does not wait for checks that cannot refuse it
             return list(targets), None
         problems = await check() + await named_port_problems(self._api, self._rollout, services, added)
         if not problems:
             return list(targets), None
         if not known:
             raise self.refusal(problems)
-        allowed = {*known, *await self.rollback_targets()}
+        allowed = {*known, *older}
         admitted = [target for target in targets if target.revision in allowed]
         return admitted, self.refusal(problems) if len(admitted) < len(targets) else None
 

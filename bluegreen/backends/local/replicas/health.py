@@ -130,7 +130,8 @@ class HealthChecks:
 
     async def _check_reachable(self, readiness: Probe) -> ProbeResult:
         """Check that the proxy could reach a new revision. Only a plain HTTP probe shows that."""
-        if self._revision.was_ready or not self._proxy.is_used:  # a rollback or a restart never waits for this
+        was_ready = any(row.was_ready for row in self._store.revisions() if row.id == self._revision.id)
+        if was_ready or not self._proxy.is_used:  # a rollback or a restart never waits for this
             return ProbeResult()
         for probe in filter(None, (readiness, self._pod.startup, self._pod.liveness)):
             if isinstance(probe.action, HttpGet) and probe.action.scheme.upper() == "HTTPS":

@@ -92,7 +92,11 @@ async def test_an_envoy_route_that_only_shares_the_clusters_name_gets_no_warning
     async with EnvoyProxy(tmp_path, UNUSED).running() as proxy:
         async with proxy.cut():
             proxy._add_routes(
-                {"name": "legacy", "match": {"prefix": "/a"}, "route": {"cluster": "shop_active"}},
+                {
+                    "name": "legacy",
+                    "match": {"prefix": "/a"},
+                    "route": {"cluster": "shop_active", "host_rewrite_literal": "legacy"},
+                },
                 {"match": {"prefix": "/b"}, "route": split},
             )
         await proxy.router().prepare([UNUSED])
@@ -128,7 +132,7 @@ async def test_a_takeover_continues_if_the_routes_cannot_be_searched(tmp_path, m
 
 async def test_nginx_names_the_values_of_a_map_or_a_split(tmp_path, caplog) -> None:
     routes = ["api.example legacy;", "default legacy;", "10% legacy;"]
-    by_host = ["map $host $by_host {", "legacy other;", *routes[:2], "}"]
+    by_host = ["map $host $by_host{", "legacy other;", '"~^[a-z]{2}" /legacy/a;', *routes[:2], "}"]
     async with NginxProxy(tmp_path, UNUSED).running() as proxy:
         proxy.add_before("upstream legacy", *by_host, 'split_clients "${remote_addr}" $by_share {', routes[2], "}")
         await proxy.router().prepare([UNUSED])

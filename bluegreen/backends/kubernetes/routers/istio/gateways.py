@@ -16,7 +16,7 @@ from bluegreen.backends.kubernetes.client.kinds import ISTIO_GATEWAY, POD, Objec
 from bluegreen.backends.kubernetes.routers.istio.routes import Route, SlotRoutes, routes_of
 from bluegreen.errors import BackendError, Problem
 
-_ELSEWHERE: Final = "the namespace of its pods"
+_ELSEWHERE: Final = "the namespace of the gateway's pods"
 LOOKUP_S: Final = 10.0
 """Seconds after which a gateway's pods count as unknown."""
 
@@ -36,8 +36,8 @@ async def gateway_problems(
         if namespaces := ", ".join(sorted(await _unreached(api, rule, gateway, virtual_service, is_new=is_new))):
             field = "workloadSelector" if "workloadSelector" in rule["spec"] else "exportTo"
             message = (
-                f"the {field} of DestinationRule {rule['metadata']['name']} hides its subsets from gateway {gateway} "
-                f"in {namespaces}, and a proxy without them answers with HTTP 503"
+                f"the {field} of DestinationRule {rule['metadata']['name']} hides its subsets from {namespaces}: "
+                f"any pod of gateway {gateway} there answers with HTTP 503"
             )
             change = f"add {namespaces} to exportTo" if field == "exportTo" else "remove workloadSelector"
             remedy = f"{change} in the DestinationRule, or set the router's `rootService` option instead"
