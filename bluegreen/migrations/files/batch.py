@@ -89,6 +89,8 @@ def read_batch(arguments: Sequence[str], dialect: Dialect | None = None, since: 
     left_out = [LeftOutPart(file.name, 0, reason) for file, reason in skipped.items()]
     have_run = files_that_have_run([*runnable, *remedies], since)
     history = [_script(file, texts.pop(file, UNKNOWN_CHANGE), dialect, []) for file in have_run]
+    if history and names.BASELINE in skipped.values():  # it may have created what no other file mentions
+        history.insert(0, MigrationScript(names.BASELINE, UNKNOWN_CHANGE))
     scripts = [_script(file, text, dialect, left_out) for file, text in texts.items()]
     left_out += [LeftOutPart(file.name, 0, _HAS_RUN) for file in have_run]
     old = set(have_run)

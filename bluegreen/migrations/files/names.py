@@ -33,6 +33,7 @@ _REMEDIES = {
     **dict.fromkeys((".gz", ".zip", ".bz2", ".xz", ".zst"), "unpack it first"),
 }
 
+BASELINE = "Flyway baseline, which runs only on an empty database"
 _FLYWAY = re.compile(r"([VUB])([0-9]+(?:[._][0-9]+)*)(?:__|\.sql$)")
 _CALLBACK = re.compile(r"(before|after)([A-Z][A-Za-z]*)(?:__.*)?\.sql")
 _OTHER_COMMAND = re.compile(r"(?:Each)?(?:Undo|Clean|Info|Repair|Baseline)(?:Statement)?(?:Error|OperationFinish)?")
@@ -57,9 +58,7 @@ def remedy_for_code(path: PurePath) -> str:
 def why_not_run(path: PurePath) -> str:
     """Return why an upgrade does not run this SQL file, or "" if it does."""
     if flyway := _FLYWAY.match(path.name):
-        return {"U": "Flyway undo migration", "B": "Flyway baseline, which runs only on an empty database"}.get(
-            flyway[1], ""
-        )
+        return {"U": "Flyway undo migration", "B": BASELINE}.get(flyway[1], "")
     if (callback := _CALLBACK.fullmatch(path.name)) and _OTHER_COMMAND.fullmatch(callback[2]):
         return "callback of a Flyway command other than migrate"
     parts = path.name.lower().split(".")[:-1]

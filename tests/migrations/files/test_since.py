@@ -72,3 +72,9 @@ def test_it_must_name_exactly_one_migration(since, message):
 def test_a_changeset_of_a_changelog_can_be_named():
     write({"db/all.sql": f'--liquibase formatted sql\n--changeset "shop": 1\n{DROP}--changeset shop:2\n{ADD}'})
     assert (failing(None), failing("shop:1")) == (["db/all.sql"], [])
+
+
+def test_a_flyway_baseline_may_have_created_any_table():
+    replace = "DROP TABLE IF EXISTS n; CREATE TABLE n (a int)"
+    write({"db/B1__a.sql": "CREATE TABLE n (b int)", "db/V2__a.sql": "CREATE TABLE t ()", "db/V3__a.sql": replace})
+    assert failing("2") == ["db/V3__a.sql"]
