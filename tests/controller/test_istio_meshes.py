@@ -1,6 +1,7 @@
 """The controller in meshes that differ from the default: an older API, restricted rules, and ambient mode."""
 
 import json
+from unittest.mock import patch
 
 import pytest
 
@@ -93,8 +94,33 @@ async def test_the_status_warns_while_an_ambient_service_has_no_waypoint(cluster
 async def test_run_warns_of_a_missing_waypoint_with_only_its_own_role(cluster, api, namespace, tmp_path):
     await api.patch(NAMESPACE, "", namespace, AMBIENT)
     await Shop(cluster, api, namespace, has_record=True).open(ROUTE, hosts=["shop-all"])
-    file = tmp_path / "shop.yaml"
-    routers = json.dumps(POLICY["routers"])
-    file.write_text((MANIFEST % "v1").replace("till", "shop").replace("policy: {", f"policy: {{routers: {routers}, "))
+    file = write_manifest(tmp_path, "v1")
     kubeconfig = allowed(cluster, namespace, [load_path(file)], tmp_path)
-    assert bluegreen(kubeconfig, "run", "-f", str(file), "-n", namespace).count("istio.io/use-waypoint") == 1
+    assert bluegreen(kubeconfig, "run", "-f", file, "-n", namespace).count("istio.io/use-waypoint") == 1
+
+
+async def test_undo_does_not_wait_for_the_scale_down_of_a_refused_revision(cluster, api, namespace, tmp_path):
+    def run(*words, code=0):
+        return bluegreen(cluster.kubeconfig, *words, "-n", namespace, "--timeout", "2m", code=code)
+
+    await Shop(cluster, api, namespace, has_record=True).open(ROUTE, gateways=["edge/public"])
+    run("run", "-f", write_manifest(tmp_path, "v1"))
+    await api.patch(DESTINATION_RULE, namespace, "shop", {"spec": {"exportTo": ["."]}})
+    assert "edge/public" in run("run", "-f", write_manifest(tmp_path, "v2"), code=3)
+    run("abort", "shop")
+    assert "Healthy" in run("undo", "shop")
+
+
+def write_manifest(folder, version):
+    text = (MANIFEST % version).replace("till", "shop")
+    text = text.replace("policy: {", f"policy: {{routers: {json.dumps(POLICY['routers'])}, ")
+    text = text.replace("blueGreen: {", "blueGreen: {abortScaleDownDelaySeconds: 600, ")
+    (folder / "shop.yaml").write_text(text)
+    return str(folder / "shop.yaml")
+
+
+@pytest.mark.nightly
+async def test_the_controller_of_one_namespace_notices_a_new_waypoint(cluster, api, namespace, access):
+    options = ManagerOptions(str(access), namespace=namespace, instance=namespace, metrics_port=0, leader_elect=False)
+    with patch("bluegreen.controller.declaration.rollout_warnings.RECHECK_S", 5), beside(run_manager(options)):
+        await test_the_status_warns_while_an_ambient_service_has_no_waypoint(cluster, World(api, namespace, namespace))

@@ -46,6 +46,11 @@ class RolloutWarnings:
         self._waypoint_warnings = ""
         self._uncached_due_s = 0.0
 
+    @property
+    def again_s(self) -> float | None:
+        """The delay before the next check, if no watch would report that a warning has been dealt with."""
+        return RECHECK_S if self._waypoint_warnings and self._uncached_due_s else None
+
     async def check_waypoints(self, api: Api, cache: Api, declared: Object, rollout: Rollout, uptime_s: float) -> None:
         """Update the warnings about Istio's ambient mode. They stay as they are if an object cannot be read."""
         with suppress(BackendError, TimeoutError):

@@ -25,7 +25,7 @@ from typing import Protocol
 
 from attrs import evolve, frozen
 
-from bluegreen.core.actions import Cancel, Forget, Point, Retire, RunHook, router_names
+from bluegreen.core.actions import Action, Cancel, Forget, Point, Prepare, Retire, RunHook, router_names
 from bluegreen.core.decide import Decision
 from bluegreen.core.gate_order import window_name
 from bluegreen.core.hook_runs import due_abort_gates, holding_hooks, point_of
@@ -246,7 +246,7 @@ def _release_ending(goal: Goal, rollout: Rollout, decision: Decision, snapshot: 
     standing = standing_of(record, serving)
     if standing is Standing.STALLED:  # the engine never stops trying
         return Ending(Exit.DEGRADED)
-    if record.asked or _is_busy(until, decision):
+    if record.asked or _is_busy(until, decision, snapshot):
         return NOT_DONE
     if runs_abort_hooks(record):
         return NOT_DONE
@@ -269,7 +269,7 @@ def _without_earlier_delays(decision: Decision) -> Decision:
     return decision if own == record.retained else evolve(decision, record=evolve(record, retained=own), wake_at=None)
 
 
-def _is_busy(until: Until, decision: Decision) -> bool:
+def _is_busy(until: Until, decision: Decision, snapshot: Snapshot) -> bool:
     """Return True if the engine has actions to start or finish, so the command must not exit yet.
 
     Scale-downs of old revisions count only with `--until retired`. With any other value, the command does not wait for
@@ -278,7 +278,18 @@ def _is_busy(until: Until, decision: Decision) -> bool:
     if until is Until.RETIRED:
         return bool(decision.actions or decision.record.outstanding)
     remaining = [action for action in decision.actions if not isinstance(action, Retire | Forget)]
+    remaining = [action for action in remaining if not _only_adds_old_revisions(action, decision.record, snapshot)]
     return bool(remaining) or any(not write.object.startswith("revision:") for write in decision.record.outstanding)
+
+
+def _only_adds_old_revisions(action: Action, record: Record, snapshot: Snapshot) -> bool:
+    """Return True if the action only offers a router an abandoned revision, which it may refuse until that is gone."""
+    if not isinstance(action, Prepare):
+        return False
+    seen = next(layer.seen for layer in snapshot.layers if layer.name == action.layer)
+    prepared = (seen.value.prepared if isinstance(seen, Observed) else None) or frozenset()
+    added = {target.revision for target in action.targets - prepared}
+    return prepared < action.targets and added.isdisjoint((record.current, record.stable))
 
 
 def exit_code_of(until: Until, record: Record, serving: Serving) -> Exit | None:

@@ -35,6 +35,7 @@ def test_nothing_more_is_allowed_than_the_features_need() -> None:
     assert {("services", "delete"), ("services", "create"), ("secrets", "get")} <= everything - least
     assert ("httproutes", "patch") in rights("--with=gatewayApi") - everything
     assert rights("--without=istio") == everything - {
+        ("gateways", "get"),
         *(("services", verb) for verb in ("create", "delete")),
         *((what, verb) for what in ("virtualservices", "destinationrules") for verb in ("list", "watch", "patch")),
     }

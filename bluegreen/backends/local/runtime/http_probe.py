@@ -58,12 +58,12 @@ async def get(url: str, headers: tuple[tuple[str, str], ...], *, follow_redirect
 
 
 async def is_https_only(address: str) -> bool:
-    """Return True if a server rejects plain HTTP, and answers differently over HTTPS. A slow server gives False."""
+    """Return True if a server rejects plain HTTP, and answers over HTTPS. A slow server gives False."""
     with suppress(TimeoutError):
         async with asyncio.timeout(_PROTOCOL_WAIT_S):
             plain = await _status(f"http://{address}")
             if plain in (None, 400):  # a TLS handshake would put garbage in the log of an ordinary program
-                return await _status(f"https://{address}") not in (None, plain)
+                return await _status(f"https://{address}") is not None
     return False
 
 

@@ -69,11 +69,11 @@ class SpecResolver:
         "_defaults",
         "_invalid_since_s",
         "_lease",
-        "_linter",
         "_problems",
         "_read_rules",
         "_specs",
         "_warnings",
+        "linter",
         "secrets",
     )
 
@@ -95,7 +95,7 @@ class SpecResolver:
         self._defaults = defaults
         self._clock = clock
         self._analysis = StartedAnalysis()
-        self._linter = RolloutWarnings()
+        self.linter = RolloutWarnings()
         self.secrets = MissingSecrets()
         self._problems = ""
         self._warnings: str | None = None
@@ -156,6 +156,6 @@ class SpecResolver:
         is_stable_live = (status.get("blueGreen") or {}).get("activeSelector") == status.get("stableRS")
         if is_stable_live or not status.get("abort"):  # an abort must not wait for these reads to move traffic back
             await self.secrets.check(self._api, rollout, self._clock.uptime_s())
-            await self._linter.check_waypoints(self._api, self._cache, body, rollout, self._clock.uptime_s())
-        self._warnings = await self._linter.read(self._cache, body, loaded, self.secrets.warning)
+            await self.linter.check_waypoints(self._api, self._cache, body, rollout, self._clock.uptime_s())
+        self._warnings = await self.linter.read(self._cache, body, loaded, self.secrets.warning)
         return evolve(rollout, replicas=2) if surge and rollout.replicas == 1 else rollout

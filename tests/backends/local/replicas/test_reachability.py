@@ -31,7 +31,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
         super().setup()
 
     def do_GET(self):
-        self.send_response(200 if self.is_tls else int(sys.argv[2]))
+        over_tls = 200 if self.path == "/healthz" else 400  # as nginx answers a client without a certificate
+        self.send_response(over_tls if self.is_tls else int(sys.argv[2]))
         self.end_headers()
 
 http.server.ThreadingHTTPServer(("127.0.0.1", int(os.environ["PORT"])), Handler).serve_forever()
