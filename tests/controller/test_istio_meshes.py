@@ -89,6 +89,8 @@ async def test_the_status_warns_while_an_ambient_service_has_no_waypoint(cluster
     labels = {"istio.io/use-waypoint": "waypoint"}
     await world.api.patch(SERVICE, world.namespace, "shop-all", {"metadata": {"labels": labels}})
     await world.until(ROLLOUT, lambda found: not is_warned(found), "the warning is gone")
+    await world.api.patch(SERVICE, world.namespace, "shop-all", {"metadata": {"labels": dict.fromkeys(labels)}})
+    await world.until(ROLLOUT, is_warned, "it warns again")
 
 
 async def test_run_warns_of_a_missing_waypoint_with_only_its_own_role(cluster, api, namespace, tmp_path):
@@ -99,15 +101,14 @@ async def test_run_warns_of_a_missing_waypoint_with_only_its_own_role(cluster, a
     assert bluegreen(kubeconfig, "run", "-f", file, "-n", namespace).count("istio.io/use-waypoint") == 1
 
 
-async def test_undo_does_not_wait_for_the_scale_down_of_a_refused_revision(cluster, api, namespace, tmp_path):
+async def test_commands_do_not_wait_for_the_scale_down_of_a_refused_revision(cluster, api, namespace, tmp_path):
     def run(*words, code=0):
-        return bluegreen(cluster.kubeconfig, *words, "-n", namespace, "--timeout", "2m", code=code)
+        return bluegreen(cluster.kubeconfig, *words, "-n", namespace, "--until", "healthy", code=code)
 
     await Shop(cluster, api, namespace, has_record=True).open(ROUTE, gateways=["edge/public"])
     run("run", "-f", write_manifest(tmp_path, "v1"))
     await api.patch(DESTINATION_RULE, namespace, "shop", {"spec": {"exportTo": ["."]}})
     assert "edge/public" in run("run", "-f", write_manifest(tmp_path, "v2"), code=3)
-    run("abort", "shop")
     assert "Healthy" in run("undo", "shop")
 
 

@@ -45,22 +45,22 @@ class RolloutWarnings:
         self._related_warnings = ""
         self._waypoint_warnings = ""
         self._uncached_due_s = 0.0
-
-    @property
-    def again_s(self) -> float | None:
-        """The delay before the next check, if no watch would report that a warning has been dealt with."""
-        return RECHECK_S if self._waypoint_warnings and self._uncached_due_s else None
+        self.again_s: float | None = None
+        """The delay before the next check, if one was skipped or no watch would end a warning."""
 
     async def check_waypoints(self, api: Api, cache: Api, declared: Object, rollout: Rollout, uptime_s: float) -> None:
         """Update the warnings about Istio's ambient mode. They stay as they are if an object cannot be read."""
+        self.again_s = None
         with suppress(BackendError, TimeoutError):
             try:
                 findings = await waypoint_warnings(cache, rollout, declared)
             except CacheMiss as miss:  # the controller of one namespace cannot watch it
+                self.again_s = RECHECK_S
                 if isinstance(miss, CacheLags) or uptime_s < self._uncached_due_s:
                     return
                 self._uncached_due_s = uptime_s + RECHECK_S
                 findings = await asyncio.wait_for(waypoint_warnings(api, rollout, declared), READ_S)
+                self.again_s = RECHECK_S if findings else None
             self._waypoint_warnings = format_problems(finding.problem for finding in findings)
 
     async def read(self, api: Api, declared: Object, loaded: Loaded, secrets_warning: str) -> str | None:

@@ -289,7 +289,8 @@ def _only_adds_old_revisions(action: Action, record: Record, snapshot: Snapshot)
     seen = next(layer.seen for layer in snapshot.layers if layer.name == action.layer)
     prepared = (seen.value.prepared if isinstance(seen, Observed) else None) or frozenset()
     added = {target.revision for target in action.targets - prepared}
-    return prepared < action.targets and added.isdisjoint((record.current, record.stable))
+    needed = {record.stable} if standing_of(record) in FAILED else {record.stable, record.current}
+    return prepared < action.targets and added.isdisjoint(needed)
 
 
 def exit_code_of(until: Until, record: Record, serving: Serving) -> Exit | None:
