@@ -74,6 +74,9 @@ async def test_a_controller_continues_a_release(world, release):
     shop = await restored_shop(world.api, world.namespace, release, "controller")
     before = scenario.cluster_record(await shop.get())
     runs_before = await analysis_runs(world)
+    # A policy that arrives later is a change of the spec, which repeats the measurement in progress.
+    for policy in (await world.api.list(ROLLOUT_POLICY, world.namespace))[0]:
+        await world.until_cached(policy)
     instance_label = {"metadata": {"labels": {INSTANCE: world.instance}}}
     with scenario.metric_server(scenario.METRIC_PORTS["controller"]) as server:
         for name in runs_before:
