@@ -83,7 +83,7 @@ Phase transitions (one decision may make several)
     Paused -> Degraded          a gate failed, the revision cannot start, or an operator aborted
     Promoting -> Healthy        every router switched, and every remaining gate passed
     Promoting -> Degraded       a router switch timed out, a gate failed, the revision died, or an operator aborted
-    Promoting -> Progressing    the template changed, or an approval, `after` or window gate closed before the switch
+    Promoting -> Progressing    the template changed, or an approval, `after`, window or router prevents the switch
     Healthy -> Progressing      the template changed
     Healthy -> Degraded         the revision died while the previous one was fully available, or an operator aborted
     Degraded -> Progressing     the template changed, a retry, promote-full, or a stalled revision made progress

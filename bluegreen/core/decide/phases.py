@@ -16,7 +16,7 @@ from bluegreen.core.decide.gates import (
     waiting_message,
 )
 from bluegreen.core.decide.progressing_phase import progressing
-from bluegreen.core.decide.refusals import concerns_router, postpone_deadline, refusal
+from bluegreen.core.decide.refusals import concerns_router, postpone_deadline, refusal, refused_backend
 from bluegreen.core.decide.release_lifecycle import complete, fail
 from bluegreen.core.decide.restrictions import restrictions
 from bluegreen.core.decide.retirement_hooks import schedule_hooks
@@ -91,8 +91,20 @@ def promoting(plan: Plan) -> None:
         why = f"revision {current} has nothing available: its replicas became unavailable during promotion"
         fail(plan, Reason.NOT_AVAILABLE, why, may_freeze=moved)
         return
-    if moved or not _is_held(plan, current):
+    if not moved and _is_refused_before_switch(plan, current):
+        plan.reset_router_deadlines()
+        plan.enter(Progressing(current, plan.now))
+    elif moved or not _is_held(plan, current):
         _switch_routers(plan, current, stable, moved=moved)
+
+
+def _is_refused_before_switch(plan: Plan, current: RevisionId) -> bool:
+    """Return True if a router refuses to add the revision, and no switch has been requested yet.
+
+    Replicas can be available before the router has answered. The release must then wait, as it does with slower ones.
+    """
+    has_started = plan.pending_layers() or _had_traffic(plan, current)
+    return not has_started and bool(refused_backend(plan, current, wholly=False))
 
 
 def _is_held(plan: Plan, current: RevisionId) -> bool:

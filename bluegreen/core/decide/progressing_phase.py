@@ -60,7 +60,9 @@ def _recovery_advice(plan: Plan) -> str:
     """Return the text that follows the cause in the message of a stalled release."""
     if plan.record.is_return or plan.record.current == plan.record.stable:  # an abort would not help
         return "; the rollout continues automatically once this is resolved"
-    if plan.record.stable is not None and unserved_routers(plan.rollout, plan.snapshot):
+    is_unserved = plan.record.stable is not None and unserved_routers(plan.rollout, plan.snapshot)
+    is_refused = plan.record.current and refused_backend(plan, plan.record.current)
+    if is_unserved or is_refused:  # the configuration that a router refuses may break the live route too
         return f". {_RECOVERY_ADVICE}"
     return f"; live traffic is not affected. {_RECOVERY_ADVICE}"
 

@@ -31,10 +31,10 @@ def refusal(
     return None
 
 
-def refused_backend(plan: Plan, revision: RevisionId) -> str:
-    """Return a message if a router refuses to add a backend for the revision, otherwise ""."""
+def refused_backend(plan: Plan, revision: RevisionId, *, wholly: bool = True) -> str:
+    """Return a message if a router refuses to add a backend for the revision, otherwise "". See `refusal`."""
     for name, state in plan.layers:
-        if (failure := refusal(plan, name, state, revision, wholly=True)) and PREPARE_LABEL in failure.what:
+        if (failure := refusal(plan, name, state, revision, wholly=wholly)) and PREPARE_LABEL in failure.what:
             return f"router {name} cannot route to revision {revision}: {failure.error}"
     return ""
 

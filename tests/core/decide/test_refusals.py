@@ -9,6 +9,7 @@ from bluegreen.core.record import Reason
 from bluegreen.core.snapshot import ActionFailure, LayerSeen, Unobserved
 from bluegreen.core.spec import RevisionId
 from bluegreen.errors import PermanentBackendError
+from bluegreen.testing.invariants.status import ALL_CLEAR
 from tests.support.worlds import START, V1, V2, V3, Play, Says, healthy, released
 
 
@@ -42,6 +43,25 @@ def test_a_refusal_by_the_last_router_keeps_the_first_router_from_switching() ->
     play.go(60)
     play.phase(Healthy)
     assert play.live() == {"outer": V2, "inner": V2}
+
+
+@pytest.mark.parametrize("layers", [("outer",), ("outer", "inner")])
+def test_a_refusal_that_arrives_after_the_replicas_are_available_holds_the_release_too(layers) -> None:
+    play = healthy(layers=layers)
+    adapter = refuse(play, "outer", V2)
+    with_refusal, play.alter = play.alter, lambda snapshot: snapshot
+    play.apply("v2")
+    play.go(30)
+    play.phase(Promoting)
+    play.alter = with_refusal
+    play.go(1000)
+    assert (play.reason, play.wanted()[V2], play.live()) == (Reason.BACKEND, 2, dict.fromkeys(layers, V1))
+    assert not any(phrase in play.phase(Degraded).message for phrase in ALL_CLEAR)
+    del adapter.prepare
+    play.alter = lambda snapshot: snapshot
+    play.go(60)
+    play.phase(Healthy)
+    assert play.live() == dict.fromkeys(layers, V2)
 
 
 def test_a_refused_revision_does_not_block_a_rollback_to_the_previous_revision() -> None:
