@@ -3,22 +3,16 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Collection, Mapping
+from collections.abc import Collection, Mapping
 from typing import Final
 
-from attrs import define, evolve
+from attrs import evolve
 
 from bluegreen.core.snapshot import Nothing, RouterState, Shown, Slot, Target
 from bluegreen.core.spec import ProbeSpec, RevisionId
+from bluegreen.io.first_of import first_of
 from bluegreen.ports import Router
-from bluegreen.ports.abilities import (
-    Closable,
-    RarelyPolledRouter,
-    RateLimitedRouter,
-    SlowAdapter,
-    has_ability,
-    is_watched,
-)
+from bluegreen.ports.abilities import Closable, RarelyPolledRouter, SlowAdapter, has_ability, is_watched
 
 TIMES: Final = 5
 """Number of consecutive probes that the expected revision must answer."""
@@ -33,15 +27,9 @@ SETTLE_S: Final = 2.0
 TIMEOUT_S: Final = 1.0
 """Timeout for one probe, in seconds."""
 AGAIN_S: Final = 0.2
-"""Delay until the next observation while a slot is unconfirmed, in seconds."""
+"""Delay until the next probe while a slot is unconfirmed, in seconds."""
 POLL_S: Final = 1.0
-"""Polling interval if the wrapped router cannot report changes, in seconds."""
-
-
-@define
-class _LatestState:
-    state: RouterState | None = None
-    expires_s: float = 0.0
+"""Polling interval if the wrapped router cannot report changes, and while a slot is unconfirmed, in seconds."""
 
 
 class Probed:
@@ -54,8 +42,8 @@ class Probed:
     Probes can miss a gateway node that has the old route, so they continue until the router's settle time is over.
     `settle_s` is that time for a router that reports none.
 
-    Probes are sent only during `observe`. Once a route is confirmed, it is not probed again until it points to
-    something else or is written again. An engine sends no probes while the rollout is scaled to zero.
+    Probes are sent only during `observe` and `changed`. Once a route is confirmed, it is not probed again until it
+    points to something else or is written again. An engine sends no probes while the rollout is scaled to zero.
 
     The preview route is probed too if `preview_url` or `preview_headers` is set. Those probes go to `preview_url`, or
     else to `url`, and carry `preview_headers`.
@@ -75,8 +63,6 @@ class Probed:
         self._settle_s = settle_s
         self.call_timeout_s: float = router.call_timeout_s if has_ability(router, SlowAdapter) else 0.0
         self.resync_s: float | None = router.resync_s if has_ability(router, RarelyPolledRouter) else None
-        self._reuse_s = router._observe_every_s if has_ability(router, RateLimitedRouter) else 0.0
-        self._latest = _LatestState()
         self._probes = {Slot.ACTIVE: _SlotProbe(url, header, {})}
         if preview_url or preview_headers:
             self._probes[Slot.PREVIEW] = _SlotProbe(preview_url or url, header, preview_headers or {})
@@ -92,7 +78,7 @@ class Probed:
         return self._router.name
 
     async def observe(self) -> RouterState:
-        state = await self._router_state()
+        state = await self._router.observe()
         active = self._probes[Slot.ACTIVE]
         preview = self._probes.get(Slot.PREVIEW)
         settle_s = self._settle_s if state.settle_s is None else state.settle_s
@@ -111,24 +97,6 @@ class Probed:
             state = evolve(state, preview_followed=not preview.waiting)
         return state
 
-    async def _router_state(self) -> RouterState:
-        """Observe the wrapped router. If its API has a small quota, consecutive probes share one observation."""
-        latest = self._latest  # a write replaces it, so that a state that was read meanwhile is not reused
-        now_s = asyncio.get_running_loop().time()
-        if latest.state is None or now_s >= latest.expires_s or not self._is_waiting():
-            latest.state = await self._router.observe()
-            latest.expires_s = now_s + self._reuse_s
-        return latest.state
-
-    def _is_waiting(self) -> bool:
-        return any(probe.waiting for probe in self._probes.values())
-
-    async def _write(self, write: Awaitable[None]) -> None:
-        try:
-            await write
-        finally:
-            self._latest = _LatestState()
-
     async def _observe_without_probes(self) -> RouterState:
         """Observe only the wrapped router. The engine does this while the rollout is scaled to zero."""
         for probe in self._probes.values():
@@ -136,12 +104,12 @@ class Probed:
         return await self._router.observe()
 
     async def prepare(self, targets: Collection[Target]) -> None:
-        await self._write(self._router.prepare(targets))
+        await self._router.prepare(targets)
 
     async def point(self, slot: Slot, revision: RevisionId | Nothing, *, if_version: str) -> None:
         if probe := self._probes.get(slot):
             probe.begin(None)  # first, because a write that fails or is cancelled may still have been applied
-        await self._write(self._router.point(slot, revision, if_version=if_version))
+        await self._router.point(slot, revision, if_version=if_version)
 
     async def close(self) -> None:
         """Close the wrapped router, if it has a `close` method."""
@@ -151,16 +119,12 @@ class Probed:
     async def changed(self) -> None:
         """Wait until the wrapped router changes.
 
-        While probes have not yet confirmed a switch, wait at most `AGAIN_S` seconds, so that the caller probes again.
+        While a switch is unconfirmed, keep probing, and return once it is confirmed, or after `POLL_S` seconds. An
+        observation for each probe would read all routers, and the API of a cloud's load balancer has a small quota.
         """
         inner = self._router.changed() if is_watched(self._router) else asyncio.sleep(POLL_S)
-        if not self._is_waiting():
-            return await inner
-        try:
-            async with asyncio.timeout(AGAIN_S):
-                await inner
-        except TimeoutError:
-            return
+        waiting = [probe.until_confirmed() for probe in self._probes.values() if probe.waiting]
+        await (first_of(inner, asyncio.sleep(POLL_S), *waiting) if waiting else inner)
 
 
 class _SlotProbe:
@@ -176,6 +140,9 @@ class _SlotProbe:
         self._batch = BATCH
         self._began_at: float | None = None
         self._probed_at = float("-inf")
+        self._ready = False
+        self._settle_s = 0.0
+        self._failure = ""
         self._confirmed = False
         self._checked = False
         self.waiting = False
@@ -190,6 +157,7 @@ class _SlotProbe:
         self._required = TIMES
         self._batch = BATCH
         self._began_at = None
+        self._failure = ""
         self._confirmed = False
         self.saw_switch = True
 
@@ -204,25 +172,37 @@ class _SlotProbe:
         if not self._checked:
             self._checked = True
             self._target = target
+        self._ready = ready
         if target != self._target or target is None or not ready:
             self.begin(target)
         if target is None or not ready:
             self.waiting = target is not None
             return ""
-        failure = "" if self._confirmed else await self._send_probes(target, settle_s if self.saw_switch else 0.0)
+        self._settle_s = settle_s if self.saw_switch else 0.0
+        await self._send_probes(target)
         self.waiting = not self._confirmed
         if self._confirmed:
             return ""
-        return failure or f"confirming the switch: revision {target} has answered {len(self._answers)} probes"
+        return self._failure or f"confirming the switch: revision {target} has answered {len(self._answers)} probes"
 
-    async def _send_probes(self, target: RevisionId, settle_s: float) -> str:
-        """Check that the revision `target` answers, unless probes were sent very recently.
+    async def until_confirmed(self) -> None:
+        """Continue the probes that `check` has started. The next `check` reports the result."""
+        while True:
+            await asyncio.sleep(AGAIN_S)
+            if self._target is not None and self._ready:
+                sending = asyncio.create_task(self._send_probes(self._target))
+                try:
+                    await asyncio.shield(sending)
+                finally:
+                    await sending  # even if cancelled, or a probe that times out would never restart the count
+            if self._confirmed:
+                return
 
-        Return an error message if a probe fails or that revision did not answer, and otherwise an empty string.
-        """
+    async def _send_probes(self, target: RevisionId) -> None:
+        """Check that the revision `target` answers, unless it is confirmed, or probes were sent very recently."""
         loop = asyncio.get_running_loop()
-        if loop.time() - self._probed_at < AGAIN_S / 2:
-            return ""
+        if self._confirmed or loop.time() - self._probed_at < AGAIN_S / 2:
+            return
         self._probed_at = loop.time()
         if self._began_at is None:
             self._began_at = loop.time()
@@ -231,18 +211,19 @@ class _SlotProbe:
         count = self._batch if answers and self._required - len(answers) > TIMES else 1
         results = await asyncio.gather(*(self._probe() for _ in range(count)))
         if answers is not self._answers:
-            return ""  # the slot was written during the probe, so these responses may predate the write
+            return  # the slot was written during the probe, so these responses may predate the write
         if wrong := [result for result in results if result != target]:
             self._answers = []
             if count > 1 and not any(isinstance(result, str) for result in wrong):
                 self._batch = count // 2  # the batch itself may have caused a timeout, or exceeded a rate limit
             if not all(isinstance(result, OSError) for result in wrong):
                 self._required = TIMES_AFTER_MISMATCH
-            return self._describe(wrong[0], target)
+            self._failure = self._describe(wrong[0], target)
+            return
+        self._failure = ""
         answers += [loop.time()] * count
         is_enough = len(answers) >= self._required and answers[-1] - answers[0] >= SPREAD_S
-        self._confirmed = is_enough and answers[-1] - began_at >= settle_s
-        return ""
+        self._confirmed = is_enough and answers[-1] - began_at >= self._settle_s
 
     def _describe(self, result: str | OSError | None, target: RevisionId) -> str:
         if isinstance(result, OSError):

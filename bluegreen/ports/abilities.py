@@ -78,13 +78,6 @@ class RarelyPolledRouter(Protocol):
     def resync_s(self) -> float: ...
 
 
-class RateLimitedRouter(Protocol):
-    """A router whose API has a small quota. While its probes wait, it is read only every `_observe_every_s` seconds."""
-
-    @property
-    def _observe_every_s(self) -> float: ...
-
-
 class ProbingRouter(Protocol):
     """A router whose `observe` sends requests to the replicas."""
 

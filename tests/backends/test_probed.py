@@ -9,7 +9,7 @@ from aiohttp import web
 from attrs import define, field
 
 from bluegreen.backends import memory
-from bluegreen.backends.probed import Probed
+from bluegreen.backends.probed import AGAIN_S, Probed
 from bluegreen.core.snapshot import NOTHING, RouterState, Slot
 from bluegreen.core.spec import BlueGreen, RevisionId, Rollout
 from tests.support.waiting import until
@@ -105,7 +105,7 @@ async def test_a_data_plane_that_still_answers_the_old_revision_is_believed_over
 ) -> None:
     router = Probed(memory.MemoryRouter(world, "service"), plane.url, settle_s=0)
     plane.header = "v2"
-    for _ in range(8):
+    for _ in range(3):
         state = await router.observe()
         assert not state.converged
         assert "was answered by revision v2, expected revision v1" in state.note
@@ -120,7 +120,7 @@ async def test_one_wrong_answer_starts_the_count_again(world: memory.World, plan
     router = Probed(memory.MemoryRouter(world, "service"), plane.url, settle_s=0)
     for _ in range(4):
         await router.observe()
-        await router.changed()
+        await asyncio.sleep(AGAIN_S)
     plane.header = None
     assert "with no X-Revision header" in (await router.observe()).note
     plane.header = "v1"
@@ -164,7 +164,7 @@ async def test_an_answer_from_before_a_write_does_not_count_after_it(world: memo
     router = Probed(memory.MemoryRouter(world, "service"), plane.url, settle_s=0)
     for _ in range(4):
         assert not (await router.observe()).converged
-        await router.changed()
+        await asyncio.sleep(AGAIN_S)
     await asyncio.sleep(1)
     plane.delay_s = 0.3  # the next answer would be the one that is missing
     asked = len(plane.asked_from)

@@ -47,7 +47,7 @@ async def seconds_to_confirm(router: Probed, slot: Slot = Slot.ACTIVE) -> float 
         if state.converged if slot is Slot.ACTIVE else state.preview_followed:
             assert state.probed or slot is Slot.PREVIEW
             return now() - began
-        await asyncio.sleep(probed.AGAIN_S)
+        await router.changed()
     return None
 
 
@@ -58,6 +58,22 @@ def test_a_node_that_keeps_the_old_route_prevents_confirmation(gateway, nodes: i
         return await seconds_to_confirm(gateway(lambda: V2 if chance.randrange(nodes) else V1, reported_s=12))
 
     assert [virtual_time.run(run(seed)) for seed in range(5)] == [None] * 5
+
+
+def test_a_probe_that_times_out_between_two_observations_restarts_the_count(gateway, monkeypatch) -> None:
+    responses = itertools.cycle([V2, V2, TimeoutError()])
+
+    async def probe(_self) -> str | OSError:
+        response = next(responses)
+        await asyncio.sleep(0 if response == V2 else probed.TIMEOUT_S)
+        return response
+
+    async def run() -> float | None:
+        router = gateway(lambda: V2)
+        monkeypatch.setattr(probed._SlotProbe, "_probe", probe)
+        return await seconds_to_confirm(router)
+
+    assert virtual_time.run(run()) is None
 
 
 @pytest.mark.parametrize(
@@ -97,7 +113,7 @@ def test_a_new_process_probes_briefly_and_leaves_the_settle_time_to_the_engine(g
         began = now()
         while not (state := await router.observe()).converged:
             assert state.probed
-            await asyncio.sleep(probed.AGAIN_S)
+            await router.changed()
         return state, now() - began
 
     state, seconds = virtual_time.run(run())

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from attrs import evolve
 
-from bluegreen.backends.kubernetes.cache.informer import Informers, first_of
+from bluegreen.backends.kubernetes.cache.informer import Informers
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.kinds import SERVICE, Object
 from bluegreen.backends.kubernetes.configmap_records import ConfigMapRecords
@@ -28,6 +28,7 @@ from bluegreen.core.record import Record
 from bluegreen.core.snapshot import Snapshot, WorkloadsState
 from bluegreen.core.spec import Rollout
 from bluegreen.errors import BackendError, Problem, SpecError
+from bluegreen.io.first_of import first_of
 from bluegreen.ports import Records, Router, Secrets
 
 if TYPE_CHECKING:

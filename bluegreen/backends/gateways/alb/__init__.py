@@ -64,8 +64,6 @@ class Alb:
     secret of the OIDC login on the application's rule.
     """
 
-    _observe_every_s = 1.0
-
     def __init__(self, layer: RouterContext) -> None:
         self._options = read(layer.options)
         self.name = layer.name

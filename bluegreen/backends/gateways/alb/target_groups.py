@@ -17,7 +17,7 @@ STEADY_S: Final = 5.0
 """Health polling interval while nothing changes, in seconds. The API quota is small and shared by the account."""
 MOVING_S: Final = 2.0
 """Health polling interval while a target is unhealthy or draining, in seconds."""
-_GROUPS_PER_INTERVAL: Final = 4
+_GROUPS_PER_INTERVAL: Final = 3
 """The number of groups that may be read in each `MOVING_S`. More groups are read less often."""
 _UNCHECKED: Final = "Target.HealthCheckDisabled"
 _BATCH_SIZE: Final = 100

@@ -34,8 +34,6 @@ class GoogleCloud:
     for the preview. `backendServices` lists the backend services that the router may fill with replicas.
     """
 
-    _observe_every_s = 1.0
-
     def __init__(self, layer: RouterContext) -> None:
         self._options = read(layer.options)
         self.name = layer.name

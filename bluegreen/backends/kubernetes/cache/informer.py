@@ -15,9 +15,9 @@ import asyncio
 import json
 import time
 from collections import deque
-from collections.abc import Callable, Collection, Coroutine, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from itertools import takewhile
-from typing import Any, Final, TypeAlias
+from typing import Final, TypeAlias
 
 from bluegreen.backends.kubernetes.cache.entry import INDEXED_LABELS, CachedObject, is_newer
 from bluegreen.backends.kubernetes.cache.label_index import LabelIndex
@@ -28,6 +28,7 @@ from bluegreen.backends.kubernetes.cache.unseen_versions import UnseenVersions
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, POD, SERVICE, Kind, Object, labels_of
 from bluegreen.errors import BackendError
+from bluegreen.io.first_of import first_of as first_of
 
 Mark: TypeAlias = str
 SELECTORS: Final = {POD: HASH_LABEL}
@@ -339,16 +340,3 @@ class Informers:
         for task in self._tasks:
             task.cancel()
         await asyncio.gather(*self._tasks, self.lists.close(), return_exceptions=True)
-
-
-async def first_of(*waits: Coroutine[Any, Any, None]) -> None:
-    """Wait for the first coroutine to finish, and cancel the others. Its exception, if any, is raised."""
-    tasks = [asyncio.create_task(wait) for wait in waits]
-    try:
-        done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
-        for task in done:
-            task.result()
-    finally:
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)

@@ -12,7 +12,7 @@ from typing import Final
 
 from attrs import field, frozen
 
-from bluegreen.backends.kubernetes.cache.informer import Informers, first_of
+from bluegreen.backends.kubernetes.cache.informer import Informers
 from bluegreen.backends.kubernetes.client.api import CALL_TIMEOUT_S, Api
 from bluegreen.backends.kubernetes.client.errors import Missing
 from bluegreen.backends.kubernetes.client.kinds import Kind, Object, annotations_of, new_write
@@ -32,6 +32,7 @@ from bluegreen.backends.router_context import RouterContext
 from bluegreen.core.snapshot import Foreign, Nothing, RouterState, Shown, Slot, Target
 from bluegreen.core.spec import RevisionId
 from bluegreen.errors import BackendError, Conflict, Problem, SpecError
+from bluegreen.io.first_of import first_of
 from bluegreen.ports.options import OBJECT_NAME, SETTLE_SECONDS, OptionReader, matching
 
 SETTLE_S: Final = 5.0

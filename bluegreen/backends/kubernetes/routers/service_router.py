@@ -8,7 +8,7 @@ from collections.abc import Collection, Mapping
 from contextlib import suppress
 from typing import Final
 
-from bluegreen.backends.kubernetes.cache.informer import Informers, first_of
+from bluegreen.backends.kubernetes.cache.informer import Informers
 from bluegreen.backends.kubernetes.cache.label_selector import parse_selector
 from bluegreen.backends.kubernetes.client.api import CALL_TIMEOUT_S, Api
 from bluegreen.backends.kubernetes.client.errors import Missing, NotFound
@@ -40,6 +40,7 @@ from bluegreen.core.outages import MISSING_SERVICE_ERROR
 from bluegreen.core.snapshot import NOTHING, Foreign, Nothing, RouterState, Shown, Slot, Target
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.errors import BackendError, Conflict, Problem, SpecError
+from bluegreen.io.first_of import first_of
 
 log = logging.getLogger("bluegreen")
 

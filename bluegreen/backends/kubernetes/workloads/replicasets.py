@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from attrs import evolve, frozen
 
-from bluegreen.backends.kubernetes.cache.informer import Informers, first_of
+from bluegreen.backends.kubernetes.cache.informer import Informers
 from bluegreen.backends.kubernetes.client.api import CALL_TIMEOUT_S, Api
 from bluegreen.backends.kubernetes.client.errors import NotFound
 from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, POD, REPLICA_SET, ROLLOUT_LABEL, Object, new_write
@@ -33,6 +33,7 @@ from bluegreen.core.record import Record
 from bluegreen.core.snapshot import RevisionState, WorkloadsState
 from bluegreen.core.spec import JSON, HookPoint, RevisionId, Rollout
 from bluegreen.errors import BackendError, Conflict, RecordError, SpecError
+from bluegreen.io.first_of import first_of
 from bluegreen.ports import Records
 
 AVAILABLE: Final = "availableReplicas"

@@ -7,12 +7,10 @@ from attrs import evolve
 
 from bluegreen import Engine, Healthy
 from bluegreen.backends import memory, probed
-from bluegreen.core.snapshot import Target
 from bluegreen.testing import virtual_time
 from tests.backends.gateways.alb.direct_client import direct_load_balancer
 from tests.backends.gateways.alb.elb_server import Group
 from tests.backends.gateways.alb.load_balancer import SHOP
-from tests.backends.kubernetes.releases import NEW, OLD, point
 from tests.support.waiting import until
 
 pytestmark = pytest.mark.filterwarnings("ignore::DeprecationWarning:botocore")
@@ -21,7 +19,8 @@ ROLLOUT = evolve(SHOP, template={"spec": {"containers": [{"name": "shop", "image
 
 @pytest.mark.parametrize("groups", [2, 3, 4, 5])
 @pytest.mark.parametrize("is_draining", [False, True])
-def test_waiting_for_a_probe_takes_at_most_three_calls_a_second(groups, is_draining, monkeypatch) -> None:
+@pytest.mark.parametrize("whose", ["own", "another router's"])
+def test_waiting_for_a_probe_takes_at_most_three_calls_a_second(groups, is_draining, whose, monkeypatch) -> None:
     edge = direct_load_balancer(monkeypatch)
     names = [f"pool-{number}" for number in range(groups)]
     edge.aws.groups |= {name: Group(name) for name in names}
@@ -34,10 +33,13 @@ def test_waiting_for_a_probe_takes_at_most_three_calls_a_second(groups, is_drain
     monkeypatch.setattr(probed._SlotProbe, "_probe", probe)
     monkeypatch.setattr("bluegreen.backends.gateways.alb.TargetGroups.moving", is_draining)
 
-    async def release() -> None:
+    def with_alb(backend):
         alb = edge.router(targetGroups=names, settleSeconds=60)
-        routers = (probed.Probed(alb, "http://127.0.0.1:1/"),)
-        async with memory.connect(ROLLOUT) as backend, Engine(ROLLOUT, evolve(backend, routers=routers)) as engine:
+        first, *others = (alb,) if whose == "own" else (*backend.routers, alb)
+        return evolve(backend, routers=(probed.Probed(first, "http://127.0.0.1:1/", settle_s=60), *others))
+
+    async def release() -> None:
+        async with memory.connect(ROLLOUT) as backend, Engine(ROLLOUT, with_alb(backend)) as engine:
             await engine.wait_for(Healthy, timeout_s=300)
             revision = await engine.apply(ROLLOUT.with_image("shop:v2"))
             await until(lambda: revision in answers, within_s=300)
@@ -50,18 +52,3 @@ def test_waiting_for_a_probe_takes_at_most_three_calls_a_second(groups, is_drain
             assert (await engine.wait_for(Healthy, timeout_s=300)).revision == revision
 
     virtual_time.run(release())
-
-
-def test_a_rollback_is_seen_at_once_while_the_probe_waits(monkeypatch) -> None:
-    async def probe(self) -> None:
-        return None
-
-    async def roll_back() -> None:
-        async with memory.connect(ROLLOUT) as backend:
-            monkeypatch.setattr(type(backend.routers[0]), "_observe_every_s", 1.0, raising=False)
-            router = probed.Probed(backend.routers[0], "http://127.0.0.1:1/")
-            await router.prepare([Target(OLD), Target(NEW)])
-            assert [(await point(router, revision)).active for revision in (NEW, OLD)] == [NEW, OLD]
-
-    monkeypatch.setattr(probed._SlotProbe, "_probe", probe)
-    virtual_time.run(roll_back())

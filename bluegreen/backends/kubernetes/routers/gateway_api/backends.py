@@ -11,7 +11,7 @@ from typing import Protocol
 
 from attrs import frozen
 
-from bluegreen.backends.kubernetes.cache.informer import Informers, first_of
+from bluegreen.backends.kubernetes.cache.informer import Informers
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import NotFound
 from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, SERVICE, Object, labels_of, new_write
@@ -22,6 +22,7 @@ from bluegreen.backends.kubernetes.routers.service_selector import NO_PODS
 from bluegreen.core.snapshot import EVERYTHING, NOTHING, Nothing, Shown
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.errors import BackendError
+from bluegreen.io.first_of import first_of
 
 
 @frozen

@@ -7,7 +7,7 @@ from collections.abc import Collection
 from contextlib import suppress
 from functools import partial
 
-from bluegreen.backends.kubernetes.cache.informer import Informers, first_of
+from bluegreen.backends.kubernetes.cache.informer import Informers
 from bluegreen.backends.kubernetes.client.api import CALL_TIMEOUT_S, Api
 from bluegreen.backends.kubernetes.client.errors import Missing, NotInstalled, Refused
 from bluegreen.backends.kubernetes.client.kinds import GRPC_ROUTE, HTTP_ROUTE, SERVICE_PROFILE, Kind, Object
@@ -25,6 +25,7 @@ from bluegreen.backends.router_context import RouterContext
 from bluegreen.core.snapshot import Nothing, RouterState, Slot, Target
 from bluegreen.core.spec import RevisionId
 from bluegreen.errors import BackendError, Conflict, Problem
+from bluegreen.io.first_of import first_of
 
 
 class GatewayApiRouter:

@@ -8,7 +8,7 @@ from functools import partial
 
 from attrs import evolve
 
-from bluegreen.backends.kubernetes.cache.informer import Informers, first_of
+from bluegreen.backends.kubernetes.cache.informer import Informers
 from bluegreen.backends.kubernetes.client.api import CALL_TIMEOUT_S, Api
 from bluegreen.backends.kubernetes.client.kinds import DESTINATION_RULE, VIRTUAL_SERVICE, Object
 from bluegreen.backends.kubernetes.routers.istio.client import IstioClient
@@ -29,6 +29,7 @@ from bluegreen.backends.router_context import RouterContext
 from bluegreen.core.snapshot import Nothing, RouterState, Slot, Target
 from bluegreen.core.spec import RevisionId
 from bluegreen.errors import BackendError, Conflict, Problem
+from bluegreen.io.first_of import first_of
 
 
 class IstioRouter:
