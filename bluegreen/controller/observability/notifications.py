@@ -35,7 +35,7 @@ from bluegreen.core.spec import JSON
 from bluegreen.errors import BackendError
 from bluegreen.notifications.argo.config import ConfigProblem, NotificationConfig
 from bluegreen.notifications.argo.messages import build_notification
-from bluegreen.notifications.argo.names import NOTIFIED
+from bluegreen.notifications.argo.names import CONFIG_MAP_NAME, NOTIFIED, SUBSCRIBE, SUBSCRIPTIONS
 from bluegreen.notifications.argo.subscriptions import (
     Subscription,
     annotated_subscriptions,
@@ -143,13 +143,13 @@ class ArgoNotifications:
 
     def on_events(self, declared: Object, events: Sequence[RolloutEvent]) -> None:
         """Keep the Events of the Rollout `declared` until its next status is reported."""
-        if events and self._is_configured(declared["metadata"]["namespace"]):
+        if events and self._needs_check(declared):
             self._backlogs.setdefault(declared["metadata"]["uid"], _Unchecked()).events.extend(events)
 
     def on_status(self, key: ObjectKey, body: Object) -> None:
         """Keep a version of a Rollout whose status the controller has written or confirmed."""
         uid = body["metadata"]["uid"]
-        if uid in self._backlogs or self._is_configured(key.namespace):
+        if uid in self._backlogs or self._needs_check(body):
             self._uids[key] = uid
             backlog = self._backlogs.setdefault(uid, _Unchecked())
             if backlog.events or not backlog.versions or backlog.versions[-1].body is not body:
@@ -192,8 +192,10 @@ class ArgoNotifications:
         if body and backlog and backlog.events and not informer.lags([informer.mark(key.namespace, key.name)]):
             self.on_status(key, body)
 
-    def _is_configured(self, namespace: str) -> bool:
-        return not self._configs.loaded.is_set() or bool(self._configs.of(namespace))
+    def _needs_check(self, body: Object) -> bool:
+        if not self._configs.loaded.is_set() or self._configs.of(body["metadata"]["namespace"]):
+            return True
+        return any(name.startswith((SUBSCRIBE, SUBSCRIPTIONS)) for name in annotations_of(body))
 
     async def _work(self, key: ObjectKey, uid: str) -> None:
         backlog = self._backlogs[uid]
@@ -211,8 +213,6 @@ class ArgoNotifications:
         """Send the messages that are due for one version of a Rollout."""
         body = version.body
         configs = self._configs.of(key.namespace)
-        if not configs:
-            return
         subscribed, problems = await self._in_thread(_subscribed, configs, body)
         text = printable("; ".join(dict.fromkeys(map(str, problems))))
         # Events expire, so this one is repeated whenever the Rollout has others.
@@ -317,6 +317,9 @@ def _subscribed(
 ) -> tuple[list[tuple[NotificationConfig, list[Subscription]]], list[ConfigProblem]]:
     """Return a Rollout's subscriptions in each configuration, and the reasons why any of them get nothing."""
     annotated, problems = annotated_subscriptions(annotations_of(body))
+    if annotated and not configs:
+        remedy = "create it in the controller's namespace; if it exists, the controller's log says why it is not used"
+        return [], [ConfigProblem(annotated[0].key, f"the ConfigMap {CONFIG_MAP_NAME} is not loaded", remedy)]
     subscribed = [(config, subscriptions_of(config, labels_of(body), annotated)) for config in configs]
     used = [*annotated, *(item for _, subscriptions in subscribed for item in subscriptions)]
     problems += [problem for item in used for problem in unusable_names(item, configs)]

@@ -14,8 +14,9 @@ from bluegreen.controller.observability.notifications import ArgoNotifications
 from bluegreen.controller.observability.rollout_events import RolloutEvent
 from bluegreen.controller.reconcilers.context import ObjectKey
 from bluegreen.errors import PermanentBackendError
-from bluegreen.notifications.argo.names import NOTIFIED, SUBSCRIBE
+from bluegreen.notifications.argo.names import CONFIG_MAP_NAME, NOTIFIED, SUBSCRIBE
 from tests.controller.argo.receiver import Receiver, receiving
+from tests.support.waiting import until
 
 pytestmark = pytest.mark.real
 KEY = ObjectKey(ROLLOUT, "shop", "shop")
@@ -39,7 +40,8 @@ class StubCluster:
         }
 
     async def list(self, kind, namespace, *, keep=dict, **_):
-        return [keep({"metadata": {"namespace": namespace}, "data": self.data})] * (kind is CONFIG_MAP), "1"
+        config_map = keep({"metadata": {"namespace": namespace}, "data": self.data})
+        return [config_map] if kind is CONFIG_MAP and self.data else [], "1"
 
     async def watch(self, *_, **__):
         yield await asyncio.Future()
@@ -148,3 +150,15 @@ async def test_an_unusable_subscription_gets_an_event_at_first_and_with_later_ev
         )
         assert named in event.message
         assert "hunter2" not in event.message
+
+
+async def test_a_subscription_gets_an_event_if_there_is_no_config_map():
+    async with sending() as (cluster, notifications, _):
+        cluster.data.clear()
+        for version in (1, 2):  # before and after the controller knows that
+            report(notifications, version, "RolloutPaused", subscribe="on-healthy.slack")
+            notifications.on_reconciled(KEY)
+            await until(lambda version=version: len(cluster.events) == version)
+        report(notifications, 3, "RolloutPaused")
+        notifications.on_reconciled(KEY)
+    assert [CONFIG_MAP_NAME in event.message for _, event in cluster.events] == [True, True]
