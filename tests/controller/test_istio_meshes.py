@@ -123,5 +123,5 @@ def write_manifest(folder, version):
 @pytest.mark.nightly
 async def test_the_controller_of_one_namespace_notices_a_new_waypoint(cluster, api, namespace, access):
     options = ManagerOptions(str(access), namespace=namespace, instance=namespace, metrics_port=0, leader_elect=False)
-    with patch("bluegreen.controller.declaration.rollout_warnings.RECHECK_S", 5), beside(run_manager(options)):
+    with patch("bluegreen.controller.declaration.polled_warning.RECHECK_S", 5), beside(run_manager(options)):
         await test_the_status_warns_while_an_ambient_service_has_no_waypoint(cluster, World(api, namespace, namespace))

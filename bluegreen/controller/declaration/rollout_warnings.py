@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Iterator
-from contextlib import suppress
+from functools import partial
 from typing import Final
 
-from bluegreen.backends.kubernetes.cache.informer import CacheLags, CacheMiss
+from bluegreen.backends.kubernetes.cache.informer import CacheLags
 from bluegreen.backends.kubernetes.client import json_text
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import NotFound
@@ -23,13 +22,15 @@ from bluegreen.backends.kubernetes.client.kinds import (
 from bluegreen.backends.kubernetes.preflight import object_warnings
 from bluegreen.backends.kubernetes.waypoints import waypoint_warnings
 from bluegreen.backends.kubernetes.workloads.workload_ref import KINDS as WORKLOADS
-from bluegreen.controller.declaration.missing_secrets import READ_S, RECHECK_S
+from bluegreen.controller.declaration.missing_secrets import secrets_warning
+from bluegreen.controller.declaration.polled_warning import PolledWarning
 from bluegreen.controller.declaration.spec_reader import format_problems
 from bluegreen.core.spec import Rollout
 from bluegreen.errors import BackendError
 from bluegreen.lint import ALLOW
 from bluegreen.manifests import Loaded
 from bluegreen.manifests.syntax.problems import shortened
+from bluegreen.ports.secret_references import required_secrets
 
 _CLI_ONLY_RULES: Final = ("", "ignored", "not-in-files", "needs-plugin-form")
 """Lint rules that are only useful to a user who has the manifest files or runs a command."""
@@ -43,30 +44,33 @@ class RolloutWarnings:
     def __init__(self) -> None:
         self._fingerprints: tuple[str, ...] = ()
         self._related_warnings = ""
-        self._waypoint_warnings = ""
-        self._uncached_due_s = 0.0
-        self.again_s: float | None = None
-        """The delay before the next check, if one was skipped or no watch would end a warning."""
+        self._secrets = PolledWarning()
+        self._waypoints = PolledWarning()
 
-    async def check_waypoints(self, api: Api, cache: Api, declared: Object, rollout: Rollout, uptime_s: float) -> None:
-        """Update the warnings about Istio's ambient mode. They stay as they are if an object cannot be read."""
-        self.again_s = None
-        with suppress(BackendError, TimeoutError):
-            try:
-                findings = await waypoint_warnings(cache, rollout, declared)
-            except CacheMiss as miss:  # the controller of one namespace cannot watch it
-                self.again_s = RECHECK_S
-                if isinstance(miss, CacheLags) or uptime_s < self._uncached_due_s:
-                    return
-                self._uncached_due_s = uptime_s + RECHECK_S
-                findings = await asyncio.wait_for(waypoint_warnings(api, rollout, declared), READ_S)
-                self.again_s = RECHECK_S if findings else None
-            self._waypoint_warnings = format_problems(finding.problem for finding in findings)
+    @property
+    def again_s(self) -> float | None:
+        """The delay before `check_cluster` is due again, or None."""
+        return self._secrets.again_s or self._waypoints.again_s
 
-    async def read(self, api: Api, declared: Object, loaded: Loaded, secrets_warning: str) -> str | None:
+    async def check_cluster(self, api: Api, cache: Api, declared: Object, rollout: Rollout, uptime_s: float) -> None:
+        """Update the warnings that may need API requests: those about Secrets, and about Istio's ambient mode."""
+
+        async def waypoints(client: Api) -> str:
+            return format_problems(finding.problem for finding in await waypoint_warnings(client, rollout, declared))
+
+        release = (tuple(required_secrets(rollout)), rollout.template)
+        await self._secrets.update(partial(secrets_warning, api, rollout), release, uptime_s)
+        try:
+            self._waypoints = PolledWarning(await waypoints(cache))
+        except CacheLags:
+            pass  # the watch event causes another reconcile
+        except BackendError:  # for example, the controller of one namespace cannot watch that Namespace object
+            await self._waypoints.update(partial(waypoints, api), rollout.policy.routers, uptime_s, always=True)
+
+    async def read(self, api: Api, declared: Object, loaded: Loaded) -> str | None:
         """Return all warnings on one line (empty if there are none), or None if a related object cannot be read.
 
-        A `secrets_warning` comes first, and does not wait for the related objects.
+        A warning about Secrets comes first, and does not wait for the related objects.
         """
         rollout = loaded.rollouts[0]
         related = list[Object]()
@@ -76,17 +80,17 @@ class RolloutWarnings:
             except NotFound:
                 continue  # the router reports this, or the code that reads the template
             except BackendError:
-                return self._joined(loaded, secrets_warning) if secrets_warning else None
+                return self._joined(loaded) if self._secrets.text else None
         fingerprints = tuple(map(_fingerprint, (declared, *related)))
         if self._fingerprints != fingerprints:
             findings = object_warnings(rollout, declared, related)
             self._fingerprints = fingerprints
             self._related_warnings = format_problems(finding.problem for finding in findings)
-        return self._joined(loaded, secrets_warning)
+        return self._joined(loaded)
 
-    def _joined(self, loaded: Loaded, secrets_warning: str) -> str:
+    def _joined(self, loaded: Loaded) -> str:
         spec_warnings = format_problems(warning for warning in loaded.warnings if warning.rule not in _CLI_ONLY_RULES)
-        warnings = (secrets_warning, self._waypoint_warnings, spec_warnings, self._related_warnings)
+        warnings = (self._secrets.text, self._waypoints.text, spec_warnings, self._related_warnings)
         return shortened("; ".join(filter(None, warnings)), LENGTH_MAX)
 
 

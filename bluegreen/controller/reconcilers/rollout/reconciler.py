@@ -121,9 +121,8 @@ class Reconciler:
             latest = self._store.latest(body)  # the step may have started an attempt that has approvals already
             record = cached.stored.record if latest is body else self._store.stored_record(latest)
             approvals_s = await self._approvals(body).sync(cached.spec.rollout, record)
-            polls_s = (self._defaults.again_s, self._after.again_s(record))
-            warnings_s = (self._resolver.secrets.again_s, self._resolver.linter.again_s)
-            return _soonest(requeue_s, restart_s, metadata_s, *polls_s, *warnings_s, tasks_s, approvals_s)
+            polls_s = (self._defaults.again_s, self._after.again_s(record), self._resolver.linter.again_s)
+            return _soonest(requeue_s, restart_s, metadata_s, *polls_s, tasks_s, approvals_s)
         except RecordConflict:
             self._save_conflicted = True
             return 0.0

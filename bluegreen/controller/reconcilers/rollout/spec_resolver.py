@@ -20,7 +20,6 @@ from bluegreen.controller.analysis_runs.definitions import StartedAnalysis
 from bluegreen.controller.approvals.rules import AttemptRules
 from bluegreen.controller.argo.canary import is_canary, rollout_for_handoff
 from bluegreen.controller.declaration.fallback_rollout import fallback_rollout
-from bluegreen.controller.declaration.missing_secrets import MissingSecrets
 from bluegreen.controller.declaration.object_names import ObjectNames, stored_names
 from bluegreen.controller.declaration.policy_defaults import AttemptDefaults, Defaults
 from bluegreen.controller.declaration.rollout_warnings import RolloutWarnings
@@ -74,7 +73,6 @@ class SpecResolver:
         "_specs",
         "_warnings",
         "linter",
-        "secrets",
     )
 
     def __init__(
@@ -96,7 +94,6 @@ class SpecResolver:
         self._clock = clock
         self._analysis = StartedAnalysis()
         self.linter = RolloutWarnings()
-        self.secrets = MissingSecrets()
         self._problems = ""
         self._warnings: str | None = None
         self._invalid_since_s: float | None = None
@@ -155,7 +152,6 @@ class SpecResolver:
         status = status_in(body)
         is_stable_live = (status.get("blueGreen") or {}).get("activeSelector") == status.get("stableRS")
         if is_stable_live or not status.get("abort"):  # an abort must not wait for these reads to move traffic back
-            await self.secrets.check(self._api, rollout, self._clock.uptime_s())
-            await self.linter.check_waypoints(self._api, self._cache, body, rollout, self._clock.uptime_s())
-        self._warnings = await self.linter.read(self._cache, body, loaded, self.secrets.warning)
+            await self.linter.check_cluster(self._api, self._cache, body, rollout, self._clock.uptime_s())
+        self._warnings = await self.linter.read(self._cache, body, loaded)
         return evolve(rollout, replicas=2) if surge and rollout.replicas == 1 else rollout
