@@ -229,7 +229,8 @@ def _with_values(layout: CsvLayout, sample: list[list[str]], wanted: Collection[
     for column in (column for column in range(layout.width) if column not in layout.time):
         cells = [row[column] for row in sample if not is_missing(row[column])]
         heading = layout.heading(column)
-        if cells and (is_date(cells[0]) or (_is_time_heading(heading) and is_epoch(cells[0]))):
+        is_time = _is_time if _is_time_heading(heading) else is_date
+        if cells and is_time(cells[0]):
             times.append(column)
         else:
             has_values = not cells or any(map(is_number, cells)) or _VALUE_HEADING.fullmatch(heading.lower())
