@@ -119,12 +119,12 @@ spec: {selector: {app: desk}, ports: [{port: 80}]}
 apiVersion: networking.istio.io/v1
 kind: DestinationRule
 metadata: {name: desk}
-spec: {host: desk}
+spec: {host: desk, exportTo: [edge]}
 ---
 apiVersion: networking.istio.io/v1
 kind: VirtualService
 metadata: {name: desk}
-spec: {hosts: [desk.example], http: [{route: [{destination: {host: desk}}]}]}
+spec: {hosts: [desk.example], gateways: [edge/public], http: [{route: [{destination: {host: desk}}]}]}
 ---
 apiVersion: bluegreen.dev/v1alpha1
 kind: Rollout

@@ -127,7 +127,7 @@ async def test_the_cli_sends_its_command_to_an_idle_operator_and_rolls_back_with
     async with engines_of(cluster.kubeconfig) as engines:
         await engines.apply(declared(namespace))
         await lease_lasts(api, namespace, 120)
-        done = await run(cluster, namespace, *CLI, "set", "image", "shop", "shop=shop:v2")
+        done = await run(cluster, namespace, *CLI, "set", "image", "shop", "shop=shop:v2", "-v")
         assert (done.returncode, lease.identity() in done.stdout) == (0, True), done
         assert {resource for _, resource in cluster.writes("outsider", namespace)} <= {"configmaps", "leases"}
         await serves(api, namespace, "shop:v2")
