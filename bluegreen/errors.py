@@ -162,14 +162,6 @@ class WaitTimedOut(BluegreenError, TimeoutError):
         super().__init__(f"{message}; {stands}" if stands else message)
 
 
-RESTART_HINT = " (if its installation was changed or removed, restart the supervisor, such as `bluegreen serve`)"
-
-
-def import_hint(error: Exception) -> str:
-    """Return the remedy to append to a failed import, or "". A process loads some modules long after it has started."""
-    return RESTART_HINT if isinstance(error, ImportError) else ""
-
-
 def error_text(error: Exception, limit_s: float) -> str:
     """Format an adapter's exception for a message, including its type unless it is a `BluegreenError`.
 
@@ -177,7 +169,7 @@ def error_text(error: Exception, limit_s: float) -> str:
     """
     if isinstance(error, TimeoutError):
         return f"no answer within {limit_s:g} s"
-    message = str(error) + import_hint(error)
+    message = str(error)
     kind = type(error).__name__
     return message if message and isinstance(error, BluegreenError) else f"{kind}: {message}" if message else kind
 

@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING, Any
 from bluegreen.core.gates import Gate
 from bluegreen.core.spec import GateSpec, RolloutPolicy
 from bluegreen.errors import BluegreenError, Problem, SpecError
-from bluegreen.io.version import removal_hint
 
 if TYPE_CHECKING:
     from importlib.metadata import EntryPoint
@@ -42,8 +41,7 @@ def find(group: str, name: str) -> Any:
             return entry_point.load()
         except Exception as error:
             raise NoSuchPlugin(f"plugin {name} is installed but cannot be imported: {error}") from error
-    known = ", ".join(installed(group)) or "none"
-    raise NoSuchPlugin(f"no plugin named {name}; installed plugins: {known}{removal_hint()}")
+    raise NoSuchPlugin(f"no plugin named {name}; installed plugins: {', '.join(installed(group)) or 'none'}")
 
 
 def entry_points(*, group: str) -> Iterable[EntryPoint]:
@@ -72,7 +70,7 @@ def make_gate(spec: GateSpec) -> Gate:
     Raises `SpecError` if that fails. The field paths in the error are relative to the gate's options.
     """
     if spec.kind not in installed(GATES):
-        known = ", ".join(installed(GATES)) or f"none{removal_hint()}"
+        known = ", ".join(installed(GATES)) or "none"
         raise SpecError([Problem((), f"no gate plugin named {spec.kind}", f"installed gate plugins: {known}")])
     try:
         gate: Gate = find(GATES, spec.kind)(spec.name, spec.options)

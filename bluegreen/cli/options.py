@@ -19,7 +19,8 @@ from bluegreen.backends.default_backend import BACKEND_VARIABLE, local_option
 from bluegreen.cli.exit_codes import Exit, code_of
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.plain import clean_log_messages, echo
-from bluegreen.errors import BluegreenError, SpecError, import_hint
+from bluegreen.errors import BluegreenError, SpecError
+from bluegreen.io.version import installation_problem
 
 LOCAL = "local"
 KUBERNETES = "kubernetes"
@@ -259,6 +260,8 @@ def error_text(error: Exception) -> str:
         return "\n".join(f"error: {problem}" for problem in first.problems) + remark
     if isinstance(first, BluegreenError):
         return f"error: {first}"
+    if isinstance(first, ImportError) and (problem := installation_problem()):
+        return f"error: cannot load bluegreen's code: {problem}"
     if _is_file_error(first):
         return f"error: cannot use {first.filename}: {first.strerror}"
     import tempfile
@@ -266,8 +269,7 @@ def error_text(error: Exception) -> str:
 
     with tempfile.NamedTemporaryFile("w", prefix="bluegreen-", suffix=".txt", delete=False) as file:
         file.writelines(traceback.format_exception(error))
-    text = f"error: internal error ({type(first).__name__}); the traceback is in {file.name} (--debug prints it)"
-    return text + import_hint(first)
+    return f"error: internal error ({type(first).__name__}); the traceback is in {file.name} (--debug prints it)"
 
 
 def _is_file_error(error: Exception) -> TypeGuard[OSError]:

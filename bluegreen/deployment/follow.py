@@ -30,8 +30,9 @@ from bluegreen.engine.job.exit_code import Exit
 from bluegreen.engine.job.job import ReleaseJob
 from bluegreen.engine.job.signals import StopSignal
 from bluegreen.engine.job.state import RolloutState
-from bluegreen.errors import DriverBusy, RecordConflict, RecordError, driver_words, import_hint
+from bluegreen.errors import DriverBusy, RecordConflict, RecordError, driver_words
 from bluegreen.io.file_watch import FileWatch
+from bluegreen.io.version import installation_problem
 from bluegreen.notifications.policy.notifier import shared_notify_queue
 
 _UNFINISHED_ROLLBACK = "timed out before the rollback and any onAbort hooks had finished"
@@ -268,7 +269,8 @@ class SupervisorSource:
                     self._error = error  # `read` raises it, and the caller prints it
                     self._wake()
                 else:
-                    self._screen.failure(f"error: {str(error) or type(error).__name__}{import_hint(error)}")
+                    causes = (str(error) or type(error).__name__, installation_problem())
+                    self._screen.failure(f"error: {'; '.join(filter(None, causes))}")
 
     def _wake(self) -> None:
         if not self._news.done():

@@ -7,8 +7,7 @@ from functools import partial
 from typing import Final
 
 from bluegreen.core.spec import JSON
-from bluegreen.errors import RESTART_HINT, BackendError
-from bluegreen.io.version import removal_hint
+from bluegreen.errors import BackendError
 from bluegreen.ports import MetricProvider
 from bluegreen.ports.functions import FunctionProvider, as_provider
 
@@ -29,10 +28,10 @@ def find_provider(providers: Mapping[str, MetricProvider], name: str, query: Map
         try:
             return as_provider(name, providers[name])
         except KeyError as error:  # a plugin that cannot be imported
-            raise ProviderMissing(f"cannot load the metric provider {name!r}: {error}{RESTART_HINT}") from None
+            raise ProviderMissing(f"cannot load the metric provider {name!r}: {error}") from None
     if name != FUNCTION:
         raise ProviderMissing(
-            f"no metric provider named {name!r}; available providers: {', '.join(providers) or 'none'}{removal_hint()}"
+            f"no metric provider named {name!r}; available providers: {', '.join(providers) or 'none'}"
         )
     function_name = str(query.get("name"))
     provider = as_provider(function_name, providers[function_name]) if function_name in providers else None

@@ -25,6 +25,7 @@ from bluegreen.engine.providers import find_provider
 from bluegreen.engine.secrets import secrets_of
 from bluegreen.engine.unexpected_errors import UnexpectedErrors
 from bluegreen.errors import BackendError, PermanentBackendError, error_text, is_permanent
+from bluegreen.io.version import installation_problem
 from bluegreen.ports import Backend, Hooks, MetricProvider, NoData, Reading
 from bluegreen.ports.abilities import secret_refs_of
 from bluegreen.ports.functions import call_function
@@ -105,7 +106,10 @@ class Tasks:
 
     def obstacles(self) -> tuple[ActionFailure, ...]:
         """Return why running measurements and hooks are blocked, such as a Job whose pod cannot start."""
-        return tuple(self._obstacles.values())
+        obstacles = list(self._obstacles.values())
+        if problem := installation_problem():
+            obstacles.append(ActionFailure("load bluegreen's code", problem, self._clock.started_at, permanent=True))
+        return tuple(obstacles)
 
     def _note_obstacle(self, key: Key, secrets: Mapping[str, str], reason: str) -> None:
         before = self._obstacles.pop(key, None)

@@ -1,12 +1,10 @@
-"""The version of this package, and whether it is still installed."""
+"""The version of this package, and whether the running one is still installed."""
 
 from __future__ import annotations
 
 import os
 import sys
 from functools import cache
-
-from bluegreen.errors import RESTART_HINT
 
 
 @cache
@@ -20,6 +18,22 @@ def installed_version() -> str:
         return "0+unknown"
 
 
-def removal_hint() -> str:
-    """Return the remedy to append to an error if this package or its Python has been removed, or ""."""
-    return "" if all(os.path.exists(path) for path in (__file__, sys.executable) if path) else RESTART_HINT
+def _installation() -> tuple[int, bool] | None:
+    """Return when this package was installed, and whether its Python exists. None means that it has no files."""
+    try:
+        return os.stat(__file__).st_mtime_ns, os.path.exists(sys.executable or "")
+    except OSError:
+        return None
+
+
+_AT_START = _installation()
+
+
+def installation_problem() -> str:
+    """Return a message with the remedy if this process has lost its installation, or "".
+
+    A supervisor imports modules and starts Python processes long after its start, so any gate or action may then fail.
+    """
+    if _installation() == _AT_START:
+        return ""
+    return "its installation was changed or removed (restart the supervisor, such as `bluegreen serve`)"

@@ -15,7 +15,6 @@ from bluegreen.core.conditions.syntax_tree import Node, to_cel
 from bluegreen.core.conditions.type_check import check, first_only, mismatch, quoting_mismatch, special_values
 from bluegreen.core.json_values import brief, encoded, word_of
 from bluegreen.core.spec import JSON
-from bluegreen.errors import import_hint
 
 _OPPOSITE: Final = {
     "<": ">=",
@@ -77,7 +76,7 @@ class CelProgram:
 def _error_message(error: Exception) -> str:
     if isinstance(error, RecursionError):
         return "the condition is nested too deeply: evaluating it exceeded Python's recursion limit"
-    return str(error) + import_hint(error) or type(error).__name__
+    return str(error) or type(error).__name__
 
 
 class CelEngine:

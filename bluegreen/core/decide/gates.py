@@ -54,7 +54,6 @@ from bluegreen.core.restrictions.windows import WindowGate
 from bluegreen.core.retirement import unfinished_hooks
 from bluegreen.core.runs import AnalysisRun
 from bluegreen.core.snapshot import Key
-from bluegreen.errors import import_hint
 
 _AFTER_ATTEMPT = (Stage.ON_ABORT, Stage.POST_RETIREMENT)
 
@@ -427,8 +426,7 @@ def _answer(plan: Plan, gate: Gate, memory: GateMemory) -> Answer:
             raise TypeError(f"answer must return Yes, No, WaitUntil or CannotSay, not {type(answer).__name__}")
     except Exception as error:  # third-party code: a bug in it must not block aborts and scale-downs
         plan.errors.append((f"gate {gate.name}", error))
-        why = f"the gate raised an exception: {type(error).__name__}: {error}{import_hint(error)}"
-        return CannotSay(why, run=memory.run)
+        return CannotSay(f"the gate raised an exception: {type(error).__name__}: {error}", run=memory.run)
     if release.approval and not isinstance(answer, Yes):  # an operator's approval overrides any gate's answer
         return Yes(f"approved by {release.approval.by}", answer.run)
     return answer

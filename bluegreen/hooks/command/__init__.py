@@ -26,7 +26,6 @@ from bluegreen.errors import BackendError, PermanentBackendError
 from bluegreen.hooks.command import runner
 from bluegreen.hooks.command.process import last_lines, spawn
 from bluegreen.io.processes import Process, UnixSession, alive, base_environment, exit_code, session_members
-from bluegreen.io.version import removal_hint
 from bluegreen.ports.hook_secrets import mask_secrets
 from bluegreen.ports.incarnation import INCARNATION, run_digest, shared_prefix
 from bluegreen.ports.task_obstacles import report_obstacle
@@ -87,7 +86,7 @@ class CommandHooks:
             self._children[key] = spawn({**env, runner.JOB: json.dumps(job)})
         except (OSError, ValueError) as error:
             if isinstance(error, OSError) and error.errno != errno.E2BIG:
-                raise BackendError(f"cannot start a process for the hook: {error.strerror}{removal_hint()}") from None
+                raise BackendError(f"cannot start a process for the hook: {error.strerror}") from None
             raise PermanentBackendError(
                 "the hook's arguments or environment variables cannot be passed to a program",
                 remedy="shorten the hook's arguments and environment variables, and remove any NUL characters",
@@ -118,7 +117,7 @@ class CommandHooks:
             if child is not None and alive(child):
                 return None
             if runner.take_mark(step, 0):  # blocks any later start; fails if a runner has started in the meantime
-                runner.write_end(step, {"error": _RUNNER_DIED + removal_hint(), "retry": True})
+                runner.write_end(step, {"error": _RUNNER_DIED, "retry": True})
             mark = _read_json(step / runner.MARK)
             assert mark is not None  # either this call or a runner has created the marker
         ended = _read_json(step / runner.END)

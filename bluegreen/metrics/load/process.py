@@ -12,7 +12,6 @@ from typing import Final, cast
 
 from bluegreen.core.spec import JSON
 from bluegreen.errors import BackendError
-from bluegreen.io.version import removal_hint
 from bluegreen.metrics.load.generator import LoadGenerator, LoadSchedule
 
 _SENDER: Final = str(Path(__file__).with_name("sender.py"))
@@ -47,9 +46,7 @@ async def send(schedule: LoadSchedule) -> JSON:
             start_new_session=True,  # keep terminal signals such as Ctrl-C for the parent process
         )
     except OSError as error:
-        raise BackendError(
-            f"the load generator process could not be started: {error.strerror}{removal_hint()}"
-        ) from None
+        raise BackendError(f"the load generator process could not be started: {error.strerror}") from None
     try:
         cast("asyncio.WriteTransport", transport.get_pipe_transport(0)).write(pickle.dumps(schedule))
         await sender.exited.wait()
@@ -58,6 +55,6 @@ async def send(schedule: LoadSchedule) -> JSON:
         transport.close()  # kills the process if it is still running
         await sender.exited.wait()
     if code:
-        raise BackendError(f"the load generator process exited early with code {code}{removal_hint()}")
+        raise BackendError(f"the load generator process exited early with code {code}")
     result: JSON = json.loads(sender.output)
     return result
