@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Collection, Mapping
+from contextlib import suppress
 from typing import Final
 
 from attrs import evolve
 
 from bluegreen.core.snapshot import Nothing, RouterState, Shown, Slot, Target
 from bluegreen.core.spec import ProbeSpec, RevisionId
+from bluegreen.core.units import plural
 from bluegreen.io.first_of import first_of
 from bluegreen.ports import Router
 from bluegreen.ports.abilities import Closable, RarelyPolledRouter, SlowAdapter, has_ability, is_watched
@@ -183,20 +185,29 @@ class _SlotProbe:
         self.waiting = not self._confirmed
         if self._confirmed:
             return ""
-        return self._failure or f"confirming the switch: revision {target} has answered {len(self._answers)} probes"
+        if self._failure and not self._answers:
+            return self._failure
+        progress = f"confirming the switch: revision {target} has answered {plural(len(self._answers), 'probe')}"
+        return f"{progress} since {self._failure}" if self._failure else progress
 
     async def until_confirmed(self) -> None:
         """Continue the probes that `check` has started. The next `check` reports the result."""
         while True:
             await asyncio.sleep(AGAIN_S)
             if self._target is not None and self._ready:
-                sending = asyncio.create_task(self._send_probes(self._target))
-                try:
-                    await asyncio.shield(sending)
-                finally:
-                    await sending  # even if cancelled, or a probe that times out would never restart the count
+                await self._send_despite_cancellation(self._target)
             if self._confirmed:
                 return
+
+    async def _send_despite_cancellation(self, target: RevisionId) -> None:
+        """Send probes, and delay any cancellation until they end. Otherwise a timeout would not restart the count."""
+        sending = asyncio.create_task(self._send_probes(target))
+        try:
+            await asyncio.shield(sending)
+        finally:
+            while not sending.done():
+                with suppress(asyncio.CancelledError):  # the first one is raised afterwards
+                    await asyncio.wait([sending])
 
     async def _send_probes(self, target: RevisionId) -> None:
         """Check that the revision `target` answers, unless it is confirmed, or probes were sent very recently."""
@@ -220,7 +231,6 @@ class _SlotProbe:
                 self._required = TIMES_AFTER_MISMATCH
             self._failure = self._describe(wrong[0], target)
             return
-        self._failure = ""
         answers += [loop.time()] * count
         is_enough = len(answers) >= self._required and answers[-1] - answers[0] >= SPREAD_S
         self._confirmed = is_enough and answers[-1] - began_at >= self._settle_s

@@ -4,6 +4,7 @@ import asyncio
 import itertools
 import random
 from collections.abc import Callable
+from contextlib import suppress
 
 import pytest
 
@@ -38,7 +39,7 @@ def gateway(monkeypatch: pytest.MonkeyPatch):
     return make
 
 
-async def seconds_to_confirm(router: Probed, slot: Slot = Slot.ACTIVE) -> float | None:
+async def seconds_to_confirm(router: Probed, slot: Slot = Slot.ACTIVE, wait_s: float = 15) -> float | None:
     """Switch a route to v2, and return how long its confirmation took, or None after the default router deadline."""
     await router.point(slot, V2, if_version=(await router.observe()).version)
     began = now()
@@ -47,7 +48,8 @@ async def seconds_to_confirm(router: Probed, slot: Slot = Slot.ACTIVE) -> float 
         if state.converged if slot is Slot.ACTIVE else state.preview_followed:
             assert state.probed or slot is Slot.PREVIEW
             return now() - began
-        await router.changed()
+        with suppress(TimeoutError):  # the engine has timers of its own
+            await asyncio.wait_for(router.changed(), wait_s)
     return None
 
 
@@ -60,7 +62,8 @@ def test_a_node_that_keeps_the_old_route_prevents_confirmation(gateway, nodes: i
     assert [virtual_time.run(run(seed)) for seed in range(5)] == [None] * 5
 
 
-def test_a_probe_that_times_out_between_two_observations_restarts_the_count(gateway, monkeypatch) -> None:
+@pytest.mark.parametrize("wait_s", [0.7, 1.05, 15])
+def test_a_probe_that_times_out_between_two_observations_restarts_the_count(gateway, monkeypatch, wait_s) -> None:
     responses = itertools.cycle([V2, V2, TimeoutError()])
 
     async def probe(_self) -> str | OSError:
@@ -71,7 +74,9 @@ def test_a_probe_that_times_out_between_two_observations_restarts_the_count(gate
     async def run() -> float | None:
         router = gateway(lambda: V2)
         monkeypatch.setattr(probed._SlotProbe, "_probe", probe)
-        return await seconds_to_confirm(router)
+        seconds = await seconds_to_confirm(router, wait_s=wait_s)
+        assert "TimeoutError" in (await router.observe()).note
+        return seconds
 
     assert virtual_time.run(run()) is None
 
