@@ -42,6 +42,8 @@ def test_a_gate_that_cannot_run_asks_for_a_restart_and_an_undo_works(
         strategy = {"prePromotionAnalysis": {"templates": [{"templateName": "page"}]}}
         file = manifest.write("shop:v3", strategy=strategy, more=[template("page", "result != ''", manifest)])
     read_until(cli.start("run", "-f", file, "--timeout", "45"), "restart the supervisor")
+    until_blocking(lambda: json.loads(cli("get", "-o", "json").stdout)["phase"] in ("Paused", "Degraded"))
+    assert "restart the supervisor" in json.loads(cli("get", "-o", "json").stdout)["message"]
     cli("abort", "shop", "--timeout", "45", code=None)
     until_blocking(lambda: json.loads(cli("get", "-o", "json").stdout)["phase"] == "Degraded")
     assert manifest.live() == "shop:v1"

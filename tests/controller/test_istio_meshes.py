@@ -108,8 +108,10 @@ async def test_commands_do_not_wait_for_the_scale_down_of_a_refused_revision(clu
     await Shop(cluster, api, namespace, has_record=True).open(ROUTE, gateways=["edge/public"])
     run("run", "-f", write_manifest(tmp_path, "v1"))
     await api.patch(DESTINATION_RULE, namespace, "shop", {"spec": {"exportTo": ["."]}})
-    assert "edge/public" in run("run", "-f", write_manifest(tmp_path, "v2"), code=3)
-    assert "Healthy" in run("undo", "shop")
+    refused = run("run", "-f", write_manifest(tmp_path, "v2"), code=3)
+    assert "edge/public" in refused
+    assert "bluegreen serve" in refused
+    assert "edge/public" in run("undo", "shop").split("Healthy; ")[1]
 
 
 def write_manifest(folder, version):

@@ -151,5 +151,5 @@ def _refusal(
             command = f"bluegreen abort {shlex.quote(handle.name)} --revision {record.current}{flags}"
             advice = f"To roll back without editing the spec: {command}"
     if is_given_up(record) and not record.request and target in (None, record.stable):
-        advice = f"The release has already been rolled back to the stable revision {record.stable}"
+        advice = f"The release is already aborted, which returns traffic to the stable revision {record.stable}"
     return IllegalCommand(f"cannot undo {handle.name}: {problem}. {advice}")

@@ -24,9 +24,8 @@ class Authority:
         """Return a new certificate and its key, both as PEM."""
         key = ec.generate_private_key(ec.SECP256R1())
         form = serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
-        return self._certify(name, key, hosts, expired=expired), key.private_bytes(
-            serialization.Encoding.PEM, *form
-        ).decode()
+        certificate = self._certify(name, key, hosts, expired=expired)
+        return certificate, key.private_bytes(serialization.Encoding.PEM, *form).decode()
 
     def server_context(self, folder: Path, hosts=("localhost",)) -> ssl.SSLContext:
         """Write `ca.crt` into the folder, and return the TLS context of a server that it certifies."""

@@ -178,6 +178,6 @@ async def test_the_result_names_the_eviction_of_the_pod(api: Api, caches: Inform
         await api.evict(namespace, pod["name"], pod["uid"])
     await api.patch(POD, namespace, pod["name"], {"metadata": {"finalizers": None}})
     phase, why = judged(measurement.result(), failure=JobMetric.FAILURE_CONDITION)
-    assert phase is not AnalysisPhase.SUCCESSFUL
+    assert phase is AnalysisPhase.FAILED
     assert pod["name"] in why
     assert "EvictionByEvictionAPI" in why
