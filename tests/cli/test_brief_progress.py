@@ -2,12 +2,13 @@
 
 import asyncio
 import re
+from datetime import timedelta
 from pathlib import Path
 
 import pytest
 from attrs import evolve
 
-from bluegreen.cli.output.progress import changes
+from bluegreen.cli.output.progress import UnreadyReasons, changes
 from bluegreen.cli.output.screen import Screen
 from bluegreen.testing import virtual_time
 from tests.cli.in_memory import Machine, play
@@ -85,3 +86,14 @@ def test_one_of_several_routers_is_named() -> None:
     (edge,) = STARTING.layers
     (line,) = changes(None, evolve(STARTING, layers=(edge, evolve(edge, name="mesh", active=NEW))), brief=True)
     assert "mesh" in line
+
+
+@pytest.mark.parametrize("converged", [False, True])
+def test_a_routers_note_explains_a_wait_once_or_follows_the_summary(converged, capsys) -> None:
+    shown = evolve(STARTING, layers=(evolve(STARTING.layers[0], converged=converged, note="no response"),))
+    reasons = UnreadyReasons()
+    lines = [reasons.due(evolve(shown, at=shown.at + timedelta(seconds=seconds))) for seconds in (0, 10, 20)]
+    assert ["no response" in str(line) for line in lines] == [False, not converged, False]
+    Screen().summary(shown)
+    printed = capsys.readouterr()
+    assert ("no response" in printed.out, "no response" in printed.err) == (False, converged)

@@ -66,15 +66,17 @@ def is_routine(view: RolloutView) -> bool:
 
 
 class UnreadyReasons:
-    """Tracks why replicas are not ready, and reports each reason once after it has lasted for `UNREADY_DELAY`."""
+    """Tracks why replicas are not ready, and why routers have not confirmed a switch."""
 
     def __init__(self) -> None:
         self._since: dict[str, datetime] = {}
         self._shown: set[str] = set()
 
     def due(self, view: RolloutView) -> list[str]:
-        """Return a line for each new reason why replicas are not ready, once it has lasted for `UNREADY_DELAY`."""
+        """Return a line for each new reason, once it has lasted for `UNREADY_DELAY`."""
         reasons = {f"{_label(revision)}: {reason}" for revision in view.revisions for reason in revision.reasons}
+        unconfirmed = (layer for layer in view.layers if layer.note and not layer.converged)
+        reasons |= {f"Router {layer.name}: {view.numbered(layer.note)}" for layer in unconfirmed}
         lines = {_without_numbers(line): line for line in sorted(reasons)}
         self._since = {key: self._since.get(key, view.at) for key in lines}
         self._shown &= lines.keys()

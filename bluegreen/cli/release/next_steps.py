@@ -17,7 +17,7 @@ from bluegreen.core.gate_names import AFTER_GATE_PREFIX, APPROVAL_GATE_PREFIX, U
 from bluegreen.core.gates import PROMOTION
 from bluegreen.core.hook_runs import due_abort_gates
 from bluegreen.core.python_gates import STAND_IN_NAMES, MissingGate
-from bluegreen.core.record import RECOVERING, Degraded, Healthy, Paused, PauseReason, Reason, Record, WaiverKind
+from bluegreen.core.record import RECOVERING, Degraded, Paused, PauseReason, Reason, Record, WaiverKind
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.engine.job.end_condition import Ending
 from bluegreen.errors import BluegreenError, driver_words
@@ -53,7 +53,7 @@ async def print_next_steps(
     view = evolve(view, driver=driver)  # this command is no longer the supervisor
     _print_skipped(screen, view)
     screen.echo(summary(view, with_log=False))  # The progress output has already shown the log.
-    _print_router_notes(screen, view)
+    screen.router_notes(view)
     match ending.code:
         case Exit.PAUSED | Exit.OK if view.waits_for_operator or view.gate == WINDOW_GATE:
             print_how_to_continue(common, screen, handle.name, view)
@@ -110,14 +110,6 @@ def _print_skipped(screen: Screen, view: RolloutView) -> None:
         exception = ", except the window," if view.gate == WINDOW_GATE else ""
         skipped = "Gates" if view.waived == WaiverKind.PROMOTE_FULL else "Gates and hooks"
         screen.echo(f"{skipped}{exception} are skipped for {view.describe(view.current or '')}: {why}")
-
-
-def _print_router_notes(screen: Screen, view: RolloutView) -> None:
-    """Print what the routers report about a Healthy rollout. A rollback succeeds even if their routes are broken."""
-    if view.phase == Healthy.__name__:
-        for layer in view.layers:
-            if layer.converged and layer.note not in view.message:
-                screen.echo(f"Router {layer.name}: {view.numbered(layer.note)}")
 
 
 def _print_stopped(screen: Screen, ending: Ending, advice: str) -> None:
