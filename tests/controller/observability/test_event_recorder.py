@@ -31,9 +31,9 @@ def declared(namespace: str, name: str = "shop") -> Object:
 
 
 async def found(api: Api, namespace: str) -> dict[str, Any]:
-    """The Events of a namespace, by their reason. No two have the same."""
-    there, _ = await api.list(EVENT, namespace)
-    by_reason = {one["reason"]: one for one in there if one["involvedObject"]["kind"] == "Rollout"}
+    """The Events of a namespace's Rollouts, by their reason. No two have the same."""
+    there, _ = await api.list(EVENT, namespace, fields="involvedObject.kind=Rollout")
+    by_reason = {one["reason"]: one for one in there}
     assert len(by_reason) == len(there)
     return by_reason
 
