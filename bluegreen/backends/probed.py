@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Collection, Mapping
-from contextlib import suppress
 from typing import Final
 
 from attrs import evolve
@@ -12,6 +11,7 @@ from attrs import evolve
 from bluegreen.core.snapshot import Nothing, RouterState, Shown, Slot, Target
 from bluegreen.core.spec import ProbeSpec, RevisionId
 from bluegreen.core.units import plural
+from bluegreen.io.cancellation import run_to_completion
 from bluegreen.io.first_of import first_of
 from bluegreen.ports import Router
 from bluegreen.ports.abilities import Closable, RarelyPolledRouter, SlowAdapter, has_ability, is_watched
@@ -195,19 +195,9 @@ class _SlotProbe:
         while True:
             await asyncio.sleep(AGAIN_S)
             if self._target is not None and self._ready:
-                await self._send_despite_cancellation(self._target)
+                await run_to_completion(self._send_probes(self._target))  # a probe's timeout must restart the count
             if self._confirmed:
                 return
-
-    async def _send_despite_cancellation(self, target: RevisionId) -> None:
-        """Send probes, and delay any cancellation until they end. Otherwise a timeout would not restart the count."""
-        sending = asyncio.create_task(self._send_probes(target))
-        try:
-            await asyncio.shield(sending)
-        finally:
-            while not sending.done():
-                with suppress(asyncio.CancelledError):  # the first one is raised afterwards
-                    await asyncio.wait([sending])
 
     async def _send_probes(self, target: RevisionId) -> None:
         """Check that the revision `target` answers, unless it is confirmed, or probes were sent very recently."""

@@ -14,6 +14,7 @@ from bluegreen.deployment.engines.opener import BackendOpener, Connect, opener_f
 from bluegreen.engine.engine import Engine
 from bluegreen.engine.events import Observer
 from bluegreen.errors import CommandError, Problem, SpecError
+from bluegreen.io.cancellation import run_to_completion
 from bluegreen.ports.functions import MetricSource
 
 if TYPE_CHECKING:
@@ -65,12 +66,8 @@ class Engines:
         self._opener = None
         for key in list(self._rollouts):
             self._close(key)
-        closed = asyncio.gather(*self._closing.values())
-        async with self._connections:
-            try:
-                await asyncio.shield(closed)
-            finally:
-                await closed  # even if cancelled once, because the engines need the connection to release their Leases
+        async with self._connections:  # the engines need the connection to release their Leases
+            await run_to_completion(asyncio.gather(*self._closing.values()))
 
     async def apply(self, rollout: Rollout | Callable[[Any], Rollout], *, owner: object = None, by: str = "") -> Engine:
         """Store `rollout` as the desired state, and return its running engine. An unchanged rollout needs no request.
