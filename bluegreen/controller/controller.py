@@ -263,7 +263,8 @@ class Controller:
         body = self._informers.of(key.kind).get(key.namespace, key.name)
         if body is None:
             self._logged_canaries.discard(key)
-        if body is None or not self._owns(key.kind, body):
+        had_owners = key.kind is VIRTUAL_SERVICE and key in self._uids  # its cleanup restores a removed annotation
+        if body is None or not (had_owners or self._owns(key.kind, body)):
             await self._forget(key)
             return None
         uid = body["metadata"]["uid"]

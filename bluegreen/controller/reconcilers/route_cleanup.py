@@ -48,12 +48,14 @@ class RouteCleanup(CleanupReconciler):
     another rollout of that Service, or are reset. The controller calls this class like a Rollout's `Reconciler`.
     """
 
-    __slots__ = ("_seen_owners",)
+    __slots__ = ("_owned_services", "_seen_owners")
 
     def __init__(self, key: ObjectKey, shared: Dependencies) -> None:
         super().__init__(key, shared)
         self._seen_owners: set[str] = set()
         """The VirtualService may have been restored from a backup before any other owner."""
+        self._owned_services: set[str] = set()
+        """The root Services that the annotation must name. Routes without an owner would never be reset."""
 
     async def reconcile(self) -> float | None:
         """Update the owners of the routes, and reset the routes that no Rollout uses.
@@ -68,7 +70,9 @@ class RouteCleanup(CleanupReconciler):
         owners = {owner for owner in marks.route_owners(body).values() if not owner.startswith(marks.STANDALONE)}
         users = {name for name in marks.route_owner_names(body) if await self._is_cached_user(name, cache)}
         users |= {name for name in owners - users if await self._is_used_by_owner(name, self._uses)}
-        if users == owners and not marks.marked_name(body):
+        self._owned_services.update(marks.route_owners(body))
+        is_complete = self._owned_services == marks.route_owners(body).keys()
+        if users == owners and is_complete and not marks.marked_name(body):
             return None
         try:
             return await self._clean_up()
@@ -100,6 +104,7 @@ class RouteCleanup(CleanupReconciler):
         for service, routes in pinned.items():
             if owner := await self._owner(body, service, routes, users):
                 owners[service] = owner
+        self._owned_services = set(owners)
         if owners != marks.route_owners(body) or marks.marked_name(body):
             await client.patch(VIRTUAL_SERVICE, body, notes=marks.NO_MARK | marks.route_marks(owners))
             return SOON_S

@@ -167,3 +167,16 @@ def test_a_route_is_reset_although_its_subset_or_service_is_already_deleted(dest
         assert seen(cluster)[0] == {"host": "cart-all"}
 
     play(scene)
+
+
+@pytest.mark.parametrize("left", [None, "till-all=till"])
+def test_an_owner_that_was_removed_by_hand_is_restored_so_that_its_routes_are_reset(left) -> None:
+    async def scene(cluster: Cluster) -> None:
+        for name in REVISIONS:
+            declare(cluster, name, rule=name)
+        share(cluster, {ROUTE_OWNERS: "cart-all=cart,till-all=till"})
+        await asyncio.sleep(60)
+        cluster.server.patch(VIRTUAL_SERVICE, NAME, "edge", {"metadata": {"annotations": {ROUTE_OWNERS: left}}})
+        assert await pinned_after_deleting(cluster, "cart") == ["till-all"]
+
+    play(scene)
