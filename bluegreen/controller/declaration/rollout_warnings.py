@@ -23,7 +23,7 @@ from bluegreen.backends.kubernetes.preflight import object_warnings
 from bluegreen.backends.kubernetes.waypoints import waypoint_warnings
 from bluegreen.backends.kubernetes.workloads.workload_ref import KINDS as WORKLOADS
 from bluegreen.controller.declaration.missing_secrets import secrets_warning
-from bluegreen.controller.declaration.polled_warning import PolledWarning
+from bluegreen.controller.declaration.polled_warning import RECHECK_S, PolledWarning
 from bluegreen.controller.declaration.spec_reader import format_problems
 from bluegreen.core.spec import Rollout
 from bluegreen.errors import BackendError
@@ -36,6 +36,8 @@ _CLI_ONLY_RULES: Final = ("", "ignored", "not-in-files", "needs-plugin-form")
 """Lint rules that are only useful to a user who has the manifest files or runs a command."""
 LENGTH_MAX: Final = 4000
 """The maximum length of the warnings, in characters. They are stored in every Rollout object."""
+SECRETS_S: Final = 900.0
+"""Seconds between reads of Secrets that exist. Each is a request to the API server, and an entry in its audit log."""
 
 
 class RolloutWarnings:
@@ -50,7 +52,7 @@ class RolloutWarnings:
     @property
     def again_s(self) -> float | None:
         """The delay before `check_cluster` is due again, or None."""
-        return self._secrets.again_s or self._waypoints.again_s
+        return min(filter(None, (self._secrets.again_s, self._waypoints.again_s)), default=None)
 
     async def check_cluster(self, api: Api, cache: Api, declared: Object, rollout: Rollout, uptime_s: float) -> None:
         """Update the warnings that may need API requests: those about Secrets, and about Istio's ambient mode."""
@@ -58,14 +60,16 @@ class RolloutWarnings:
         async def waypoints(client: Api) -> str:
             return format_problems(finding.problem for finding in await waypoint_warnings(client, rollout, declared))
 
-        release = (tuple(required_secrets(rollout)), rollout.template)
-        await self._secrets.update(partial(secrets_warning, api, rollout), release, uptime_s)
+        secrets = tuple(required_secrets(rollout))
+        release = (secrets, rollout.template)
+        passed_s = SECRETS_S if secrets else None
+        await self._secrets.update(partial(secrets_warning, api, rollout), release, uptime_s, passed_s=passed_s)
         try:
             self._waypoints = PolledWarning(await waypoints(cache))
         except CacheLags:
             pass  # the watch event causes another reconcile
         except BackendError:  # for example, the controller of one namespace cannot watch that Namespace object
-            await self._waypoints.update(partial(waypoints, api), rollout.policy.routers, uptime_s, always=True)
+            await self._waypoints.update(partial(waypoints, api), rollout.policy.routers, uptime_s, passed_s=RECHECK_S)
 
     async def read(self, api: Api, declared: Object, loaded: Loaded) -> str | None:
         """Return all warnings on one line (empty if there are none), or None if a related object cannot be read.

@@ -82,6 +82,10 @@ def test_a_secret_in_another_namespace_gets_a_warning_until_it_is_copied(provide
         await asyncio.sleep(600)
         assert not reads
 
+        play.server.delete(SECRET, NAME, secret)
+        await asyncio.sleep(360)
+        assert f"{NAME}/{secret}" in warnings(play)
+
     play(scene)
 
 
