@@ -16,7 +16,7 @@ from bluegreen.core.decide.gates import (
     waiting_message,
 )
 from bluegreen.core.decide.progressing_phase import progressing
-from bluegreen.core.decide.refusals import concerns_router, postpone_deadline, refusal, refused_backend
+from bluegreen.core.decide.refusals import concerns_router, may_yet_refuse, postpone_deadline, refusal, refused_backend
 from bluegreen.core.decide.release_lifecycle import complete, fail
 from bluegreen.core.decide.restrictions import restrictions
 from bluegreen.core.decide.retirement_hooks import schedule_hooks
@@ -143,7 +143,8 @@ def _switch_routers(plan: Plan, current: RevisionId, stable: RevisionId | None, 
             return
         message = f"switching router {name} to revision {current}" if state else f"cannot observe router {name}"
         plan.enter(Promoting(current, plan.record.phase.since, message))
-        if state is not None and state.active != current and plan.available(current) >= max(plan.rollout.replicas, 1):
+        is_ready = plan.available(current) >= max(plan.rollout.replicas, 1)
+        if state is not None and state.active != current and is_ready and (moved or not may_yet_refuse(plan, current)):
             point(plan, name, state, current, wholly=True)
         elif state is not None:
             end_pending(plan, name, state)

@@ -39,6 +39,17 @@ def refused_backend(plan: Plan, revision: RevisionId, *, wholly: bool = True) ->
     return ""
 
 
+def may_yet_refuse(plan: Plan, revision: RevisionId) -> bool:
+    """Return True while the first switch must wait for the later routers to add the revision, or to refuse it.
+
+    A refusal after that switch would need a rollback. The wait leaves the first router most of its deadline.
+    """
+    backends = (state.prepared for _, state in plan.layers[1:] if state and state.prepared is not None)
+    if plan.record.is_return or all(revision in {target.revision for target in targets} for targets in backends):
+        return False
+    return not plan.passed(plan.record.phase.since, plan.rollout.policy.layer_deadline_seconds / 4)
+
+
 def unusable_routers(plan: Plan) -> list[str]:
     """Return the routers that cannot be observed until an operator acts, such as one whose Service is missing."""
     return [layer.name for layer in plan.snapshot.layers if isinstance(layer.seen, Unobserved) and layer.seen.permanent]

@@ -45,14 +45,17 @@ def test_a_refusal_by_the_last_router_keeps_the_first_router_from_switching() ->
     assert play.live() == {"outer": V2, "inner": V2}
 
 
-@pytest.mark.parametrize("layers", [("outer",), ("outer", "inner")])
-def test_a_refusal_that_arrives_after_the_replicas_are_available_holds_the_release_too(layers) -> None:
+@pytest.mark.parametrize(
+    ("layers", "slow"), [(("outer",), "outer"), (("outer", "inner"), "outer"), (("outer", "inner"), "inner")]
+)
+def test_a_refusal_that_arrives_after_the_replicas_are_available_holds_the_release_too(layers, slow) -> None:
     play = healthy(layers=layers)
-    adapter = refuse(play, "outer", V2)
+    adapter = refuse(play, slow, V2)
     with_refusal, play.alter = play.alter, lambda snapshot: snapshot
     play.apply("v2")
-    play.go(30)
+    play.go(20)
     play.phase(Promoting)
+    assert play.live() == dict.fromkeys(layers, V1)
     play.alter = with_refusal
     play.go(1000)
     assert (play.reason, play.wanted()[V2], play.live()) == (Reason.BACKEND, 2, dict.fromkeys(layers, V1))
@@ -62,6 +65,17 @@ def test_a_refusal_that_arrives_after_the_replicas_are_available_holds_the_relea
     play.go(60)
     play.phase(Healthy)
     assert play.live() == dict.fromkeys(layers, V2)
+
+
+@pytest.mark.parametrize(("image", "revision", "wait_s"), [("v3", V3, 40), ("v1", V1, 5)])
+def test_a_silent_later_router_delays_a_release_briefly_and_a_rollback_not_at_all(image, revision, wait_s) -> None:
+    play = released(layers=("outer", "inner"))
+    play.go(600)
+    refuse(play, "inner", revision)
+    play.alter = lambda snapshot: snapshot
+    play.apply(image)
+    play.go(wait_s)
+    assert play.live() == {"outer": revision, "inner": V2}
 
 
 def test_a_refused_revision_does_not_block_a_rollback_to_the_previous_revision() -> None:
