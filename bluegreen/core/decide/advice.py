@@ -11,7 +11,7 @@ from bluegreen.core.actions import reworded, router_names
 from bluegreen.core.commands import fast_track_reason
 from bluegreen.core.decide.connection_draining import is_unserved
 from bluegreen.core.decide.decision import Plan
-from bluegreen.core.decide.traffic import stranded
+from bluegreen.core.decide.traffic import is_reconfirming, stranded
 from bluegreen.core.outages import is_lost, lost_revision_text, unknown_live_revision, unserved_routers
 from bluegreen.core.record import Degraded, Healthy, Rollback, scale_down_at
 from bluegreen.core.record.stable_order import is_earlier
@@ -67,6 +67,9 @@ def _whereabouts(plan: Plan, stable: RevisionId) -> tuple[Rollback, bool, str]:
     if not off and is_down and plan.rollout.replicas:
         text = f"live traffic is routed to revision {stable}, which has nothing available. {promote_full}"
         return Rollback.BLOCKED, True, text
+    if not off and (unconfirmed := _unconfirmed_routers(plan, stable)):
+        text = f"rolling traffic back to revision {stable} (waiting for {router_names(unconfirmed)})"
+        return Rollback.SWITCHING, False, text
     if not off:
         return Rollback.DONE, False, f"all traffic is on revision {stable}. {_RETRY}"
     if plan.workloads is None:
@@ -86,6 +89,12 @@ def _whereabouts(plan: Plan, stable: RevisionId) -> tuple[Rollback, bool, str]:
     if plan.available(current):
         return Rollback.BLOCKED, True, f"{neither}. {promote_full}"
     return Rollback.BLOCKED, True, f"{neither}; holding still: traffic is not moved, and both revisions are kept"
+
+
+def _unconfirmed_routers(plan: Plan, stable: RevisionId) -> list[str]:
+    """Return the routers whose route to `stable` is not known to have taken effect, as when a probe fails."""
+    unconverged = ((name, state) for name, state in plan.layers if state and not state.converged)
+    return [name for name, state in unconverged if not is_reconfirming(plan, name, state, stable)]
 
 
 def awaited_route(plan: Plan, stable: RevisionId) -> str:

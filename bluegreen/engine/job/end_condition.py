@@ -137,11 +137,8 @@ def ending_of(goal: Goal, rollout: Rollout, decision: Decision, snapshot: Snapsh
         return Ending(None, shortfall)
     if goal.rollback:
         return _when_preview_is_closed(_rollback_ending(goal, decision, snapshot), rollout, record, snapshot)
-    errors = [
-        f"router {layer.name}: {layer.seen.error}" for layer in snapshot.layers if not isinstance(layer.seen, Observed)
-    ]
-    if errors and not isinstance(record.phase, Degraded):
-        return Ending(None, f"cannot observe {'; '.join(errors)}")
+    if (unobserved := _unobserved_routers(snapshot)) and not isinstance(record.phase, Degraded):
+        return Ending(None, unobserved)
     template = workloads.value.template
     if record.request or template != record.current:
         return Ending(None, _awaited_hook(rollout, record))
@@ -149,6 +146,14 @@ def ending_of(goal: Goal, rollout: Rollout, decision: Decision, snapshot: Snapsh
     if ending.code is not None and goal.revision not in (None, template):
         return superseded_ending(goal, record, confirmed_live(snapshot))
     return _when_preview_is_closed(ending, rollout, record, snapshot)
+
+
+def _unobserved_routers(snapshot: Snapshot) -> str:
+    """Return which routers cannot be observed, and why, or "" if all can."""
+    errors = [
+        f"router {layer.name}: {layer.seen.error}" for layer in snapshot.layers if not isinstance(layer.seen, Observed)
+    ]
+    return f"cannot observe {'; '.join(errors)}" if errors else ""
 
 
 def superseded_ending(goal: Goal, record: Record, live: str | None) -> Ending:
@@ -322,8 +327,8 @@ def _rollback_ending(goal: Goal, decision: Decision, snapshot: Snapshot) -> Endi
     stable = record.stable
     if is_switching(record) or any(isinstance(action, Point) for action in decision.actions):
         return NOT_DONE
-    if unobserved := [layer.name for layer in snapshot.layers if not isinstance(layer.seen, Observed)]:
-        return Ending(None, f"cannot observe router {', '.join(unobserved)}")
+    if unobserved := _unobserved_routers(snapshot):
+        return Ending(None, unobserved)
     active = {layer.seen.value.active for layer in snapshot.layers if isinstance(layer.seen, Observed)}
     has_succeeded = goal.revision not in active and stable in (None, confirmed_live(snapshot))
     if runs_abort_hooks(record):
