@@ -31,7 +31,11 @@ def test_a_gate_that_cannot_run_asks_for_a_restart_and_an_undo_works(
     read_until(serve, "Healthy")
     shutil.rmtree(old / "bluegreen")
 
-    cli("run", "-f", manifest.write("shop:v2"), "--timeout", "45")
+    sent = tmp_path / "sent"
+    notify = [{"command": ["tee", str(sent)], "events": ["completed"]}]
+    cli("run", "-f", manifest.write("shop:v2", policy={"notify": notify}), "--timeout", "45")
+    until_blocking(lambda: sent.exists() and "shop:v2" in sent.read_text())
+    assert "restart the supervisor" in cli("status", "shop", "--timeout", "45").stdout
     assert manifest.live() == "shop:v2"
     cli("undo", "shop", "--timeout", "45")
     assert manifest.live() == "shop:v1"

@@ -144,6 +144,9 @@ async def serve(common: CommonOptions, screen: Screen, names: tuple[str, ...]) -
 
     Example: bluegreen serve shop
     """
+    # An upgrade may remove this code, and a notification, unlike a gate, does not wait for a restart.
+    from bluegreen.notifications.policy import command, webhook  # noqa: F401
+
     screen.echo(backend_line(common))
     with StopSignal() as stop:
         served: dict[str, asyncio.Task[None]] = {}

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from datetime import datetime
 
-from attrs import field, frozen
+from attrs import evolve, field, frozen
 
 from bluegreen.core.decide import Decision, decide
 from bluegreen.core.record import Record
@@ -41,9 +41,13 @@ class RolloutState:
         """Return the rollout's state for display.
 
         The state comes from the stored record, or with `decided` from the record that the engine would save next. A
-        command's exit code is based on the latter, so its final output uses that record too.
+        command's exit code is based on the latter, so its final output uses that record too, unless a supervisor has
+        saved the same result. Only the supervisor's message names its own errors.
         """
-        record = self.decision.record if self.decision and decided else self.observation.stored.record
+        record = self.observation.stored.record
+        if decided and self.decision and record:
+            is_current = self.driver is not None and self.is_saved and _result(record) == _result(self.decision.record)
+            record = evolve(self.decision.record, phase=record.phase) if is_current else self.decision.record
         return view_of(self.observation.rollout, record, self.observation.snapshot, self.at, self.driver)
 
     @property
@@ -60,3 +64,7 @@ class RolloutState:
             return (type(record.phase), record.current, record.stable, record.attempt, record.request)
 
         return stored is not None and self.decision is not None and state(stored) == state(self.decision.record)
+
+
+def _result(record: Record) -> tuple[object, ...]:
+    return evolve(record.phase, message=""), record.findings, record.asked
