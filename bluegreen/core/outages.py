@@ -18,7 +18,7 @@ MISSING_SERVICE_ERROR: Final = "the {slot} Service {name} does not exist"
 
 
 def missing_services(text: str) -> list[str]:
-    """Return the parts of a router's error or note that report a missing Service."""
+    """Return the parts of a router's error that report a missing Service."""
     return re.findall(MISSING_SERVICE_ERROR.format(slot=r"\w+", name=r"\S+"), text)
 
 
@@ -49,6 +49,22 @@ def with_unknown_replicas(message: str, snapshot: Snapshot) -> str:
     """Return `message`, followed by a note if unknown replicas have the live traffic."""
     revision = unknown_live_revision(snapshot)
     return "; ".join(filter(None, (message, revision and unknown_replicas_text(revision))))
+
+
+def with_router_notes(message: str, snapshot: Snapshot) -> str:
+    """Return `message`, followed by what the routers report. A route can be broken in any phase, even in Healthy.
+
+    A router whose change has yet to take effect is left out, because its note is progress, which changes often.
+    """
+    notes = list[str]()
+    for layer in snapshot.layers:
+        if isinstance(layer.seen, Observed):
+            state = layer.seen.value
+            is_settled = state.converged and state.preview_followed is not False
+            is_reported = state.note in message or state.note == UNKNOWN_REPLICAS_NOTE  # see `unknown_replicas_text`
+            if is_settled and not is_reported:
+                notes.append(f"router {layer.name}: {state.note}")
+    return "; ".join(filter(None, (message, *notes)))
 
 
 def unserved_routers(rollout: Rollout, snapshot: Snapshot) -> list[str]:

@@ -22,6 +22,7 @@ from bluegreen.core.outages import (
     unknown_live_revision,
     unknown_replicas_text,
     unserved_routers,
+    with_router_notes,
     with_unready_reasons,
 )
 from bluegreen.core.record import Degraded, Healthy, Paused, Progressing, Promoting, Reason, Record, scale_down_at
@@ -238,7 +239,8 @@ def view_of(
     if record and state and state.template not in (None, record.current):
         message = without_advice(message)
     layers = tuple(_layer(layer) for layer in snapshot.layers)
-    routine = record is not None and not replica_shortfall(rollout, record, snapshot)
+    with_notes = with_router_notes(message, snapshot)
+    routine = with_notes == message and not replica_shortfall(rollout, record, snapshot)
     reason = phase.reason if isinstance(phase, Paused | Promoting | Degraded) else None
     is_outage = name == Degraded.__name__ and not isinstance(phase, Degraded)
     return RolloutView(
@@ -249,7 +251,7 @@ def view_of(
         phase=name,
         reason=str(Reason.NOT_AVAILABLE if is_outage else reason or ""),
         gate=phase.gate if isinstance(phase, Paused | Promoting) else "",
-        message=message,
+        message=with_notes,
         since=phase.since if phase else None,
         until=_until(rollout, record),
         attempt=record.attempt if record else 0,
@@ -297,7 +299,6 @@ def _observed_phase(rollout: Rollout, record: Record | None, snapshot: Snapshot)
         return Degraded.__name__, "; ".join(filter(None, (*missing, shortfall)))
     if record.current is None:  # the first release waits until everything can be read
         missing = list(_errors(snapshot))
-    missing += [text for layer in snapshot.layers for text in missing_services(_layer(layer).note)]
     message = "; ".join(filter(None, (message, *(text for text in missing if text not in message))))
     if lost:
         return Degraded.__name__, message

@@ -295,7 +295,7 @@ async def status(common: CommonOptions, screen: Screen, name: str | None, timeou
         for notice in hook_notices(common, handle.name, state.observation.rollout, record, driver):
             screen.echo(notice)
     if driver is None and (code is Exit.TIMED_OUT or outage(view)):
-        serve = f"bluegreen serve {handle.name}{common.flags}"
+        serve = common.serve_command(handle.name)
         notice = f"No supervisor process is running, so the rollout cannot make progress. Start one with {serve}"
         screen.echo(copy_notice(common, handle) or notice)
     return code

@@ -207,10 +207,3 @@ class Screen:
         echo(summary(view))
         for notice in pending_notices(view):
             echo(notice)
-        self.router_notes(view)
-
-    def router_notes(self, view: RolloutView) -> None:
-        """Print the notes of routers to standard error. A rollback succeeds even if a router reports a broken route."""
-        for layer in view.layers:
-            if layer.converged and layer.note:
-                echo(f"{view.name}: router {layer.name}: {view.numbered(layer.note)}", err=True)

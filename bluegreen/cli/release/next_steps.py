@@ -42,7 +42,7 @@ async def print_next_steps(
         return
     view = screen.last
     driver = await handle.driver()
-    serve = f"bluegreen serve {shlex.quote(handle.name)}{common.flags}"
+    serve = common.serve_command(handle.name)
     advice = f"The supervisor ({driver_words(driver)}) is still running." if driver else f"To continue: {serve}"
     advice = "To continue: run this command again" if has_dependents else advice
     if view is None:
@@ -53,7 +53,6 @@ async def print_next_steps(
     view = evolve(view, driver=driver)  # this command is no longer the supervisor
     _print_skipped(screen, view)
     screen.echo(summary(view, with_log=False))  # The progress output has already shown the log.
-    screen.router_notes(view)
     match ending.code:
         case Exit.PAUSED | Exit.OK if view.waits_for_operator or view.gate == WINDOW_GATE:
             print_how_to_continue(common, screen, handle.name, view)
@@ -134,8 +133,7 @@ def _print_how_to_retry(common: CommonOptions, screen: Screen, name: str, view: 
         screen.echo(f"The command could not complete: {view.numbered(ending.reason)}")
     elif view.phase == Degraded.__name__ and view.reason != Reason.FROZEN:
         if view.reason in RECOVERING and not view.driver:
-            serve = f"bluegreen serve {shlex.quote(name)}{common.flags}"
-            screen.echo(f"The release continues automatically only under a supervisor: {serve}")
+            screen.echo(f"The release continues automatically only under a supervisor: {common.serve_command(name)}")
         screen.echo(failure_hints(common, name, view))
 
 
@@ -175,6 +173,7 @@ def continuation_hints(
 
     `is_paused` is `spec.paused`. Before the switch, it blocks the release whichever gate is pending.
     """
+    serve = common.serve_command(name)
     name = shlex.quote(name)
     revision = f" --revision {current}{common.flags}"
     approve = f"bluegreen approve {name} --gate {shlex.quote(gate.removeprefix(APPROVAL_GATE_PREFIX))}"
@@ -196,7 +195,7 @@ def continuation_hints(
         other = gate.removeprefix(AFTER_GATE_PREFIX)
         yield f"To continue: release {other}, or retry or revert it if it is Degraded"
         yield f"To check its name and state: bluegreen list{common.flags}"
-        yield from () if is_supervised else (f"To promote when it is ready: bluegreen serve {name}{common.flags}",)
+        yield from () if is_supervised else (f"To promote when it is ready: {serve}",)
         yield f"To stop waiting for {other}: {approve} --why REASON{revision}"
     elif gate in STAND_IN_NAMES.values():
         yield "To continue: fix the cause, so that the controller can read the release's gates"

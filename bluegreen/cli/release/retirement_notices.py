@@ -40,7 +40,7 @@ def hook_notices(
     if not hooks or failed_hook(record):
         return
     subject, pronoun = (f"Hook {hooks[0]} is", "it") if len(hooks) == 1 else (f"Hooks {', '.join(hooks)} are", "them")
-    advice = f"To run {pronoun}: bluegreen serve {shlex.quote(name)}{common.flags}"
+    advice = f"To run {pronoun}: {common.serve_command(name)}"
     if driver:
         advice = f"The supervisor ({driver_words(driver)}) runs {pronoun}."
     yield f"{subject} still due. {advice}"
