@@ -51,20 +51,11 @@ def with_unknown_replicas(message: str, snapshot: Snapshot) -> str:
     return "; ".join(filter(None, (message, revision and unknown_replicas_text(revision))))
 
 
-def with_router_notes(message: str, snapshot: Snapshot) -> str:
-    """Return `message`, followed by what the routers report. A route can be broken in any phase, even in Healthy.
-
-    A router whose change has yet to take effect is left out, because its note is progress, which changes often.
-    """
-    notes = list[str]()
-    for layer in snapshot.layers:
-        if isinstance(layer.seen, Observed):
-            state = layer.seen.value
-            is_settled = state.converged and state.preview_followed is not False
-            is_reported = state.note in message or state.note == UNKNOWN_REPLICAS_NOTE  # see `unknown_replicas_text`
-            if is_settled and not is_reported:
-                notes.append(f"router {layer.name}: {state.note}")
-    return "; ".join(filter(None, (message, *notes)))
+def with_router_warnings(message: str, snapshot: Snapshot) -> str:
+    """Return `message`, followed by the routers' warnings. A route can be broken in any phase, even in Healthy."""
+    warnings = {layer.name: layer.seen.value._warning for layer in snapshot.layers if isinstance(layer.seen, Observed)}
+    unreported = (f"router {name}: {warning}" for name, warning in warnings.items() if warning not in message)
+    return "; ".join(filter(None, (message, *unreported)))
 
 
 def unserved_routers(rollout: Rollout, snapshot: Snapshot) -> list[str]:

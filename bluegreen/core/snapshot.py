@@ -93,6 +93,8 @@ class RouterState:
     in_flight: frozenset[RevisionId] | None = None
     preview_followed: bool | None = None
     settle_s: float | None = None
+    _warning: str = field(default="", kw_only=True, repr=False, eq=False, alias="_warning")
+    """The part of `note` that an operator must fix. The rest changes too often to be stored in a status."""
 
     def token(self, slot: Slot) -> str:
         """Return the concurrency token (like resourceVersion) for updating the active or preview route (`slot`)."""

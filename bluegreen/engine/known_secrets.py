@@ -88,7 +88,9 @@ class KnownSecrets:
 
     def masked_note(self, state: RouterState) -> RouterState:
         """Return a router's state with its note masked."""
-        return evolve(state, note=self.masked_text({}, state.note)) if state.note else state
+        if not state.note:
+            return state
+        return evolve(state, note=self.masked_text({}, state.note), _warning=self.masked_text({}, state._warning))
 
     def _add_copies(self) -> None:
         if has_ability(self._source, CopiedSecrets):

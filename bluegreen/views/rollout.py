@@ -22,7 +22,7 @@ from bluegreen.core.outages import (
     unknown_live_revision,
     unknown_replicas_text,
     unserved_routers,
-    with_router_notes,
+    with_router_warnings,
     with_unready_reasons,
 )
 from bluegreen.core.record import Degraded, Healthy, Paused, Progressing, Promoting, Reason, Record, scale_down_at
@@ -239,8 +239,8 @@ def view_of(
     if record and state and state.template not in (None, record.current):
         message = without_advice(message)
     layers = tuple(_layer(layer) for layer in snapshot.layers)
-    with_notes = with_router_notes(message, snapshot)
-    routine = with_notes == message and not replica_shortfall(rollout, record, snapshot)
+    with_warnings = with_router_warnings(message, snapshot)
+    routine = with_warnings == message and not replica_shortfall(rollout, record, snapshot)
     reason = phase.reason if isinstance(phase, Paused | Promoting | Degraded) else None
     is_outage = name == Degraded.__name__ and not isinstance(phase, Degraded)
     return RolloutView(
@@ -251,7 +251,7 @@ def view_of(
         phase=name,
         reason=str(Reason.NOT_AVAILABLE if is_outage else reason or ""),
         gate=phase.gate if isinstance(phase, Paused | Promoting) else "",
-        message=with_notes,
+        message=with_warnings,
         since=phase.since if phase else None,
         until=_until(rollout, record),
         attempt=record.attempt if record else 0,

@@ -8,11 +8,15 @@ import pytest
 from attrs import evolve
 
 from bluegreen.cli.exit_codes import Exit
+from bluegreen.core.actions import Prepare
+from bluegreen.core.snapshot import Target
 from bluegreen.dashboard.commands import press
 from bluegreen.dashboard.local import LocalSource
 from bluegreen.dashboard.rollout_page import RolloutPage
+from bluegreen.engine.job.end_condition import Goal, ending_of
 from bluegreen.errors import IllegalCommand
 from tests.cli.in_memory import Machine, play
+from tests.support.worlds import V1, released
 
 MANUAL = {"autoPromotionEnabled": False, "previewService": "shop-preview"}
 
@@ -154,3 +158,12 @@ def test_status_names_a_manual_pause_that_would_block_the_promotion(tmp_path, ca
             assert ("resume" in capsys.readouterr().out) is is_named
 
     play(main(), machine)
+
+
+def test_an_old_backend_that_a_router_has_yet_to_remove_does_not_change_the_exit_code():
+    shop = released()
+    shop.go(3600)
+    shop.perform(Prepare("edge", shop.world.layers["edge"].prepared | {Target(V1)}))
+    decision = shop.decide()
+    assert [type(action) for action in decision.actions] == [Prepare]
+    assert ending_of(Goal(), shop.rollout, decision, shop.look(), shop.now).code is Exit.OK

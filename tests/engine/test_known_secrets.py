@@ -157,7 +157,7 @@ def test_what_a_router_reports_is_masked_without_another_read(fault: str) -> Non
 
         async def quote(*_args: Any, **_options: Any) -> Any:
             if fault == "note":
-                return evolve(await observe(), note=f"login {SECRET}")
+                return evolve(await observe(), note=f"login {SECRET}", _warning=f"login {SECRET}")
             raise BackendError(f"login {SECRET}")
 
         async with Engine(first, evolve(backend, secrets=source), observers=[events.append]) as engine:

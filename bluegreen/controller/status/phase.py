@@ -11,7 +11,7 @@ from bluegreen.backends.kubernetes.rollout_client import ABORTED
 from bluegreen.controller.status.client_requests import RequestFields
 from bluegreen.controller.status.replica_counts import ReplicaCounts
 from bluegreen.core.actions import router_names
-from bluegreen.core.outages import lost_revision_text, with_router_notes, with_unready_reasons
+from bluegreen.core.outages import lost_revision_text, with_router_warnings, with_unready_reasons
 from bluegreen.core.record import Degraded, Promoting, Reason, Record
 from bluegreen.core.snapshot import Snapshot, Unobserved
 from bluegreen.core.spec import Rollout
@@ -110,7 +110,7 @@ def _detail(record: Record, snapshot: Snapshot | None) -> str:
     reads = (snapshot.workloads, *(layer.seen for layer in snapshot.layers)) if snapshot else ()
     parts += [read.error for read in reads if isinstance(read, Unobserved) and read.error not in parts[0]]
     detail = "; ".join(filter(None, parts))
-    return with_router_notes(with_unready_reasons(detail, record, snapshot), snapshot) if snapshot else detail
+    return with_router_warnings(with_unready_reasons(detail, record, snapshot), snapshot) if snapshot else detail
 
 
 def _degraded_reason(standing: Standing, record: Record) -> str:

@@ -67,11 +67,8 @@ def _whereabouts(plan: Plan, stable: RevisionId) -> tuple[Rollback, bool, str]:
     if not off and is_down and plan.rollout.replicas:
         text = f"live traffic is routed to revision {stable}, which has nothing available. {promote_full}"
         return Rollback.BLOCKED, True, text
-    if not off and (unconfirmed := _unconfirmed_routers(plan, stable)):
-        text = f"rolling traffic back to revision {stable} (waiting for {router_names(unconfirmed)})"
-        return Rollback.SWITCHING, False, text
     if not off:
-        return Rollback.DONE, False, f"all traffic is on revision {stable}. {_RETRY}"
+        return Rollback.DONE, False, f"{_switched_back(plan, stable)}. {_RETRY}"
     if plan.workloads is None:
         text = f"cannot observe the workloads; the rollback to revision {stable} is not confirmed on {routers}"
         return Rollback.BLOCKED, False, text
@@ -91,10 +88,12 @@ def _whereabouts(plan: Plan, stable: RevisionId) -> tuple[Rollback, bool, str]:
     return Rollback.BLOCKED, True, f"{neither}; holding still: traffic is not moved, and both revisions are kept"
 
 
-def _unconfirmed_routers(plan: Plan, stable: RevisionId) -> list[str]:
-    """Return the routers whose route to `stable` is not known to have taken effect, as when a probe fails."""
-    unconverged = ((name, state) for name, state in plan.layers if state and not state.converged)
-    return [name for name, state in unconverged if not is_reconfirming(plan, name, state, stable)]
+def _switched_back(plan: Plan, stable: RevisionId) -> str:
+    """Say where the traffic is once every router routes to `stable`. A probe may still show otherwise."""
+    probing = ((name, state) for name, state in plan.layers if state and state.probed and not state.converged)
+    if names := [name for name, state in probing if not is_reconfirming(plan, name, state, stable)]:
+        return f"traffic was switched to revision {stable}, which the probe of {router_names(names)} has not confirmed"
+    return f"all traffic is on revision {stable}"
 
 
 def awaited_route(plan: Plan, stable: RevisionId) -> str:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import assert_never
 
+from bluegreen.core.actions import router_names
 from bluegreen.core.decide.advice import frozen_message, report_rollback, report_stranded
 from bluegreen.core.decide.always_hooks import note_move, run_always_hooks
 from bluegreen.core.decide.decision import Plan
@@ -16,7 +17,13 @@ from bluegreen.core.decide.gates import (
     waiting_message,
 )
 from bluegreen.core.decide.progressing_phase import progressing
-from bluegreen.core.decide.refusals import concerns_router, may_yet_refuse, postpone_deadline, refusal, refused_backend
+from bluegreen.core.decide.refusals import (
+    concerns_router,
+    postpone_deadline,
+    refusal,
+    refused_backend,
+    unanswered_routers,
+)
 from bluegreen.core.decide.release_lifecycle import complete, fail
 from bluegreen.core.decide.restrictions import restrictions
 from bluegreen.core.decide.retirement_hooks import schedule_hooks
@@ -142,9 +149,12 @@ def _switch_routers(plan: Plan, current: RevisionId, stable: RevisionId | None, 
             fail(plan, Reason.LAYER_DEADLINE, why)
             return
         message = f"switching router {name} to revision {current}" if state else f"cannot observe router {name}"
+        awaited = [] if moved else unanswered_routers(plan, current)
+        if awaited:
+            message = f"waiting for {router_names(awaited)} to add revision {current}"
         plan.enter(Promoting(current, plan.record.phase.since, message))
         is_ready = plan.available(current) >= max(plan.rollout.replicas, 1)
-        if state is not None and state.active != current and is_ready and (moved or not may_yet_refuse(plan, current)):
+        if state is not None and state.active != current and is_ready and not awaited:
             point(plan, name, state, current, wholly=True)
         elif state is not None:
             end_pending(plan, name, state)

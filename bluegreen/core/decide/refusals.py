@@ -39,15 +39,17 @@ def refused_backend(plan: Plan, revision: RevisionId, *, wholly: bool = True) ->
     return ""
 
 
-def may_yet_refuse(plan: Plan, revision: RevisionId) -> bool:
-    """Return True while the first switch must wait for the later routers to add the revision, or to refuse it.
+def unanswered_routers(plan: Plan, revision: RevisionId) -> list[str]:
+    """Return the later routers that must add the revision, or refuse it, before the first router switches.
 
     A refusal after that switch would need a rollback. The wait leaves the first router most of its deadline.
     """
-    backends = (state.prepared for _, state in plan.layers[1:] if state and state.prepared is not None)
-    if plan.record.is_return or all(revision in {target.revision for target in targets} for targets in backends):
-        return False
-    return not plan.passed(plan.record.phase.since, plan.rollout.policy.layer_deadline_seconds / 4)
+    is_urgent = plan.record.is_return or not plan.available(plan.record.stable)
+    prepared = {name: state.prepared for name, state in plan.layers[1:] if state and state.prepared is not None}
+    names = [name for name, targets in prepared.items() if all(target.revision != revision for target in targets)]
+    if is_urgent or not names or plan.passed(plan.record.phase.since, plan.rollout.policy.layer_deadline_seconds / 4):
+        return []
+    return names
 
 
 def unusable_routers(plan: Plan) -> list[str]:

@@ -115,9 +115,9 @@ class Rollback(StrEnum):
     """How far the rollback of a failed attempt has come.
 
     - `REQUESTED`: the attempt has failed, and no decision has acted on that yet.
-    - `SWITCHING`: the stable revision has available replicas, and a router has yet to confirm its route to it.
+    - `SWITCHING`: the stable revision has available replicas, and a router has yet to route to it.
     - `BLOCKED`: the stable revision has no available replica, or the state cannot be observed.
-    - `DONE`: every router has confirmed its route to the stable revision. Clients may not have followed yet.
+    - `DONE`: every router was observed on the stable revision. Clients may not have followed yet.
     """
 
     REQUESTED = "Requested"

@@ -283,19 +283,22 @@ def _is_busy(until: Until, decision: Decision, snapshot: Snapshot) -> bool:
     if until is Until.RETIRED:
         return bool(decision.actions or decision.record.outstanding)
     remaining = [action for action in decision.actions if not isinstance(action, Retire | Forget)]
-    remaining = [action for action in remaining if not _only_adds_old_revisions(action, decision.record, snapshot)]
+    remaining = [action for action in remaining if not _concerns_only_old_revisions(action, decision.record, snapshot)]
     return bool(remaining) or any(not write.object.startswith("revision:") for write in decision.record.outstanding)
 
 
-def _only_adds_old_revisions(action: Action, record: Record, snapshot: Snapshot) -> bool:
-    """Return True if the action only offers a router an abandoned revision, which it may refuse until that is gone."""
+def _concerns_only_old_revisions(action: Action, record: Record, snapshot: Snapshot) -> bool:
+    """Return True if the action only changes a router's backends for old revisions.
+
+    Removing one is part of its scale-down, and a router may refuse to add an abandoned one until that is gone.
+    """
     if not isinstance(action, Prepare):
         return False
     seen = next(layer.seen for layer in snapshot.layers if layer.name == action.layer)
     prepared = (seen.value.prepared if isinstance(seen, Observed) else None) or frozenset()
-    added = {target.revision for target in action.targets - prepared}
+    changed = {target.revision for target in action.targets ^ prepared}
     needed = {record.stable} if standing_of(record) in FAILED else {record.stable, record.current}
-    return prepared < action.targets and added.isdisjoint(needed)
+    return changed.isdisjoint(needed)
 
 
 def exit_code_of(until: Until, record: Record, serving: Serving) -> Exit | None:

@@ -52,6 +52,7 @@ async def assert_only_rollback_works(router: Router, problem: str) -> None:
     state = await router.observe()
     assert not state.converged
     assert problem in state.note
+    assert problem in state._warning
     with pytest.raises(PermanentBackendError) as refusal:
         await router.prepare([Target(OLD, ("10.244.0.9:80",)), Target(NEW), Target(NEXT)])
     assert problem in str(refusal.value)

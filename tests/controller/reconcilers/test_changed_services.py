@@ -119,3 +119,17 @@ def test_no_revision_starts_while_the_active_service_is_deleted():
         cluster.team.dark.clear()
 
     play(scene)
+
+
+def test_the_status_stays_current_while_the_preview_service_is_missing():
+    async def scene(cluster):
+        cluster.server.delete(SERVICE, NAME, PREVIEW)
+        await asyncio.sleep(60)
+        cluster.team.change(NAME, {"spec": {"replicas": 3}})
+        await asyncio.sleep(120)
+        rollout = cluster.team.rollout(NAME)
+        assert (rollout["status"]["availableReplicas"], rollout["status"]["message"].count(PREVIEW)) == (3, 1)
+        await asyncio.sleep(600)
+        assert cluster.team.rollout(NAME) == rollout
+
+    play(scene)

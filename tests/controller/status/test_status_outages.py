@@ -3,7 +3,9 @@
 import pytest
 from attrs import evolve
 
+from bluegreen.core import commands
 from bluegreen.core.snapshot import NOTHING
+from bluegreen.testing.invariants.status import ALL_CLEAR
 from bluegreen.views.rollout import summary, view_of
 from tests.controller.objects import condition, status_now
 from tests.support.analyses import after
@@ -43,14 +45,29 @@ def test_a_release_that_cannot_read_a_router_gives_the_error() -> None:
     assert status_now(play)["message"].endswith("so promotion is on hold; certificate has expired")
 
 
-@pytest.mark.parametrize(("state", "count"), [({}, 1), ({"converged": False}, 0), ({"preview_followed": False}, 0)])
-def test_a_routers_note_is_in_the_status_unless_it_is_the_progress_of_a_switch(state, count) -> None:
-    def with_note(snapshot):
+def with_router(play, **fields) -> None:
+    def alter(snapshot):
         (layer,) = snapshot.layers
-        seen = evolve(layer.seen, value=evolve(layer.seen.value, note="the rule is hidden", **state))
+        seen = evolve(layer.seen, value=evolve(layer.seen.value, **fields))
         return evolve(snapshot, layers=(evolve(layer, seen=seen),))
 
+    play.alter = alter
+
+
+@pytest.mark.parametrize("converged", [False, True])
+def test_the_status_has_a_routers_warning_but_not_the_rest_of_its_note(converged) -> None:
     play = healthy()
-    play.alter = with_note
-    assert status_now(play).get("message", "").count("the rule is hidden") == count
-    assert summary(view_of(play.rollout, play.memory, play.look(), play.now, None)).count("the rule is hidden") == count
+    with_router(play, converged=converged, note="the rule is hidden; 17 requests", _warning="the rule is hidden")
+    view = view_of(play.rollout, play.memory, play.look(), play.now, None)
+    for message in (status_now(play)["message"], summary(view)):
+        assert (message.count("the rule is hidden"), message.count("17 requests")) == (1, 0)
+
+
+def test_a_rollback_gives_no_all_clear_until_its_probe_confirms_it() -> None:
+    play = after()
+    play.command(commands.abort)
+    for converged in (False, True):
+        with_router(play, probed=True, converged=converged)
+        play.go(30)
+        assert play.live() == {"edge": V1}
+        assert any(phrase in status_now(play)["message"] for phrase in ALL_CLEAR) == converged

@@ -10,7 +10,7 @@ from bluegreen import Degraded, Healthy, Promoting, Slot, Snapshot
 from bluegreen.core import commands
 from bluegreen.core.actions import Point
 from bluegreen.core.gates import Answer, Release, Stage, Yes
-from bluegreen.core.record import Reason, Rollback
+from bluegreen.core.record import Reason
 from bluegreen.core.snapshot import ActionFailure, LayerSeen, Observed, Target
 from tests.support.worlds import START, V1, V2, Play, Says, healthy
 
@@ -90,9 +90,8 @@ def test_the_layer_out_of_reach_is_brought_back_when_it_is_seen_again() -> None:
     assert "middle" in play.phase(Degraded).message
     play.world.see("layer middle")
     play.go()
-    assert (moved(play), play.memory.findings.rollback) == ([], Rollback.SWITCHING), "it has yet to confirm that"
-    play.go(60)
-    assert play.memory.findings.rollback is Rollback.DONE
+    assert moved(play) == []
+    assert "all traffic is on" in play.phase(Degraded).message
 
 
 def test_the_next_layer_waits_while_an_outsider_holds_an_earlier_one_back() -> None:

@@ -78,6 +78,17 @@ def test_a_silent_later_router_delays_a_release_briefly_and_a_rollback_not_at_al
     assert play.live() == {"outer": revision, "inner": V2}
 
 
+def test_a_silent_later_router_does_not_prolong_an_outage() -> None:
+    play = healthy(layers=("outer", "inner"))
+    refuse(play, "inner", V2)
+    play.alter = lambda snapshot: snapshot
+    play.apply("v2")
+    play.go(5)
+    play.world.delete_elsewhere(V1)
+    play.go(1)
+    assert play.live()["outer"] == V2
+
+
 def test_a_refused_revision_does_not_block_a_rollback_to_the_previous_revision() -> None:
     play = released(scale_down_delay_seconds=600)
     refuse(play, "edge", V3)

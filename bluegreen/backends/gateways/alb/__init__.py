@@ -92,6 +92,7 @@ class Alb:
         obstacles = dict(_obstacles(takeover, rules, [group for group in prepared.values() if group is not live]))
         active = rules.owned(Position.ACTIVE)
         is_rollback = active is not None and _is_rollback(active.tags)
+        warnings = [*obstacles, *_outdated_notes(takeover, active)]
         return RouterState(
             active=self._shown(rules, Slot.ACTIVE, groups),
             version=_version(rules, Slot.ACTIVE),
@@ -103,7 +104,8 @@ class Alb:
             in_flight=frozenset(
                 revision for revision, group in prepared.items() if group.draining and group is not live
             ),
-            note="; ".join([*obstacles, *_outdated_notes(takeover, active), *_health_notes(prepared)]),
+            note="; ".join([*warnings, *_health_notes(prepared)]),
+            _warning="; ".join(warnings),
             settle_s=self._options.settle_s,
         )
 

@@ -63,13 +63,15 @@ class GoogleCloud:
             if service.name in assigned and not healthy
         )
         is_up = not isinstance(active, str) or bool(up.get(RevisionId(active)))
+        warnings = route_checks.notes(url_map)
         return RouterState(
             active=active,
             version=url_map.fingerprint,
             preview=self._preview(url_map),
             converged=is_up and not route_checks.reaches_older_revision(url_map),
             prepared=frozenset(Target(revision, addresses) for revision, addresses in up.items()),
-            note="; ".join([*route_checks.notes(url_map), *waiting]),
+            note="; ".join([*warnings, *waiting]),
+            _warning="; ".join(warnings),
             settle_s=self._options.settle_s,
         )
 

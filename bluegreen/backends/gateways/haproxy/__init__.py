@@ -228,4 +228,5 @@ class HAProxy:
                 revision for revision, name in routes.pools.items() if name != routes.active and backends[name].sessions
             ),
             note="; ".join(stragglers + waiting),
+            _warning="; ".join(stragglers),
         )

@@ -113,6 +113,7 @@ class Kong:
                 Target(revision, tuple(sorted(upstream.targets))) for revision, upstream in state.upstreams.items()
             ),
             note="; ".join(stragglers + notes),
+            _warning="; ".join(stragglers + notes),
             preview_followed=False if Slot.PREVIEW in disabled else None,
             settle_s=self._settle_s,
         )

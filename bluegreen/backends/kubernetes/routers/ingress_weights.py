@@ -260,6 +260,7 @@ class IngressWeightsRouter:
             converged=not (problem or is_incomplete),
             prepared=frozenset(Target(item, self._prepared_addresses.get(item, ())) for item in fields.revisions),
             note="; ".join(dict.fromkeys(filter(None, (problem, preview_problem, guard.note(errors))))),
+            _warning=guard.note(errors),
             preview_followed=False if preview_problem else None,
             settle_s=self._options.settle_s,
         )

@@ -112,7 +112,7 @@ class ServiceRouter:
             in_force[key] = version, selected
         mismatch = f"Service {key[1]} selects {selected.what}" if isinstance(selected, Foreign) else ""
         note = "; ".join(filter(None, (problem, mismatch, preview[2])))
-        return RouterState(selected, version, *preview[:2], converged=not problem, note=note)
+        return RouterState(selected, version, *preview[:2], converged=not problem, note=note, _warning=preview[2])
 
     async def _selected(self, service: Object) -> Shown:
         self._marker.check(self._rollout.name, service)

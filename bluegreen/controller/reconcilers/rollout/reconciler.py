@@ -263,12 +263,13 @@ class Reconciler:
     async def _update_stale_status(self, body: Object, spec: ResolvedSpec, step: Step) -> float | None:
         """Update the Rollout's status if it lags behind the spec, or behind the record in memory.
 
-        This happens because minor record changes are not written at once, and because a rollout that cannot be observed
-        from the cache never reaches `_settle`. If the engine's latest `step` changed the record again, the update is
-        postponed. Returns the seconds until the next try, or None if the status is up to date.
+        This happens because minor record changes are not written at once, and because a rollout never reaches `_settle`
+        if it cannot be observed from the cache, or while an action fails. If the engine's latest `step` changed the
+        record again, the update is postponed. Returns the seconds until the next try, or None if none is needed.
         """
         has_saved = self._store.version != body["metadata"]["resourceVersion"]
-        if not self._store.status_is_stale and (is_cached(spec.rollout) or has_saved):
+        will_settle = is_cached(spec.rollout) and not (self._step_needs_retry and step.look.snapshot.troubles)
+        if not self._store.status_is_stale and (will_settle or has_saved):
             return None
         record = step.decision.record
         if record is not step.look.stored.record:

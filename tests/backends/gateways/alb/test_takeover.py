@@ -288,6 +288,7 @@ async def test_the_status_names_a_default_action_that_stays_on_the_old_target_gr
     for _ in ("before the first switch", "after it"):
         state = await router.observe()
         assert (state.converged, state.note) == (True, note if is_reported else "")
+        assert state._warning == state.note
         await release(router, A)
     assert [record.levelname for record in caplog.records if note in record.message] == ["WARNING"] * is_reported
 

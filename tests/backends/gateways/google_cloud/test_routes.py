@@ -143,6 +143,7 @@ async def test_a_route_to_an_older_revision_keeps_a_release_from_converging_but_
         state = await point(router, B)
         assert not state.converged
         assert state.note == "the path rule /a of the path matcher other still sends requests to revision v3"
+        assert state._warning == state.note
         assert (await point(router, A)).converged
 
 

@@ -145,6 +145,7 @@ async def test_a_release_does_not_converge_while_a_rule_selects_the_old_revision
     state = await router.observe()
     assert not state.converged
     assert re.fullmatch(rf"HAProxy's `use_backend` at \S+ still sends requests to revision {old.revision}", state.note)
+    assert state._warning == state.note
     await point(router, old)
     assert (await router.observe()).converged
 

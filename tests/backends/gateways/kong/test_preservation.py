@@ -97,6 +97,7 @@ async def test_a_service_that_the_user_disabled_stays_disabled(server: KongServe
         await point(router, A, slot)
     state = await router.observe()
     assert (state.active, state.converged, state.note) == (A.revision, True, f"Kong's service {service} is disabled")
+    assert state._warning == state.note
     assert state.preview_followed is (False if service == "shop-preview" else None)
     assert not server.get("services", service)["enabled"]
 

@@ -87,7 +87,7 @@ async def test_a_rule_that_is_restricted_during_a_release_allows_only_the_rollba
     await promote(router)
     await restrict(front, PRIVATE)
     await assert_only_rollback_works(router, "edge/public")
-    assert "edge/public" in (await router.observe()).note
+    assert "edge/public" in (await router.observe())._warning
 
 
 @pytest.mark.parametrize(

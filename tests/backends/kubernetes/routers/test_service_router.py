@@ -200,6 +200,7 @@ async def test_a_preview_service_that_is_deleted_holds_nothing_up(
     state = await pointed.observe()
     assert (state.active, state.preview) == (A, NOTHING)
     assert "the preview Service" in state.note
+    assert "the preview Service" in state._warning
     await pointed.point(Slot.ACTIVE, B, if_version=state.version)
     assert (await pointed.observe()).active == B
     with pytest.raises(BackendError, match="shop-preview does not exist: create it") as told:

@@ -70,6 +70,7 @@ class GatewayApiRouter:
             converged=not (problem or is_incomplete),
             prepared=frozenset(Target(revision, self._addresses.get(revision, ())) for revision in rules.prepared()),
             note="; ".join(filter(None, (problem, self._guard.note(errors)))),
+            _warning=self._guard.note(errors),
             preview_followed=False if problem and self._options.has_preview else None,
             settle_s=self._options.settle_s,
         )

@@ -82,6 +82,7 @@ class IstioRouter:
             converged=not (lost or is_incomplete),
             prepared=frozenset(Target(revision, self._addresses.get(revision, ())) for revision in reachable),
             note="; ".join(filter(None, (*notes, self._guard.note(errors)))),
+            _warning=self._guard.note(errors),
         )
 
     async def prepare(self, targets: Collection[Target]) -> None:
