@@ -11,9 +11,11 @@ from attrs import evolve
 from bluegreen import Engine, Healthy
 from bluegreen.backends import local, memory
 from bluegreen.core.actions import RunHook
+from bluegreen.core.outages import with_router_warnings
 from bluegreen.core.record import Record
 from bluegreen.core.snapshot import Key
 from bluegreen.core.spec import Analysis, Hook, HookPoint, Metric
+from bluegreen.engine.events import SnapshotTaken
 from bluegreen.engine.known_secrets import TEXT_MAX, KnownSecrets
 from bluegreen.errors import BackendError, RolloutDegraded
 from bluegreen.ports.masking import redacted
@@ -171,5 +173,7 @@ def test_what_a_router_reports_is_masked_without_another_read(fault: str) -> Non
 
     virtual_time.run(main())
     assert "login ***" in repr(events)
+    snapshot = [event.snapshot for event in events if isinstance(event, SnapshotTaken)][-1]
+    assert ("login ***" in with_router_warnings("", snapshot)) == (fault == "note")
     assert "sesame" not in repr(events)
     assert source.reads == 0
