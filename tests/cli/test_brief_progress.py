@@ -88,9 +88,9 @@ def test_one_of_several_routers_is_named() -> None:
     assert "mesh" in line
 
 
-@pytest.mark.parametrize("message", ["", "router edge: no response"])
-def test_a_routers_note_explains_a_wait_once_unless_the_message_has_it(message) -> None:
-    shown = evolve(STARTING, message=message, layers=(evolve(STARTING.layers[0], converged=False, note="no response"),))
+@pytest.mark.parametrize("converged", [False, True])
+def test_a_routers_note_explains_a_wait_once(converged) -> None:
+    shown = evolve(STARTING, layers=(evolve(STARTING.layers[0], converged=converged, note="no response"),))
     reasons = UnreadyReasons()
     lines = [reasons.due(evolve(shown, at=shown.at + timedelta(seconds=seconds))) for seconds in (0, 10, 20)]
-    assert ["no response" in str(line) for line in lines] == [False, not message, False]
+    assert ["no response" in str(line) for line in lines] == [False, not converged, False]

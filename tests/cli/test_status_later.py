@@ -9,14 +9,19 @@ from attrs import evolve
 
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.core.actions import Prepare
+from bluegreen.core.commands import abort
 from bluegreen.core.snapshot import Target
+from bluegreen.core.spec import OnFailure, ProbeSpec, RouterSpec
 from bluegreen.dashboard.commands import press
 from bluegreen.dashboard.local import LocalSource
 from bluegreen.dashboard.rollout_page import RolloutPage
-from bluegreen.engine.job.end_condition import Goal, ending_of
+from bluegreen.engine.job.end_condition import Goal, ending_of, status_ending
+from bluegreen.engine.job.state import RolloutState
+from bluegreen.engine.observation import Observation
 from bluegreen.errors import IllegalCommand
+from bluegreen.ports import Stored
 from tests.cli.in_memory import Machine, play
-from tests.support.worlds import V1, released
+from tests.support.worlds import V1, V2, released
 
 MANUAL = {"autoPromotionEnabled": False, "previewService": "shop-preview"}
 
@@ -167,3 +172,29 @@ def test_an_old_backend_that_a_router_has_yet_to_remove_does_not_change_the_exit
     decision = shop.decide()
     assert [type(action) for action in decision.actions] == [Prepare]
     assert ending_of(Goal(), shop.rollout, decision, shop.look(), shop.now).code is Exit.OK
+
+
+def test_a_command_waits_for_the_addresses_of_a_frozen_revision_that_is_live():
+    shop = released(scale_down_delay_seconds=300, on_failure=OnFailure.FREEZE)
+    shop.world.fail(V2)
+    shop.go(31)
+    shop.world.recover(V2)
+    shop.go(5)
+    assert ending_of(Goal(), shop.rollout, shop.decide(), shop.look(), shop.now).code is Exit.DEGRADED
+    shop.perform(Prepare("edge", shop.world.layers["edge"].prepared | {Target(V2, ("127.0.0.1:1",))}))
+    assert ending_of(Goal(), shop.rollout, shop.decide(), shop.look(), shop.now).code is None
+
+
+@pytest.mark.parametrize("driver", [None, 1])
+def test_a_command_that_sends_no_probes_waits_for_the_supervisor_to_confirm_a_rollback(driver):
+    shop = released(scale_down_delay_seconds=300)
+    shop.world.layers["edge"].converge_after_s = 20
+    shop.command(abort)
+    shop.go(15)
+    unconfirmed = shop.memory
+    shop.go(10)
+    routers = (RouterSpec("service", "edge", probe=ProbeSpec("http://shop.invalid/")),)
+    rollout = evolve(shop.rollout, policy=evolve(shop.rollout.policy, routers=routers))
+    for record, codes in ((unconfirmed, (None, None)), (shop.memory, (Exit.OK, Exit.DEGRADED))):
+        state = RolloutState(Observation(Stored("", record, rollout), rollout, shop.look()), shop.now, driver)
+        assert (Goal(revision=V2, rollback=True).ending(state).code, status_ending(state).code) == codes

@@ -75,7 +75,7 @@ class UnreadyReasons:
     def due(self, view: RolloutView) -> list[str]:
         """Return a line for each new reason, once it has lasted for `UNREADY_DELAY`."""
         reasons = {f"{_label(revision)}: {reason}" for revision in view.revisions for reason in revision.reasons}
-        unconfirmed = (layer for layer in view.layers if not layer.converged and layer.note not in view.message)
+        unconfirmed = (layer for layer in view.layers if layer.note and not layer.converged)
         reasons |= {f"Router {layer.name}: {view.numbered(layer.note)}" for layer in unconfirmed}
         lines = {_without_numbers(line): line for line in sorted(reasons)}
         self._since = {key: self._since.get(key, view.at) for key in lines}

@@ -11,7 +11,7 @@ from bluegreen.core.actions import reworded, router_names
 from bluegreen.core.commands import fast_track_reason
 from bluegreen.core.decide.connection_draining import is_unserved
 from bluegreen.core.decide.decision import Plan
-from bluegreen.core.decide.traffic import is_reconfirming, stranded
+from bluegreen.core.decide.traffic import stranded
 from bluegreen.core.outages import is_lost, lost_revision_text, unknown_live_revision, unserved_routers
 from bluegreen.core.record import Degraded, Healthy, Rollback, scale_down_at
 from bluegreen.core.record.stable_order import is_earlier
@@ -20,6 +20,8 @@ from bluegreen.core.spec import RevisionId
 
 FAILING_S = 2
 """Seconds for which an action must have been failing before the status message names it."""
+PROBING_S = 10
+"""Seconds after which the message says that a probe has not confirmed a rollback. Every probe needs a few."""
 _RETRY = "Use retry to start a new attempt, or apply a different pod template"
 
 
@@ -90,8 +92,8 @@ def _whereabouts(plan: Plan, stable: RevisionId) -> tuple[Rollback, bool, str]:
 
 def _switched_back(plan: Plan, stable: RevisionId) -> str:
     """Say where the traffic is once every router routes to `stable`. A probe may still show otherwise."""
-    probing = ((name, state) for name, state in plan.layers if state and state.probed and not state.converged)
-    if names := [name for name, state in probing if not is_reconfirming(plan, name, state, stable)]:
+    probing = (name for name, state in plan.layers if state and state.probed and not state.converged)
+    if names := [name for name in probing if plan.passed(plan.record.layer(name).off_since or plan.now, PROBING_S)]:
         return f"traffic was switched to revision {stable}, which the probe of {router_names(names)} has not confirmed"
     return f"all traffic is on revision {stable}"
 

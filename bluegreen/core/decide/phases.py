@@ -101,7 +101,7 @@ def promoting(plan: Plan) -> None:
     if not moved and _is_refused_before_switch(plan, current):
         plan.reset_router_deadlines()
         plan.enter(Progressing(current, plan.now))
-    elif moved or not _is_held(plan, current):
+    elif moved or not (_is_held(plan, current) or _awaits_later_routers(plan, current)):
         _switch_routers(plan, current, stable, moved=moved)
 
 
@@ -134,6 +134,17 @@ def _is_held(plan: Plan, current: RevisionId) -> bool:
     return True
 
 
+def _awaits_later_routers(plan: Plan, current: RevisionId) -> bool:
+    """Hold the first switch while a later router may still refuse the revision, which would then need a rollback."""
+    stable = plan.record.stable
+    if stable is None or not (names := unanswered_routers(plan, current)):
+        return False
+    plan.reset_router_deadlines()
+    bring_back(plan, stable)
+    plan.set_message(f"waiting for {router_names(names)} to add revision {current}")
+    return True
+
+
 def _had_traffic(plan: Plan, current: RevisionId) -> bool:
     """Return True if the record shows that this promotion has moved traffic, although no router shows that now."""
     later_gates = {gate.name for gate in gates_of(plan.rollout, Stage.POST_PROMOTION)}
@@ -149,12 +160,8 @@ def _switch_routers(plan: Plan, current: RevisionId, stable: RevisionId | None, 
             fail(plan, Reason.LAYER_DEADLINE, why)
             return
         message = f"switching router {name} to revision {current}" if state else f"cannot observe router {name}"
-        awaited = [] if moved else unanswered_routers(plan, current)
-        if awaited:
-            message = f"waiting for {router_names(awaited)} to add revision {current}"
         plan.enter(Promoting(current, plan.record.phase.since, message))
-        is_ready = plan.available(current) >= max(plan.rollout.replicas, 1)
-        if state is not None and state.active != current and is_ready and not awaited:
+        if state is not None and state.active != current and plan.available(current) >= max(plan.rollout.replicas, 1):
             point(plan, name, state, current, wholly=True)
         elif state is not None:
             end_pending(plan, name, state)

@@ -10,6 +10,9 @@ from bluegreen.core.decide.traffic import addressable
 from bluegreen.core.snapshot import ActionFailure, RouterState, Unobserved
 from bluegreen.core.spec import RevisionId
 
+ANSWER_S = 30
+"""Seconds that the first switch waits for the later routers to add the revision, or to refuse it."""
+
 
 def refusal(
     plan: Plan, name: str, state: RouterState | None, revision: RevisionId, *, wholly: bool = False
@@ -40,14 +43,11 @@ def refused_backend(plan: Plan, revision: RevisionId, *, wholly: bool = True) ->
 
 
 def unanswered_routers(plan: Plan, revision: RevisionId) -> list[str]:
-    """Return the later routers that must add the revision, or refuse it, before the first router switches.
-
-    A refusal after that switch would need a rollback. The wait leaves the first router most of its deadline.
-    """
+    """Return the later routers that have yet to add the revision, for as long as a switch can wait for them."""
     is_urgent = plan.record.is_return or not plan.available(plan.record.stable)
     prepared = {name: state.prepared for name, state in plan.layers[1:] if state and state.prepared is not None}
     names = [name for name, targets in prepared.items() if all(target.revision != revision for target in targets)]
-    if is_urgent or not names or plan.passed(plan.record.phase.since, plan.rollout.policy.layer_deadline_seconds / 4):
+    if is_urgent or not names or plan.passed(plan.record.phase.since, ANSWER_S):
         return []
     return names
 

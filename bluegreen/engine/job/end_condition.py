@@ -38,6 +38,7 @@ from bluegreen.core.record import (
     Promoting,
     Record,
     Retained,
+    Rollback,
     is_called_off,
     is_given_up,
     is_switching,
@@ -50,7 +51,7 @@ from bluegreen.core.spec.check import PRE_ANALYSIS
 from bluegreen.core.standing import FAILED, Serving, Standing, confirmed_live, standing_of
 from bluegreen.engine.job.exit_code import Exit
 from bluegreen.engine.job.state import RolloutState
-from bluegreen.engine.observation import awaits_calendars
+from bluegreen.engine.observation import Observation, awaits_calendars
 from bluegreen.views.rollout import name_of, replica_shortfall, serving_in
 
 
@@ -93,7 +94,10 @@ class Goal:
             return queued_abort_ending(state, Exit.OK)
         if self.until is not Until.RETIRED and state.driver != os.getpid():
             decision = _without_retirement_hooks(decision)
-        return ending_of(self, state.observation.rollout, decision, state.observation.snapshot, state.at)
+        ending = ending_of(self, state.observation.rollout, decision, state.observation.snapshot, state.at)
+        if ending.code is not None and (routers := _unconfirmed_rollback(state.observation, decision.record)):
+            return Ending(None, f"the probe of {router_names(routers)} has not confirmed the rollback")
+        return ending
 
 
 @frozen
@@ -146,6 +150,15 @@ def ending_of(goal: Goal, rollout: Rollout, decision: Decision, snapshot: Snapsh
     if ending.code is not None and goal.revision not in (None, template):
         return superseded_ending(goal, record, confirmed_live(snapshot))
     return _when_preview_is_closed(ending, rollout, record, snapshot)
+
+
+def _unconfirmed_rollback(observation: Observation, decided: Record) -> list[str]:
+    """Return the routers whose probe has yet to confirm a rollback. On one machine, only the supervisor probes."""
+    stored = observation.stored.record
+    if stored is None or decided.findings.rollback is not Rollback.DONE:
+        return []
+    probed = (router.name for router in observation.rollout.policy.routers if router.probe)
+    return [name for name in probed if stored.layer(name).off_since]
 
 
 def _unobserved_routers(snapshot: Snapshot) -> str:
@@ -298,7 +311,7 @@ def _concerns_only_old_revisions(action: Action, record: Record, snapshot: Snaps
     prepared = (seen.value.prepared if isinstance(seen, Observed) else None) or frozenset()
     changed = {target.revision for target in action.targets ^ prepared}
     needed = {record.stable} if standing_of(record) in FAILED else {record.stable, record.current}
-    return changed.isdisjoint(needed)
+    return changed.isdisjoint({*needed, *record.may_show})
 
 
 def exit_code_of(until: Until, record: Record, serving: Serving) -> Exit | None:

@@ -78,6 +78,18 @@ def test_a_silent_later_router_delays_a_release_briefly_and_a_rollback_not_at_al
     assert play.live() == {"outer": revision, "inner": V2}
 
 
+def test_the_wait_for_a_later_router_leaves_the_first_one_its_whole_deadline() -> None:
+    play = healthy(layers=("outer", "inner"))
+    play.world.layers["outer"].converge_after_s = 100
+    adapter = refuse(play, "inner", V2)
+    play.alter = lambda snapshot: snapshot
+    play.apply("v2")
+    play.go(40)
+    del adapter.prepare
+    play.go(200)
+    assert play.phase(Healthy).revision == V2
+
+
 def test_a_silent_later_router_does_not_prolong_an_outage() -> None:
     play = healthy(layers=("outer", "inner"))
     refuse(play, "inner", V2)

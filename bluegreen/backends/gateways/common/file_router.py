@@ -172,6 +172,7 @@ class FileRouter(ABC):
                 target.revision for target in self._targets(routes) if self._pool(target.revision) in busy
             ),
             note=note,
+            _warning=note if is_loaded else "",
             settle_s=0,
         )
 

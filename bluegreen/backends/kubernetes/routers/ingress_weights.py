@@ -252,6 +252,7 @@ class IngressWeightsRouter:
         errors, is_incomplete = await guard.observe(
             active, fields.revisions, lambda with_others: self._problems(fields, self._kinds if with_others else ())
         )
+        note = "; ".join(dict.fromkeys(filter(None, (problem, preview_problem, guard.note(errors)))))
         return RouterState(
             active=active,
             version=_version(fields.resources[Slot.ACTIVE]),
@@ -259,8 +260,8 @@ class IngressWeightsRouter:
             preview_version=_version(preview) if fields.has_two_objects else None,
             converged=not (problem or is_incomplete),
             prepared=frozenset(Target(item, self._prepared_addresses.get(item, ())) for item in fields.revisions),
-            note="; ".join(dict.fromkeys(filter(None, (problem, preview_problem, guard.note(errors))))),
-            _warning=guard.note(errors),
+            note=note,
+            _warning=note,
             preview_followed=False if preview_problem else None,
             settle_s=self._options.settle_s,
         )

@@ -68,7 +68,7 @@ async def test_a_rule_that_names_a_revision_holds_up_a_release_but_not_a_rollbac
 
         async def is_reported() -> bool:
             state = await router.observe()
-            return not state.converged and state.note.endswith("still sends traffic to shop-aaa")
+            return not state.converged and state._warning.endswith("still sends traffic to shop-aaa")
 
         await until(is_reported, within_s=20)
         rule = r"(line \d+ of \S+nginx.conf|router direct@file|virtual host shop) names shop-aaa directly"
