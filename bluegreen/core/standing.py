@@ -13,7 +13,7 @@ from attrs import frozen
 
 from bluegreen.core.record import Degraded, Healthy, Paused, Promoting, Record, has_failed, is_frozen
 from bluegreen.core.snapshot import Observed, Snapshot
-from bluegreen.core.spec import RevisionId
+from bluegreen.core.spec import RevisionId, Rollout
 
 INVALID_SPEC: Final = "InvalidSpec"
 """The reason in the status of a rollout that starts no attempt, because its spec is invalid."""
@@ -127,3 +127,8 @@ def confirmed_live(snapshot: Snapshot) -> RevisionId | None:
     targets = {state.active if state and state.converged else None for state in states}
     target = targets.pop() if len(targets) == 1 else None
     return target if isinstance(target, str) else None
+
+
+def unconfirmed_probes(rollout: Rollout, record: Record) -> list[str]:
+    """Return the routers whose declared probe has yet to confirm their route, as far as the record knows."""
+    return [router.name for router in rollout.policy.routers if router.probe and record.layer(router.name).off_since]

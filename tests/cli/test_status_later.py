@@ -181,7 +181,8 @@ def test_a_command_waits_for_the_addresses_of_a_frozen_revision_that_is_live():
     shop.world.recover(V2)
     shop.go(5)
     assert ending_of(Goal(), shop.rollout, shop.decide(), shop.look(), shop.now).code is Exit.DEGRADED
-    shop.perform(Prepare("edge", shop.world.layers["edge"].prepared | {Target(V2, ("127.0.0.1:1",))}))
+    others = frozenset(target for target in shop.world.layers["edge"].prepared if target.revision != V2)
+    shop.perform(Prepare("edge", others | {Target(V2, ("127.0.0.1:1",))}))
     assert ending_of(Goal(), shop.rollout, shop.decide(), shop.look(), shop.now).code is None
 
 

@@ -17,11 +17,10 @@ from bluegreen.core.record import Degraded, Healthy, Rollback, scale_down_at
 from bluegreen.core.record.stable_order import is_earlier
 from bluegreen.core.snapshot import Unobserved
 from bluegreen.core.spec import RevisionId
+from bluegreen.core.standing import unconfirmed_probes
 
 FAILING_S = 2
 """Seconds for which an action must have been failing before the status message names it."""
-PROBING_S = 10
-"""Seconds after which the message says that a probe has not confirmed a rollback. Every probe needs a few."""
 _RETRY = "Use retry to start a new attempt, or apply a different pod template"
 
 
@@ -92,8 +91,7 @@ def _whereabouts(plan: Plan, stable: RevisionId) -> tuple[Rollback, bool, str]:
 
 def _switched_back(plan: Plan, stable: RevisionId) -> str:
     """Say where the traffic is once every router routes to `stable`. A probe may still show otherwise."""
-    probing = (name for name, state in plan.layers if state and state.probed and not state.converged)
-    if names := [name for name in probing if plan.passed(plan.record.layer(name).off_since or plan.now, PROBING_S)]:
+    if names := unconfirmed_probes(plan.rollout, plan.record):
         return f"traffic was switched to revision {stable}, which the probe of {router_names(names)} has not confirmed"
     return f"all traffic is on revision {stable}"
 

@@ -48,7 +48,7 @@ from bluegreen.core.retirement import declared_hooks, scheduled, unfinished_hook
 from bluegreen.core.snapshot import NOTHING, Observed, Slot, Snapshot
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.core.spec.check import PRE_ANALYSIS
-from bluegreen.core.standing import FAILED, Serving, Standing, confirmed_live, standing_of
+from bluegreen.core.standing import FAILED, Serving, Standing, confirmed_live, standing_of, unconfirmed_probes
 from bluegreen.engine.job.exit_code import Exit
 from bluegreen.engine.job.state import RolloutState
 from bluegreen.engine.observation import Observation, awaits_calendars
@@ -94,10 +94,9 @@ class Goal:
             return queued_abort_ending(state, Exit.OK)
         if self.until is not Until.RETIRED and state.driver != os.getpid():
             decision = _without_retirement_hooks(decision)
-        ending = ending_of(self, state.observation.rollout, decision, state.observation.snapshot, state.at)
-        if ending.code is not None and (routers := _unconfirmed_rollback(state.observation, decision.record)):
+        if routers := _unconfirmed_rollback(state.observation, decision.record):
             return Ending(None, f"the probe of {router_names(routers)} has not confirmed the rollback")
-        return ending
+        return ending_of(self, state.observation.rollout, decision, state.observation.snapshot, state.at)
 
 
 @frozen
@@ -157,8 +156,7 @@ def _unconfirmed_rollback(observation: Observation, decided: Record) -> list[str
     stored = observation.stored.record
     if stored is None or decided.findings.rollback is not Rollback.DONE:
         return []
-    probed = (router.name for router in observation.rollout.policy.routers if router.probe)
-    return [name for name in probed if stored.layer(name).off_since]
+    return unconfirmed_probes(observation.rollout, stored)
 
 
 def _unobserved_routers(snapshot: Snapshot) -> str:

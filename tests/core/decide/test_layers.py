@@ -91,7 +91,6 @@ def test_the_layer_out_of_reach_is_brought_back_when_it_is_seen_again() -> None:
     play.world.see("layer middle")
     play.go()
     assert moved(play) == []
-    play.go(60)  # until its probe has confirmed that
     assert "all traffic is on" in play.phase(Degraded).message
 
 
