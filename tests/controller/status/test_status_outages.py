@@ -3,10 +3,7 @@
 import pytest
 from attrs import evolve
 
-from bluegreen.core import commands
 from bluegreen.core.snapshot import NOTHING
-from bluegreen.core.spec import ProbeSpec, RouterSpec
-from bluegreen.testing.invariants.status import ALL_CLEAR
 from bluegreen.views.rollout import summary, view_of
 from tests.controller.objects import condition, status_now
 from tests.support.analyses import after
@@ -62,15 +59,3 @@ def test_the_status_has_a_routers_warning_but_not_the_rest_of_its_note(converged
     view = view_of(play.rollout, play.memory, play.look(), play.now, None)
     for message in (status_now(play)["message"], summary(view)):
         assert (message.count("the rule is hidden"), message.count("17 requests")) == (1, 0)
-
-
-def test_a_rollback_gives_no_all_clear_until_its_probe_confirms_it() -> None:
-    play = after()
-    routers = (RouterSpec("service", "edge", probe=ProbeSpec("http://shop.invalid/")),)
-    play.rollout = evolve(play.rollout, policy=evolve(play.rollout.policy, routers=routers))
-    play.command(commands.abort)
-    for converged in (False, True):
-        with_router(play, probed=True, converged=converged)
-        play.go(1)
-        assert play.live() == {"edge": V1}
-        assert any(phrase in status_now(play)["message"] for phrase in ALL_CLEAR) == converged

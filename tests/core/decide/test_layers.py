@@ -12,7 +12,9 @@ from bluegreen.core.actions import Point
 from bluegreen.core.gates import Answer, Release, Stage, Yes
 from bluegreen.core.record import Reason
 from bluegreen.core.snapshot import ActionFailure, LayerSeen, Observed, Target
-from tests.support.worlds import START, V1, V2, Play, Says, healthy
+from bluegreen.core.spec import ProbeSpec, RouterSpec
+from bluegreen.testing.invariants.status import ALL_CLEAR
+from tests.support.worlds import START, V1, V2, Play, Says, healthy, released
 
 LAYERS = ("outer", "middle", "inner")
 
@@ -288,3 +290,15 @@ def test_scaling_to_zero_removes_the_addresses_from_the_router() -> None:
     play.go(60)
     assert play.world.layers["edge"].prepared == {Target(V1, ())}
     assert play.live() == {"edge": V1}
+
+
+def test_a_rollback_gives_no_all_clear_until_its_declared_probe_confirms_it() -> None:
+    play = released(scale_down_delay_seconds=300)
+    routers = (RouterSpec("service", "edge", probe=ProbeSpec("http://shop.invalid/")),)
+    play.rollout = evolve(play.rollout, policy=evolve(play.rollout.policy, routers=routers))
+    play.world.layers["edge"].converge_after_s = 20
+    play.command(commands.abort)
+    for is_confirmed in (False, True):
+        play.go(15)
+        assert play.live() == {"edge": V1}
+        assert any(phrase in play.phase(Degraded).message for phrase in ALL_CLEAR) == is_confirmed
