@@ -107,10 +107,6 @@ class CommonOptions:
         backend = local_option() if self.backend == LOCAL else f" --backend {self.backend}"
         return backend + "".join(f" {flag} {shlex.quote(str(path))}" for flag, path in given if path)
 
-    def serve_command(self, name: str) -> str:
-        """Return the command that starts a supervisor for this rollout."""
-        return f"bluegreen serve {shlex.quote(name)}{self.flags}"
-
 
 CommandFunction = Callable[..., Coroutine[Any, Any, Exit | None]]
 

@@ -15,7 +15,7 @@ from typing import Final, TypeAlias
 
 from attrs import field, frozen
 
-from bluegreen.core.snapshot import Key, Nothing, Slot, Target
+from bluegreen.core.snapshot import ActionFailure, Key, Nothing, Slot, Target
 from bluegreen.core.spec import JSON, Metric, RevisionId, SecretKeyRef
 from bluegreen.core.spec.values import keys_only
 
@@ -178,3 +178,8 @@ def reworded(what: str) -> str:
     """Return the description of an action (`ActionFailure.what`) as users read it, with "router" for "layer"."""
     what = re.sub(r"  \d+ of attempt ", " of attempt ", what)  # a hook has no metric whose measurements are numbered
     return what.replace(f"{PREPARE_LABEL} ", "prepare router ").replace(" of layer ", " of router ")
+
+
+def failure_text(failure: ActionFailure) -> str:
+    """Describe a failed action and its cause for a status message."""
+    return f"cannot {reworded(failure.what)}: {failure.error}"

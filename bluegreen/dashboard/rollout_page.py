@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import shlex
 from contextlib import suppress
 from xml.etree.ElementTree import Element
 
@@ -41,7 +40,7 @@ from bluegreen.reports.latest import latest_attempt
 from bluegreen.reports.markup import add
 from bluegreen.reports.outline import history_grid, outline_of
 from bluegreen.views.rollout import RevisionView, RolloutView, available_text, images_of, unstarted_notice
-from bluegreen.views.text import PENDING_PROMOTION
+from bluegreen.views.text import PENDING_PROMOTION, serve_command
 
 
 class RolloutPage:
@@ -156,7 +155,7 @@ class RolloutPage:
             "No supervisor is running. The dashboard runs this rollout only to carry out a button. To start one, run "
         )
         fragment = notice("no-supervisor", "quiet" if is_idle else "warn", text)
-        add(fragment.element, "code", f"bluegreen serve {shlex.quote(handle.name)}{self._flags}")
+        add(fragment.element, "code", serve_command(handle.name, self._flags))
         return fragment
 
     def _summary(self, row: RolloutRow, view: RolloutView | None = None, traffic: str = "") -> Fragment:

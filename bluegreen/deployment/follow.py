@@ -10,8 +10,8 @@ from typing import TypeAlias
 
 from attrs import define, evolve, field
 
+from bluegreen.core.actions import Retire
 from bluegreen.core.python_gates import with_code_of
-from bluegreen.core.record import Rollback
 from bluegreen.core.spec import Rollout
 from bluegreen.core.spec.windows import Calendar
 from bluegreen.deployment.backend_settings import backend_settings
@@ -23,9 +23,9 @@ from bluegreen.deployment.stores.given import GivenBackendRollout
 from bluegreen.deployment.stores.observe import RolloutReader
 from bluegreen.engine.clock import Clock
 from bluegreen.engine.engine import Engine, driver_of
-from bluegreen.engine.events import Decided, Event, Failed, Resting, Saved, SaveLost, SnapshotTaken
+from bluegreen.engine.events import Acted, Decided, Event, Failed, Resting, Saved, SaveLost, SnapshotTaken
 from bluegreen.engine.follow import FOLLOW_S, PolledSource, follow
-from bluegreen.engine.job.end_condition import NOT_DONE, EndCondition, Ending, Goal, release_failed
+from bluegreen.engine.job.end_condition import NOT_DONE, UNFINISHED_ROLLBACK, EndCondition, Ending, Goal, release_failed
 from bluegreen.engine.job.exit_code import Exit
 from bluegreen.engine.job.job import ReleaseJob
 from bluegreen.engine.job.signals import StopSignal
@@ -35,7 +35,6 @@ from bluegreen.io.file_watch import FileWatch
 from bluegreen.io.version import installation_problem
 from bluegreen.notifications.policy.notifier import shared_notify_queue
 
-_UNFINISHED_ROLLBACK = "timed out before the rollback and any onAbort hooks had finished"
 _UNCONFIRMED_ROLLBACK = "live traffic may still be on the aborted revision"
 
 SaveCommand: TypeAlias = Callable[[Engine], Awaitable[EndCondition]]
@@ -90,8 +89,7 @@ async def run_or_follow(
             return session.ending
         is_abort = isinstance(session.goal, Goal) and session.goal.rollback
         if stop.received is Exit.TIMED_OUT and session.failed:
-            # Exit code 3 does not show the timeout, and the failed revision may still have the live traffic.
-            return Ending(Exit.DEGRADED, session.ending.reason or (_UNFINISHED_ROLLBACK if is_abort else ""))
+            return Ending(Exit.DEGRADED, session.ending.reason or (UNFINISHED_ROLLBACK if is_abort else ""))
         if stop.received is not None:
             return Ending(stop.received, session.ending.reason or (_UNCONFIRMED_ROLLBACK if is_abort else ""))
     return Ending(Exit.DEGRADED, f"{handle.name} was deleted while this command was running", is_deleted=True)
@@ -199,9 +197,6 @@ class CommandSession:
     def _note(self, state: RolloutState, *, is_shown: bool) -> None:
         """Update `ending` and `failed` from an observation, and print what the command waits for."""
         ending = self.goal.ending(state) if self.goal is not None else NOT_DONE
-        record = state.observation.stored.record
-        if ending.code is Exit.OK and record and record.findings.rollback is Rollback.SWITCHING:
-            ending = NOT_DONE  # the supervisor may have a router that this command cannot see
         if ending.code is not None or not is_shown:
             self.screen.show(state.view(decided=ending.code is not None))
         if state.decision is None:
@@ -255,6 +250,8 @@ class SupervisorSource:
                 self._decided = RolloutState.after_step(seen.rollout, seen.snapshot, decision, seen.at, os.getpid())
             case Saved(record) if state and record is state.observation.stored.record:
                 self._screen.show(state.view())
+            case Acted(Retire() as action) if state and state.decision and action in state.decision.actions:
+                self._decided = state.after_scale_down(action)
             case SaveLost():
                 self._decided = None
             case Resting() if state:

@@ -21,6 +21,7 @@ from bluegreen.engine.follow import Countdown, PolledSource, follow
 from bluegreen.engine.job.end_condition import is_holding_gate
 from bluegreen.errors import BackendError, IllegalCommand
 from bluegreen.ports import Stored
+from bluegreen.views.text import serve_command
 
 BEGIN_S = 3.0
 """How long, in seconds, a command waits for the supervisor to start releasing a newly declared revision."""
@@ -49,11 +50,10 @@ async def current_revision(
             return None
         if record is not None:
             must_not_be_queued(handle, record, flags)
-        target = f"{shlex.quote(handle.name)}{flags}"
         problem = f"the rollout's pod template is now revision {template}, but its release has not started"
-        remedies = [f"To start it: bluegreen serve {target}"]
+        remedies = [f"To start it: {serve_command(handle.name, flags)}"]
         if record is not None and record.stable not in (None, template):
-            undo = f"bluegreen undo {target} --to-revision {record.stable}"
+            undo = f"bluegreen undo {shlex.quote(handle.name)}{flags} --to-revision {record.stable}"
             remedies.append(f"To declare the stable revision instead: {undo}")
         raise IllegalCommand(". ".join((problem, *remedies)))
 

@@ -108,7 +108,8 @@ class Tasks:
         """Return why running measurements and hooks are blocked, such as a Job whose pod cannot start."""
         obstacles = list(self._obstacles.values())
         if problem := installation_problem():
-            obstacles.append(ActionFailure("outdated supervisor", problem, self._clock.started_at, permanent=True))
+            what = "load code in the outdated supervisor"
+            obstacles.append(ActionFailure(what, problem, self._clock.started_at, permanent=True))
         return tuple(obstacles)
 
     def _note_obstacle(self, key: Key, secrets: Mapping[str, str], reason: str) -> None:

@@ -11,7 +11,7 @@ from datetime import datetime, timedelta
 import attrs
 from attrs import field, frozen
 
-from bluegreen.core.actions import reworded, router_names
+from bluegreen.core.actions import failure_text, router_names
 from bluegreen.core.added_fields import opens_old_pickles
 from bluegreen.core.outages import (
     UNKNOWN_REPLICAS_NOTE,
@@ -264,7 +264,7 @@ def view_of(
         layers=layers,
         revisions=_revisions(state, record, layers),
         workloads_error=workloads.error if isinstance(workloads, Unobserved) else "",
-        troubles=tuple(f"{reworded(failure.what)}: {failure.error}" for failure in snapshot.troubles),
+        troubles=tuple(failure_text(failure) for failure in snapshot.troubles),
         gates=gates_in(record),
         is_return=record is not None and record.is_return,
         waived=waiver.why if record and (waiver := record.waived()) else "",

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import shlex
 from collections.abc import Iterable, Iterator, Mapping
 from datetime import UTC, datetime
 from itertools import dropwhile
@@ -52,6 +53,11 @@ def format_time(at: datetime, now: datetime) -> str:
     """Return `at` as a local time of day. Include the date if it differs from the date of `now`."""
     local = at.astimezone()
     return f"{local:%H:%M:%S}" if local.date() == now.astimezone().date() else f"{local:%Y-%m-%d %H:%M:%S}"
+
+
+def serve_command(name: str, flags: str) -> str:
+    """Return the command that starts a supervisor for a rollout. `flags` are the options that select its backend."""
+    return f"bluegreen serve {shlex.quote(name)}{flags}"
 
 
 def with_revision_numbers(message: str, numbers: Mapping[str, int]) -> str:

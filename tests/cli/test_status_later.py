@@ -10,7 +10,7 @@ from attrs import evolve
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.core.actions import Prepare
 from bluegreen.core.commands import abort
-from bluegreen.core.snapshot import Target
+from bluegreen.core.snapshot import NOTHING, Target
 from bluegreen.core.spec import OnFailure, ProbeSpec, RouterSpec
 from bluegreen.dashboard.commands import press
 from bluegreen.dashboard.local import LocalSource
@@ -74,7 +74,7 @@ def test_a_release_that_was_declared_but_has_not_started_is_named(tmp_path, caps
         world = machine.worlds["shop"]  # as an interrupted `set image` or `undo` leaves it
         world.stored = evolve(world.stored, rollout=world.stored.rollout.with_image(image))
         assert phase in (await machine("list")).text
-        warning, remedy = capsys.readouterr().err.splitlines()
+        warning, remedy = capsys.readouterr().err.splitlines()[-2:]
         assert (warning.endswith("has not started yet"), "bluegreen serve" in remedy) == (True, True)
         assert (await machine("status")).code is Exit.TIMED_OUT
         assert "has not started" in capsys.readouterr().out
@@ -199,3 +199,69 @@ def test_a_command_that_sends_no_probes_waits_for_the_supervisor_to_confirm_a_ro
     for record, codes in ((unconfirmed, (None, None)), (shop.memory, (Exit.OK, Exit.DEGRADED))):
         state = RolloutState(Observation(Stored("", record, rollout), rollout, shop.look()), shop.now, driver)
         assert (Goal(revision=V2, rollback=True).ending(state).code, status_ending(state).code) == codes
+
+
+def state_of(shop, driver=1):
+    """Return what a command observes while the process `driver` supervises."""
+    return RolloutState(Observation(Stored("", shop.memory, shop.rollout), shop.rollout, shop.look()), shop.now, driver)
+
+
+def test_list_gives_the_cause_of_a_failure(tmp_path, capsys):
+    machine = Machine(tmp_path)
+
+    async def main():
+        await preview_and_then(machine, [])
+        await machine("abort", "--why", "wrong prices")
+        capsys.readouterr()
+        await machine("list")
+        assert "wrong prices" in capsys.readouterr().err
+
+    play(main(), machine)
+
+
+@pytest.mark.parametrize("refusals", [0, 100])
+def test_an_old_revision_is_said_to_keep_running_only_if_it_does(tmp_path, refusals):
+    machine = Machine(tmp_path)
+
+    async def main():
+        await preview_and_then(machine, ["promote"])
+        await asyncio.sleep(3600)
+        machine.worlds["shop"].refuse("workloads retire", refusals)
+        said = await machine("run", "-f", machine.write(image="shop:v2", **MANUAL), "--until", "healthy")
+        assert (said.code, "keeps running" in said.text) == (Exit.OK, bool(refusals))
+
+    play(main(), machine)
+
+
+@pytest.mark.parametrize(("token", "codes"), [("", [Exit.OK, Exit.OK, Exit.DEGRADED]), ("7", [None] * 3)])
+def test_a_command_waits_for_a_preview_route_only_if_its_object_exists(token, codes):
+    def without_preview(look):
+        [layer] = look.layers
+        seen = evolve(layer.seen, value=evolve(layer.seen.value, preview=NOTHING, preview_version=token))
+        return evolve(look, layers=(evolve(layer, seen=seen),))
+
+    shop = released(scale_down_delay_seconds=300, preview_service="preview")
+    shop.alter = without_preview
+    shop.step(act=False)
+    shop.seconds += 60
+    before = state_of(shop)
+    shop.alter = lambda look: look
+    shop.command(abort)
+    shop.go(10)
+    shop.alter = without_preview
+    shop.step(act=False)
+    shop.seconds += 10
+    after = state_of(shop)
+    endings = (status_ending(before), Goal(revision=V2, rollback=True).ending(after), status_ending(after))
+    assert [ending.code for ending in endings] == codes
+
+
+def test_the_final_line_omits_an_outage_of_a_router_that_has_ended():
+    shop = released()
+    shop.go(3600)
+    shop.world.blind("layer edge")
+    shop.go(10)
+    shop.world.see("layer edge")
+    state = state_of(shop)
+    assert "router edge" in state.view().message
+    assert (status_ending(state).code, state.view(decided=True).message) == (Exit.OK, "")

@@ -24,13 +24,14 @@ from bluegreen.controller.status.record_condition import condition_of, record_in
 from bluegreen.core import commands
 from bluegreen.core.record import Paused, PauseReason
 from bluegreen.deployment.controlled import send
-from bluegreen.deployment.controlled.follow import ending_of, status_lines
+from bluegreen.deployment.controlled.follow import ending_of, status_lines, until_goal
 from bluegreen.deployment.controlled.receipt import RequestReceipt
 from bluegreen.deployment.controlled.rollout_object import RolloutObject
 from bluegreen.deployment.controlled.send import _leave_request
 from bluegreen.deployment.operator_command import OperatorCommand
 from bluegreen.engine.job.end_condition import Goal, Until
 from bluegreen.engine.job.exit_code import Exit
+from bluegreen.engine.job.signals import StopSignal
 from bluegreen.errors import BackendError, IllegalCommand
 from tests.cli.in_memory import Machine
 from tests.controller.objects import declared, status_now
@@ -40,7 +41,7 @@ from tests.controller.simulated.api import SimulatedApi
 from tests.controller.status.test_client_requests import waiting
 from tests.controller.status.test_command_requests import with_requests
 from tests.deployment.test_hand_over import Scripted
-from tests.support.worlds import V1, V2, healthy
+from tests.support.worlds import V1, V2, healthy, released
 
 
 def seen(play, body=None, api=None):
@@ -215,3 +216,14 @@ def test_an_abort_names_a_newer_revision_that_is_released_after_it(declared_next
     play.go(60)
     ending = ending_of(Goal(revision=V2, rollback=True), seen(play))
     assert (ending.code, play.memory.current in ending.reason) == (code, is_named)
+
+
+@pytest.mark.parametrize(("received", "code"), [(Exit.TIMED_OUT, Exit.DEGRADED), (Exit.TERMINATED, Exit.TERMINATED)])
+async def test_an_abort_names_the_timeout_that_its_exit_code_hides(received, code):
+    play = released(scale_down_delay_seconds=300)
+    play.command(commands.abort)
+    play.step(act=False)
+    with StopSignal(None, ()) as stop:
+        stop.receive(received)
+        ending, _ = await until_goal(None, seen(play), Goal(revision=V2, rollback=True), None, stop)
+    assert (ending.code, "timed out" in ending.reason) == (code, received is Exit.TIMED_OUT)

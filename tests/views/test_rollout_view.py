@@ -131,9 +131,9 @@ def test_a_line_for_each_change_and_none_for_what_stays() -> None:
 
 def test_what_the_world_refuses_is_told_once() -> None:
     refused = evolve(BOTH, troubles=(ActionFailure("point active of layer edge", "423 locked", NOW),))
-    assert changes(view(), view(snapshot=refused)) == ["error: point active of router edge: 423 locked"]
+    assert changes(view(), view(snapshot=refused)) == ["error: cannot point active of router edge: 423 locked"]
     assert changes(view(snapshot=refused), view(snapshot=refused)) == []
-    assert "error: point active of router edge: 423 locked" in drawn(view(snapshot=refused))
+    assert "error: cannot point active of router edge: 423 locked" in drawn(view(snapshot=refused))
 
 
 def test_why_replicas_are_not_ready_is_told_once_it_lasts() -> None:

@@ -41,7 +41,7 @@ from bluegreen.views.rollout import (
     silence_notice,
     unstarted_notice,
 )
-from bluegreen.views.text import one_line
+from bluegreen.views.text import one_line, serve_command
 
 if TYPE_CHECKING:
     from bluegreen.cli.inspection import InspectedRollout
@@ -194,7 +194,7 @@ def _print_row_notices(
             needs_supervisor = needs_supervisor or row["driver"] is None
         else:
             is_blocked = view.current is None and any(router.error for router in view.layers)
-            needs_message = view.phase == "Healthy" or view.reason == "InvalidSpec" or is_blocked
+            needs_message = view.phase in ("Healthy", "Degraded") or is_blocked
             if view.message and needs_message:
                 echo(f"{row['name']}: {one_line(view.message)}", err=True)
             if notice := unstarted_notice(view):
@@ -295,7 +295,7 @@ async def status(common: CommonOptions, screen: Screen, name: str | None, timeou
         for notice in hook_notices(common, handle.name, state.observation.rollout, record, driver):
             screen.echo(notice)
     if driver is None and (code is Exit.TIMED_OUT or outage(view)):
-        serve = common.serve_command(handle.name)
+        serve = serve_command(handle.name, common.flags)
         notice = f"No supervisor process is running, so the rollout cannot make progress. Start one with {serve}"
         screen.echo(copy_notice(common, handle) or notice)
     return code

@@ -23,7 +23,7 @@ from bluegreen.engine.job.end_condition import Ending
 from bluegreen.errors import BluegreenError, driver_words
 from bluegreen.ports import Stored
 from bluegreen.views.rollout import RevisionView, RolloutView, summary, unstarted_notice
-from bluegreen.views.text import PENDING_PROMOTION, format_duration, format_time
+from bluegreen.views.text import PENDING_PROMOTION, format_duration, format_time, serve_command
 
 READ_S = 3.0
 """The time limit, in seconds, for reading the record after the command has its result."""
@@ -42,7 +42,7 @@ async def print_next_steps(
         return
     view = screen.last
     driver = await handle.driver()
-    serve = common.serve_command(handle.name)
+    serve = serve_command(handle.name, common.flags)
     advice = f"The supervisor ({driver_words(driver)}) is still running." if driver else f"To continue: {serve}"
     advice = "To continue: run this command again" if has_dependents else advice
     if view is None:
@@ -119,7 +119,7 @@ def _print_stopped(screen: Screen, ending: Ending, advice: str) -> None:
 
 def _remaining_time(revision: RevisionView, view: RolloutView) -> str | None:
     """Return a phrase for how long an old revision keeps running, or None if it is not waiting to be scaled down."""
-    if revision.delay_s is None or revision.live_on or not (revision.replicas or revision.available):
+    if revision.delay_s is None or revision.live_on or not revision.replicas:
         return None
     if revision.retires_at is not None and revision.retires_at > view.at:
         return f" until {format_time(revision.retires_at, view.at)}"
@@ -133,7 +133,8 @@ def _print_how_to_retry(common: CommonOptions, screen: Screen, name: str, view: 
         screen.echo(f"The command could not complete: {view.numbered(ending.reason)}")
     elif view.phase == Degraded.__name__ and view.reason != Reason.FROZEN:
         if view.reason in RECOVERING and not view.driver:
-            screen.echo(f"The release continues automatically only under a supervisor: {common.serve_command(name)}")
+            serve = serve_command(name, common.flags)
+            screen.echo(f"The release continues automatically only under a supervisor: {serve}")
         screen.echo(failure_hints(common, name, view))
 
 
@@ -173,7 +174,7 @@ def continuation_hints(
 
     `is_paused` is `spec.paused`. Before the switch, it blocks the release whichever gate is pending.
     """
-    serve = common.serve_command(name)
+    serve = serve_command(name, common.flags)
     name = shlex.quote(name)
     revision = f" --revision {current}{common.flags}"
     approve = f"bluegreen approve {name} --gate {shlex.quote(gate.removeprefix(APPROVAL_GATE_PREFIX))}"

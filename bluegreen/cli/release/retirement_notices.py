@@ -12,6 +12,7 @@ from bluegreen.core.retirement import due_hooks, failed_hook, unfinished_hooks
 from bluegreen.core.spec import Rollout
 from bluegreen.errors import driver_words
 from bluegreen.views.rollout import RolloutView
+from bluegreen.views.text import serve_command
 
 
 def hooks_exit_code(view: RolloutView | None) -> Exit:
@@ -40,7 +41,7 @@ def hook_notices(
     if not hooks or failed_hook(record):
         return
     subject, pronoun = (f"Hook {hooks[0]} is", "it") if len(hooks) == 1 else (f"Hooks {', '.join(hooks)} are", "them")
-    advice = f"To run {pronoun}: {common.serve_command(name)}"
+    advice = f"To run {pronoun}: {serve_command(name, common.flags)}"
     if driver:
         advice = f"The supervisor ({driver_words(driver)}) runs {pronoun}."
     yield f"{subject} still due. {advice}"

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from datetime import UTC
 
-from bluegreen.core.actions import reworded, router_names
+from bluegreen.core.actions import failure_text, router_names
 from bluegreen.core.commands import fast_track_reason
 from bluegreen.core.decide.connection_draining import is_unserved
 from bluegreen.core.decide.decision import Plan
@@ -180,6 +180,6 @@ def report_mistakes(plan: Plan) -> None:
         is_due = failure.unexpected or failure.permanent or plan.passed(failure.since, FAILING_S)
         is_repeated = not failure.unexpected and failure.error in plan.record.phase.message
         if is_due and not is_repeated:
-            errors.append(f"{reworded(failure.what)}: {failure.error}")
+            errors.append(failure_text(failure))
     for error in errors:
         plan.add_message(error)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from datetime import datetime
 from typing import assert_never
 
-from bluegreen.core.actions import PREPARE_LABEL, Ensure, revision_label, reworded, router_names
+from bluegreen.core.actions import PREPARE_LABEL, Ensure, failure_text, revision_label, router_names
 from bluegreen.core.decide.advice import awaited_route, report_stranded
 from bluegreen.core.decide.always_hooks import run_always_hooks
 from bluegreen.core.decide.awaited_policy import holds_current_attempt
@@ -306,7 +306,7 @@ def _wait_for_replicas(plan: Plan, current: RevisionId) -> None:
     permanent = (failure for failure in plan.snapshot.troubles if failure.permanent)
     blocker = next((failure for failure in permanent if any(label in failure.what for label in labels)), None)
     if blocker:
-        _degrade(plan, Reason.BACKEND, f"{reworded(blocker.what)}: {blocker.error}")
+        _degrade(plan, Reason.BACKEND, failure_text(blocker))
         return
     state = plan.revisions.get(current)
     # Other reasons also occur in a normal start, so the record would be saved for each: see `with_unready_reasons`.
@@ -356,7 +356,7 @@ def _keep_progressing(plan: Plan, message: str, *, working: bool = True) -> None
 def _progress_deadline_passed(plan: Plan) -> None:
     seconds = plan.rollout.progress_deadline_seconds
     state = plan.revisions.get(plan.record.current) if plan.record.current else None
-    failures = (f"{reworded(failure.what)}: {failure.error}" for failure in plan.snapshot.troubles)
+    failures = (failure_text(failure) for failure in plan.snapshot.troubles)
     reasons = "; ".join((*(state.reasons if state else ()), *failures))
     why = f"revision {plan.record.current} made no progress for {seconds} s" + (f" ({reasons})" if reasons else "")
     if plan.rollout.progress_deadline_abort:

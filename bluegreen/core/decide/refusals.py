@@ -6,7 +6,7 @@ from attrs import evolve
 
 from bluegreen.core.actions import PREPARE_LABEL, router_label
 from bluegreen.core.decide.decision import Plan
-from bluegreen.core.decide.traffic import addressable
+from bluegreen.core.decide.traffic import addressable, backend_for
 from bluegreen.core.snapshot import ActionFailure, RouterState, Unobserved
 from bluegreen.core.spec import RevisionId
 
@@ -43,10 +43,13 @@ def refused_backend(plan: Plan, revision: RevisionId, *, wholly: bool = True) ->
 
 
 def unanswered_routers(plan: Plan, revision: RevisionId) -> list[str]:
-    """Return the later routers that have yet to add the revision, for as long as a switch can wait for them."""
+    """Return the later routers that have yet to add the revision, for as long as a switch can wait for them.
+
+    A router that has accepted the revision has answered, even if it still lacks the addresses that `addressable` needs.
+    """
     is_urgent = plan.record.is_return or not plan.available(plan.record.stable)
     prepared = {name: state.prepared for name, state in plan.layers[1:] if state and state.prepared is not None}
-    names = [name for name, targets in prepared.items() if all(target.revision != revision for target in targets)]
+    names = [name for name, targets in prepared.items() if backend_for(targets, revision) is None]
     if is_urgent or not names or plan.passed(plan.record.phase.since, ANSWER_S):
         return []
     return names

@@ -8,7 +8,7 @@ from bluegreen.core.actions import Point, router_names
 from bluegreen.core.decide.connection_draining import settle_seconds, unmark_unserved
 from bluegreen.core.decide.decision import Plan
 from bluegreen.core.record import LayerMemory, elapsed
-from bluegreen.core.snapshot import Everything, Observed, RevisionState, RouterState, Shown, Slot
+from bluegreen.core.snapshot import Everything, Observed, RevisionState, RouterState, Shown, Slot, Target
 from bluegreen.core.spec import RevisionId
 from bluegreen.core.units import backoff_s
 
@@ -223,10 +223,15 @@ def addressable(plan: Plan, state: RouterState, revision: RevisionId, *, wholly:
     if state.prepared is None:
         return True
     addresses = set(plan.revisions[revision].addresses)
-    prepared = [set(target.addresses) for target in state.prepared if target.revision == revision]
-    if not addresses or not prepared:  # a revision without addresses is reached by its name
-        return bool(prepared)
-    return addresses <= prepared[0] if wholly else bool(addresses & prepared[0])
+    backend = backend_for(state.prepared, revision)
+    if not addresses or backend is None:  # a revision without addresses is reached by its name
+        return backend is not None
+    return addresses.issubset(backend.addresses) if wholly else not addresses.isdisjoint(backend.addresses)
+
+
+def backend_for(prepared: frozenset[Target], revision: RevisionId) -> Target | None:
+    """Return a router's backend for the revision, which may have no addresses yet, or None."""
+    return next((target for target in prepared if target.revision == revision), None)
 
 
 def _may_go_back(plan: Plan, name: str, state: RouterState, target: RevisionId) -> bool:

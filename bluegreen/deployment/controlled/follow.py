@@ -33,6 +33,7 @@ from bluegreen.deployment.stores.base import NoSuchRollout, RolloutHandle
 from bluegreen.engine.follow import Countdown, PolledSource, follow
 from bluegreen.engine.job.end_condition import (
     NOT_DONE,
+    UNFINISHED_ROLLBACK,
     Ending,
     Goal,
     Until,
@@ -106,8 +107,11 @@ async def until_goal(
 
     ending, last = await _follow_object(handle, first, judge, stop)
     has_failed = isinstance(last.record.phase, Degraded) and (goal.rollback or last.is_template_recorded)
-    code = Exit.DEGRADED if has_failed and stop.received is Exit.TIMED_OUT else stop.received
-    return ending or Ending(code, "The controller continues." if is_answered(last) else _UNANSWERED), last
+    outlook = "The controller continues." if is_answered(last) else _UNANSWERED
+    if ending or stop.received is not Exit.TIMED_OUT:
+        return ending or Ending(stop.received, outlook), last
+    cause = UNFINISHED_ROLLBACK if goal.rollback else "timed out"
+    return Ending(Exit.DEGRADED if has_failed else Exit.TIMED_OUT, f"The command {cause}. {outlook}"), last
 
 
 async def until_hooks_end(

@@ -21,7 +21,7 @@ from __future__ import annotations
 import os
 from datetime import datetime, timedelta
 from enum import StrEnum
-from typing import Protocol
+from typing import Protocol, TypeGuard
 
 from attrs import evolve, frozen
 
@@ -89,14 +89,14 @@ class Goal:
         """Decide from this observation whether a command that waits for this goal can exit, and with which code."""
         if state.decision is None or (state.driver is not None and not state.is_saved):
             return NOT_DONE
-        decision = state.decision
-        if self.rollback and waits_aborted(decision.record, self.revision):
-            return queued_abort_ending(state, Exit.OK)
+        decision = _without_missing_previews(state.decision)
         if self.until is not Until.RETIRED and state.driver != os.getpid():
             decision = _without_retirement_hooks(decision)
-        if routers := _unconfirmed_rollback(state.observation, decision.record):
-            return Ending(None, f"the probe of {router_names(routers)} has not confirmed the rollback")
-        return ending_of(self, state.observation.rollout, decision, state.observation.snapshot, state.at)
+        if self.rollback and waits_aborted(decision.record, self.revision):
+            ending = queued_abort_ending(state, Exit.OK)
+        else:
+            ending = ending_of(self, state.observation.rollout, decision, state.observation.snapshot, state.at)
+        return _when_rollback_is_stored(ending, state.observation, decision.record)
 
 
 @frozen
@@ -118,6 +118,8 @@ class Ending:
 
 
 NOT_DONE = Ending(None)
+UNFINISHED_ROLLBACK = "timed out before the rollback and any onAbort hooks had finished"
+"""Explains exit code 3 after a timeout. The failed revision may still have the live traffic."""
 
 
 class EndCondition(Protocol):
@@ -151,12 +153,15 @@ def ending_of(goal: Goal, rollout: Rollout, decision: Decision, snapshot: Snapsh
     return _when_preview_is_closed(ending, rollout, record, snapshot)
 
 
-def _unconfirmed_rollback(observation: Observation, decided: Record) -> list[str]:
-    """Return the routers whose probe has yet to confirm a rollback. On one machine, only the supervisor probes."""
-    stored = observation.stored.record
-    if stored is None or decided.findings.rollback is not Rollback.DONE:
-        return []
-    return unconfirmed_probes(observation.rollout, stored)
+def _when_rollback_is_stored(ending: Ending, observation: Observation, decided: Record) -> Ending:
+    """Return `ending`, unless the stored record has yet to confirm a rollback.
+
+    The supervisor sees more. It may have a router that only its program knows, and on one machine it sends the probes.
+    """
+    stored = observation.stored.record or decided
+    if decided.findings.rollback is Rollback.DONE and (routers := unconfirmed_probes(observation.rollout, stored)):
+        return Ending(None, f"the probe of {router_names(routers)} has not confirmed the rollback")
+    return NOT_DONE if ending.code is Exit.OK and stored.findings.rollback is Rollback.SWITCHING else ending
 
 
 def _unobserved_routers(snapshot: Snapshot) -> str:
@@ -209,13 +214,25 @@ def status_ending(state: RolloutState) -> Ending:
     if decision is None or stored is None or decision.record.current != stored.current:
         return NOT_DONE  # no supervisor has started this release, even if it has no traffic to move
     if state.driver is None and isinstance(decision.record.phase, Degraded):
-        moves = [action for action in decision.actions if isinstance(action, Point) and action.slot is Slot.PREVIEW]
-        actions = tuple(action for action in decision.actions if action not in moves)
+        actions = tuple(action for action in decision.actions if not _moves_preview(action))
         rollout = state.observation.rollout
         rollout = evolve(rollout, policy=evolve(rollout.policy, close_preview=False))  # no process would close it
         observation = evolve(state.observation, rollout=rollout)
         state = evolve(state, decision=evolve(decision, actions=actions), observation=observation)
     return Goal().ending(state)
+
+
+def _moves_preview(action: Action) -> TypeGuard[Point]:
+    return isinstance(action, Point) and action.slot is Slot.PREVIEW
+
+
+def _without_missing_previews(decision: Decision) -> Decision:
+    """Return the decision without the moves of preview routes that have no concurrency token.
+
+    Such a route's object is missing or unusable, so the move fails until an operator acts. The status says so.
+    """
+    actions = tuple(action for action in decision.actions if not _moves_preview(action) or action.if_version)
+    return evolve(decision, actions=actions)
 
 
 def _without_retirement_hooks(decision: Decision) -> Decision:

@@ -6,9 +6,10 @@ from datetime import datetime
 
 from attrs import evolve, field, frozen
 
+from bluegreen.core.actions import Retire
 from bluegreen.core.decide import Decision, decide
 from bluegreen.core.record import Record
-from bluegreen.core.snapshot import Snapshot
+from bluegreen.core.snapshot import Observed, Snapshot
 from bluegreen.core.spec import Rollout
 from bluegreen.engine.observation import Observation
 from bluegreen.ports import Stored
@@ -36,6 +37,18 @@ class RolloutState:
     ) -> RolloutState:
         """Return the state after this process has made `decision` from `snapshot`, and has saved its record."""
         return RolloutState(Observation(Stored("", decision.record, rollout), rollout, snapshot), at, driver, decision)
+
+    def after_scale_down(self, action: Retire) -> RolloutState:
+        """Return the state once the backend has accepted `action`. A command may exit before it observes again."""
+        snapshot = self.observation.snapshot
+        seen = snapshot.workloads
+        assert isinstance(seen, Observed)  # only an observed revision is scaled down
+        revisions = tuple(
+            evolve(revision, replicas=action.replicas) if revision.id == action.revision else revision
+            for revision in seen.value.revisions
+        )
+        workloads = evolve(seen, value=evolve(seen.value, revisions=revisions))
+        return evolve(self, observation=evolve(self.observation, snapshot=evolve(snapshot, workloads=workloads)))
 
     def view(self, *, decided: bool = False) -> RolloutView:
         """Return the rollout's state for display.
@@ -67,4 +80,5 @@ class RolloutState:
 
 
 def _result(record: Record) -> tuple[object, ...]:
-    return evolve(record.phase, message=""), record.findings, record.asked
+    unconfirmed = [layer.name for layer in record.layers if layer.off_since]
+    return evolve(record.phase, message=""), record.findings, record.asked, unconfirmed

@@ -23,20 +23,20 @@ def test_a_write_that_keeps_failing_is_named_while_the_release_waits_and_after_i
     play.go(1)
     assert play.phase(Progressing).message == f"waiting for revision {V2} to become available"
     play.go(2)
-    assert play.phase(Progressing).message.endswith(f"available; {what}: the webhook is down")
+    assert play.phase(Progressing).message.endswith(f"available; cannot {what}: the webhook is down")
     play.go(20)
-    assert play.phase(Degraded).why.endswith(f"no progress for 20 s ({what}: the webhook is down)")
+    assert play.phase(Degraded).why.endswith(f"no progress for 20 s (cannot {what}: the webhook is down)")
     for error in ("first error", "second error"):
         fail_action(play, "workloads ensure", what, error)
         play.go(3)
-        assert play.phase(Degraded).message.endswith(f"use abort; {what}: {error}")
+        assert play.phase(Degraded).message.endswith(f"use abort; cannot {what}: {error}")
 
 
 def test_a_failing_action_leaves_the_message_when_it_succeeds() -> None:
     play = healthy()
     fail_action(play, "workloads retire", "scale down", "denied", permanent=True)
     play.go(0)
-    assert play.phase(Healthy).message == "scale down: denied"
+    assert play.phase(Healthy).message == "cannot scale down: denied"
     play.alter = lambda snapshot: snapshot
     play.go(0)
     assert play.phase(Healthy).message == ""

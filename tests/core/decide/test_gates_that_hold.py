@@ -60,10 +60,11 @@ def test_a_mistake_in_an_adapter_is_named_once():
         look,
         workloads=broken,
         layers=tuple(evolve(one, seen=broken) for one in look.layers),
-        troubles=(ActionFailure("the workloads", "TypeError: no such thing", play.now, unexpected=True),),
+        troubles=(ActionFailure("scale down", "TypeError: no such thing", play.now, unexpected=True),),
     )
     play.step()
     play.step()
     message = play.memory.phase.message
     assert message.count("the workloads: TypeError: no such thing") == 1
+    assert message.count("scale down: TypeError: no such thing") == 1
     assert message.count("router edge: TypeError: no such thing") == 1

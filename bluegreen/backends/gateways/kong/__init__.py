@@ -103,6 +103,7 @@ class Kong:
         stragglers = await self._stragglers(state)
         disabled = [slot for slot in state.services if self._is_disabled_by_user(state, slot)]
         notes = [f"Kong's service {state.services[slot].name} is disabled" for slot in disabled]
+        warning = "; ".join(stragglers + notes)
         return RouterState(
             active=self._shown(state, Slot.ACTIVE),
             version=state.services[Slot.ACTIVE].version,
@@ -112,8 +113,8 @@ class Kong:
             prepared=frozenset(
                 Target(revision, tuple(sorted(upstream.targets))) for revision, upstream in state.upstreams.items()
             ),
-            note="; ".join(stragglers + notes),
-            _warning="; ".join(stragglers + notes),
+            note=warning,
+            _warning=warning,
             preview_followed=False if Slot.PREVIEW in disabled else None,
             settle_s=self._settle_s,
         )

@@ -63,14 +63,15 @@ class GatewayApiRouter:
         errors, is_incomplete = await self._guard.observe(
             active, rules.backends.revisions, lambda with_others: self._problems(rules, kinds if with_others else ())
         )
+        warning = self._guard.note(errors)
         return RouterState(
             active=active,
             version=rules.version,
             preview=rules.shown(Slot.PREVIEW) if self._options.has_preview else None,
             converged=not (problem or is_incomplete),
             prepared=frozenset(Target(revision, self._addresses.get(revision, ())) for revision in rules.prepared()),
-            note="; ".join(filter(None, (problem, self._guard.note(errors)))),
-            _warning=self._guard.note(errors),
+            note="; ".join(filter(None, (problem, warning))),
+            _warning=warning,
             preview_followed=False if problem and self._options.has_preview else None,
             settle_s=self._options.settle_s,
         )

@@ -75,14 +75,15 @@ class IstioRouter:
         errors, is_incomplete = await self._guard.observe(
             active, reachable, lambda with_others: self._problems(slots, with_others=with_others)
         )
+        warning = self._guard.note(errors)
         return RouterState(
             active=active,
             version=_version(slots),
             preview=slots.shown(Slot.PREVIEW) if self._options.has_preview else None,
             converged=not (lost or is_incomplete),
             prepared=frozenset(Target(revision, self._addresses.get(revision, ())) for revision in reachable),
-            note="; ".join(filter(None, (*notes, self._guard.note(errors)))),
-            _warning=self._guard.note(errors),
+            note="; ".join(filter(None, (*notes, warning))),
+            _warning=warning,
         )
 
     async def prepare(self, targets: Collection[Target]) -> None:
