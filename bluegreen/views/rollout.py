@@ -239,8 +239,7 @@ def view_of(
     if record and state and state.template not in (None, record.current):
         message = without_advice(message)
     layers = tuple(_layer(layer) for layer in snapshot.layers)
-    with_warnings = with_router_warnings(message, snapshot)
-    routine = with_warnings == message and not replica_shortfall(rollout, record, snapshot)
+    routine = not (with_router_warnings("", snapshot) or replica_shortfall(rollout, record, snapshot))
     reason = phase.reason if isinstance(phase, Paused | Promoting | Degraded) else None
     is_outage = name == Degraded.__name__ and not isinstance(phase, Degraded)
     return RolloutView(
@@ -251,7 +250,7 @@ def view_of(
         phase=name,
         reason=str(Reason.NOT_AVAILABLE if is_outage else reason or ""),
         gate=phase.gate if isinstance(phase, Paused | Promoting) else "",
-        message=with_warnings,
+        message=with_router_warnings(message, snapshot),
         since=phase.since if phase else None,
         until=_until(rollout, record),
         attempt=record.attempt if record else 0,

@@ -15,13 +15,13 @@ from bluegreen.core.spec import OnFailure, ProbeSpec, RouterSpec
 from bluegreen.dashboard.commands import press
 from bluegreen.dashboard.local import LocalSource
 from bluegreen.dashboard.rollout_page import RolloutPage
-from bluegreen.engine.job.end_condition import Goal, ending_of, status_ending
+from bluegreen.engine.job.end_condition import Goal, Until, ending_of, status_ending
 from bluegreen.engine.job.state import RolloutState
 from bluegreen.engine.observation import Observation
 from bluegreen.errors import IllegalCommand
 from bluegreen.ports import Stored
 from tests.cli.in_memory import Machine, play
-from tests.support.worlds import V1, V2, released
+from tests.support.worlds import V1, V2, healthy, released
 
 MANUAL = {"autoPromotionEnabled": False, "previewService": "shop-preview"}
 
@@ -206,6 +206,17 @@ def state_of(shop, driver=1):
     return RolloutState(Observation(Stored("", shop.memory, shop.rollout), shop.rollout, shop.look()), shop.now, driver)
 
 
+def with_router(**fields):
+    """Return a function that sets fields in the only router's state in a snapshot."""
+
+    def alter(look):
+        [layer] = look.layers
+        seen = evolve(layer.seen, value=evolve(layer.seen.value, **fields))
+        return evolve(look, layers=(evolve(layer, seen=seen),))
+
+    return alter
+
+
 def test_list_gives_the_cause_of_a_failure(tmp_path, capsys):
     machine = Machine(tmp_path)
 
@@ -229,17 +240,14 @@ def test_an_old_revision_is_said_to_keep_running_only_if_it_does(tmp_path, refus
         machine.worlds["shop"].refuse("workloads retire", refusals)
         said = await machine("run", "-f", machine.write(image="shop:v2", **MANUAL), "--until", "healthy")
         assert (said.code, "keeps running" in said.text) == (Exit.OK, bool(refusals))
+        assert "bluegreen serve shop" in said.text  # on one machine, a supervisor stops the processes
 
     play(main(), machine)
 
 
 @pytest.mark.parametrize(("token", "codes"), [("", [Exit.OK, Exit.OK, Exit.DEGRADED]), ("7", [None] * 3)])
 def test_a_command_waits_for_a_preview_route_only_if_its_object_exists(token, codes):
-    def without_preview(look):
-        [layer] = look.layers
-        seen = evolve(layer.seen, value=evolve(layer.seen.value, preview=NOTHING, preview_version=token))
-        return evolve(look, layers=(evolve(layer, seen=seen),))
-
+    without_preview = with_router(preview=NOTHING, preview_version=token)
     shop = released(scale_down_delay_seconds=300, preview_service="preview")
     shop.alter = without_preview
     shop.step(act=False)
@@ -254,6 +262,7 @@ def test_a_command_waits_for_a_preview_route_only_if_its_object_exists(token, co
     after = state_of(shop)
     endings = (status_ending(before), Goal(revision=V2, rollback=True).ending(after), status_ending(after))
     assert [ending.code for ending in endings] == codes
+    assert Goal(Until.PAUSED).ending(before).code is None
 
 
 def test_the_final_line_omits_an_outage_of_a_router_that_has_ended():
@@ -265,3 +274,14 @@ def test_the_final_line_omits_an_outage_of_a_router_that_has_ended():
     state = state_of(shop)
     assert "router edge" in state.view().message
     assert (status_ending(state).code, state.view(decided=True).message) == (Exit.OK, "")
+    assert state_of(shop, driver=None).view().message == ""
+
+
+def test_a_wait_for_the_preview_shows_the_routers_warning_that_the_supervisor_has_stored():
+    shop = healthy(preview_service="preview", auto_promotion_enabled=False)
+    shop.world.refuse("layer edge point", 1000)
+    shop.apply("v2")
+    shop.go(30)
+    assert state_of(shop).view().activity
+    shop.alter = with_router(_warning=shop.memory.phase.message)
+    assert state_of(shop).view().activity == ""

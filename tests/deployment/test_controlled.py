@@ -23,6 +23,7 @@ from bluegreen.controller.status.parser import format_time
 from bluegreen.controller.status.record_condition import condition_of, record_in
 from bluegreen.core import commands
 from bluegreen.core.record import Paused, PauseReason
+from bluegreen.core.spec import ProbeSpec, RouterSpec
 from bluegreen.deployment.controlled import send
 from bluegreen.deployment.controlled.follow import ending_of, status_lines, until_goal
 from bluegreen.deployment.controlled.receipt import RequestReceipt
@@ -227,3 +228,20 @@ async def test_an_abort_names_the_timeout_that_its_exit_code_hides(received, cod
         stop.receive(received)
         ending, _ = await until_goal(None, seen(play), Goal(revision=V2, rollback=True), None, stop)
     assert (ending.code, "timed out" in ending.reason) == (code, received is Exit.TIMED_OUT)
+
+
+@pytest.mark.parametrize(("seconds", "code"), [(15, Exit.DEGRADED), (25, Exit.OK)])
+async def test_an_abort_succeeds_once_the_probe_has_confirmed_the_rollback(seconds, code):
+    play = released(scale_down_delay_seconds=300)
+    play.world.layers["edge"].converge_after_s = 20
+    play.command(commands.abort)
+    play.go(seconds)
+    routers = (RouterSpec("service", "edge", probe=ProbeSpec("http://shop.invalid/")),)
+    rollout = evolve(play.rollout, policy=evolve(play.rollout.policy, routers=routers))
+    handle = SimpleNamespace(declared=AsyncMock(return_value=rollout))
+    goal = Goal(revision=V2, rollback=True)
+    assert ending_of(goal, seen(play)).code is Exit.OK
+    with StopSignal(None, ()) as stop:
+        stop.receive(Exit.TIMED_OUT)
+        ending, _ = await until_goal(handle, seen(play), goal, None, stop)
+    assert ending.code is code

@@ -10,7 +10,7 @@ from contextlib import suppress
 from attrs import evolve
 
 from bluegreen.cli.exit_codes import Exit
-from bluegreen.cli.options import CommonOptions
+from bluegreen.cli.options import LOCAL, CommonOptions
 from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.retirement_notices import hook_notices
 from bluegreen.core.gate_names import AFTER_GATE_PREFIX, APPROVAL_GATE_PREFIX, UNFIT_GATE, WINDOW_GATE
@@ -64,13 +64,8 @@ async def print_next_steps(
             if view.gate == WINDOW_GATE:
                 print_how_to_continue(common, screen, handle.name, view)
         case _:
-            advice = f"The supervisor ({driver_words(driver)}) will scale this revision down."
-            if not driver:
-                advice = f"To scale it down on time: {serve}"
-            for revision in view.revisions:
-                if (duration := _remaining_time(revision, view)) is not None:
-                    kind = "Aborted" if revision.id == view.current else "Old"
-                    screen.echo(f"{kind} {view.describe(revision.id)} keeps running{duration}. {advice}")
+            for notice in _scale_down_notices(view, serve, is_local=common.backend == LOCAL):
+                screen.echo(notice)
             if ending.code is Exit.DEGRADED:
                 _print_how_to_retry(common, screen, handle.name, view, ending)
     await _print_hook_notices(common, handle, screen, view, driver)
@@ -115,6 +110,21 @@ def _print_stopped(screen: Screen, ending: Ending, advice: str) -> None:
     result = "Timed out" if ending.code is Exit.TIMED_OUT else "Stopped"
     result += f" ({ending.reason})" if ending.reason else ""
     screen.echo(f"{result}. Replicas keep running. {advice}")
+
+
+def _scale_down_notices(view: RolloutView, serve: str, *, is_local: bool) -> Iterator[str]:
+    """Name the old revisions that still need a supervisor. On one machine, it also stops the processes."""
+    advice = f"To scale it down on time: {serve}"
+    if view.driver:
+        advice = f"The supervisor ({driver_words(view.driver)}) will scale this revision down."
+    for revision in view.revisions:
+        name = view.describe(revision.id)
+        is_stopping = not revision.replicas and (revision.available or revision.reasons)
+        if (duration := _remaining_time(revision, view)) is not None:
+            kind = "Aborted" if revision.id == view.current else "Old"
+            yield f"{kind} {name} keeps running{duration}. {advice}"
+        elif is_stopping and is_local and not view.driver:
+            yield f"The replicas of {name} may still be running. To stop them: {serve}"
 
 
 def _remaining_time(revision: RevisionView, view: RolloutView) -> str | None:

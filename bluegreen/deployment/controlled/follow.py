@@ -24,7 +24,7 @@ from bluegreen.core.record import (
 )
 from bluegreen.core.retirement import has_pending_hooks, is_hook_running, scheduled
 from bluegreen.core.spec import RevisionId
-from bluegreen.core.standing import FAILED, Serving, Standing, standing_of
+from bluegreen.core.standing import FAILED, Serving, Standing, standing_of, unconfirmed_probes
 from bluegreen.deployment import hand_over
 from bluegreen.deployment.controlled.receipt import Receipt
 from bluegreen.deployment.controlled.rollout_object import NotManaged, RolloutObject
@@ -95,9 +95,9 @@ async def until_goal(
                 progress.echo(line)
         shown[:] = lines
         ending = ending_of(goal, current)
-        if ending.code is not None and not (
-            ending.code is Exit.OK and await _awaits_hooks(handle, goal, current.record)
-        ):
+        if ending.code is Exit.OK and await _awaits_policy(handle, goal, current.record):
+            ending = NOT_DONE
+        if ending.code is not None:
             return ending
         if is_answered(current):
             answer.restart()
@@ -141,9 +141,26 @@ async def _follow_object(
     return ending, source.last or first
 
 
-async def _awaits_hooks(handle: RolloutHandle, goal: Goal, record: Record) -> bool:
-    """Return True if `goal` includes an `afterRetirement` hook that is running, or will run."""
-    if goal.until is not Until.RETIRED or goal.rollback or not scheduled(record):
+async def _awaits_policy(handle: RolloutHandle, goal: Goal, record: Record) -> bool:
+    """Return True if `goal` includes an unfinished step that only the policy shows."""
+    if goal.rollback:
+        return await _awaits_probes(handle, record)
+    return goal.until is Until.RETIRED and await _awaits_hooks(handle, record)
+
+
+async def _awaits_probes(handle: RolloutHandle, record: Record) -> bool:
+    """Return True if a declared probe has yet to confirm a rollback."""
+    if record.findings.rollback is not Rollback.DONE:
+        return False
+    try:
+        return bool(unconfirmed_probes(await handle.declared(), record))
+    except BluegreenError:  # the status message still names the probe
+        return False
+
+
+async def _awaits_hooks(handle: RolloutHandle, record: Record) -> bool:
+    """Return True if an `afterRetirement` hook is running, or will run."""
+    if not scheduled(record):
         return False
     if any(old.delay_s is None for old in record.retained):  # that revision is never scaled down
         return False

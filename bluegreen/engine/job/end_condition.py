@@ -89,7 +89,9 @@ class Goal:
         """Decide from this observation whether a command that waits for this goal can exit, and with which code."""
         if state.decision is None or (state.driver is not None and not state.is_saved):
             return NOT_DONE
-        decision = _without_missing_previews(state.decision)
+        decision = state.decision
+        if self.until is not Until.PAUSED:  # a pipeline that stops at the pause tests the preview next
+            decision = _without_missing_previews(decision)
         if self.until is not Until.RETIRED and state.driver != os.getpid():
             decision = _without_retirement_hooks(decision)
         if self.rollback and waits_aborted(decision.record, self.revision):
@@ -229,7 +231,7 @@ def _moves_preview(action: Action) -> TypeGuard[Point]:
 def _without_missing_previews(decision: Decision) -> Decision:
     """Return the decision without the moves of preview routes that have no concurrency token.
 
-    Such a route's object is missing or unusable, so the move fails until an operator acts. The status says so.
+    Such a route's object is missing or unusable, so the move may fail until an operator acts. The status says so.
     """
     actions = tuple(action for action in decision.actions if not _moves_preview(action) or action.if_version)
     return evolve(decision, actions=actions)

@@ -8,7 +8,7 @@ from attrs import evolve, field, frozen
 
 from bluegreen.core.actions import Retire
 from bluegreen.core.decide import Decision, decide
-from bluegreen.core.record import Record
+from bluegreen.core.record import Healthy, Record
 from bluegreen.core.snapshot import Observed, Snapshot
 from bluegreen.core.spec import Rollout
 from bluegreen.engine.observation import Observation
@@ -58,10 +58,17 @@ class RolloutState:
         saved the same result. Only the supervisor's message names its own errors.
         """
         record = self.observation.stored.record
-        if decided and self.decision and record:
-            is_current = self.driver is not None and self.is_saved and _result(record) == _result(self.decision.record)
-            record = evolve(self.decision.record, phase=record.phase) if is_current else self.decision.record
+        if record and self.decision:
+            record = self._shown_record(record, self.decision.record, is_final=decided)
         return view_of(self.observation.rollout, record, self.observation.snapshot, self.at, self.driver)
+
+    def _shown_record(self, stored: Record, decided: Record, *, is_final: bool) -> Record:
+        if is_final:
+            is_current = self.driver is not None and self.is_saved and _result(stored) == _result(decided)
+            return evolve(decided, phase=stored.phase) if is_current else decided
+        if self.driver is None and _has_recovered(stored, decided):  # no process would update the message
+            return evolve(stored, phase=decided.phase)
+        return stored
 
     @property
     def is_saved(self) -> bool:
@@ -80,5 +87,14 @@ class RolloutState:
 
 
 def _result(record: Record) -> tuple[object, ...]:
-    unconfirmed = [layer.name for layer in record.layers if layer.off_since]
-    return evolve(record.phase, message=""), record.findings, record.asked, unconfirmed
+    return evolve(record.phase, message=""), record.findings, record.asked, _unconfirmed_routes(record)
+
+
+def _unconfirmed_routes(record: Record) -> set[str]:
+    return {layer.name for layer in record.layers if layer.off_since}
+
+
+def _has_recovered(stored: Record, decided: Record) -> bool:
+    """Return True if a route of a Healthy rollout is confirmed again, which the stored message cannot know."""
+    is_healthy = isinstance(stored.phase, Healthy) and isinstance(decided.phase, Healthy)
+    return is_healthy and _unconfirmed_routes(decided) < _unconfirmed_routes(stored)
