@@ -26,7 +26,7 @@ from bluegreen.engine.tasks import Tasks
 from bluegreen.engine.validation import must_have_gate, validate
 from bluegreen.errors import IllegalCommand, RolloutDegraded, SpecError, StaleCommand, WaitTimedOut
 from bluegreen.ports import Backend
-from bluegreen.views.rollout import RolloutView
+from bluegreen.views.rollout import RolloutView, is_stopping
 
 P = TypeVar("P", bound=Phase)
 Q = TypeVar("Q", bound=Phase)
@@ -263,7 +263,7 @@ class Engine:
         def reached(record: Record) -> Phase | None:
             finished = isinstance(record.phase, Healthy | Degraded) and not record.outstanding
             retaining = any(entry.delay_s is not None for entry in record.retained)
-            terminating = any(not state.replicas and (state.available or state.reasons) for state in self._revisions)
+            terminating = any(is_stopping(state) for state in self._revisions)
             hooks_due = not record.retained and has_pending_hooks(self.rollout, record)
             return record.phase if finished and not (retaining or terminating or hooks_due) else None
 

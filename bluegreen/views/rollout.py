@@ -415,6 +415,11 @@ def summary(view: RolloutView, *, with_log: bool = True) -> str:
     return f"{view.name}: {view.phase}{reason}; {traffic}{message}"
 
 
+def is_stopping(revision: RevisionState | RevisionView) -> bool:
+    """Return True if the revision is scaled down, but still has replicas."""
+    return not revision.replicas and bool(revision.available or revision.reasons)
+
+
 def replica_shortfall(rollout: Rollout, record: Record | None, snapshot: Snapshot) -> str:
     """Describe each active revision that has fewer available replicas than desired. Return "" if there is none.
 

@@ -231,14 +231,15 @@ async def test_an_abort_names_the_timeout_that_its_exit_code_hides(received, cod
 
 
 @pytest.mark.parametrize(("seconds", "code"), [(15, Exit.DEGRADED), (25, Exit.OK)])
-async def test_an_abort_succeeds_once_the_probe_has_confirmed_the_rollback(seconds, code):
+@pytest.mark.parametrize("error", [None, BackendError("the policy cannot be read")])
+async def test_an_abort_succeeds_once_the_probe_has_confirmed_the_rollback(seconds, code, error):
     play = released(scale_down_delay_seconds=300)
     play.world.layers["edge"].converge_after_s = 20
     play.command(commands.abort)
     play.go(seconds)
     routers = (RouterSpec("service", "edge", probe=ProbeSpec("http://shop.invalid/")),)
     rollout = evolve(play.rollout, policy=evolve(play.rollout.policy, routers=routers))
-    handle = SimpleNamespace(declared=AsyncMock(return_value=rollout))
+    handle = SimpleNamespace(declared=AsyncMock(return_value=rollout, side_effect=error))
     goal = Goal(revision=V2, rollback=True)
     assert ending_of(goal, seen(play)).code is Exit.OK
     with StopSignal(None, ()) as stop:

@@ -196,3 +196,10 @@ def test_a_message_keeps_its_facts_but_not_its_advice_once_another_revision_is_d
     record = evolve(PAUSED, phase=evolve(PAUSED.phase, message=message))
     assert view(record).message == message
     assert view(record, look(OLD, state(OLD, 1), state(NEW, 2), declared=OLD)).message == "a cause; a router's error"
+
+
+def test_the_tree_shows_a_routers_note_once() -> None:
+    note = "the route is hidden"
+    for warning in ("", note):
+        layer = LayerSeen("edge", Observed(RouterState(OLD, "v1", note=note, _warning=warning), NOW))
+        assert drawn(view(snapshot=evolve(BOTH, layers=(layer,)))).count(note) == 1

@@ -151,7 +151,7 @@ def _layer(view: RolloutView, layer: LayerView) -> Text:
     if layer.preview is not None:
         preview = "closed" if layer.preview == NO_TARGET else f"on {view.describe(layer.preview)}"
         line.append(f"; preview {preview}", style="not bold")
-    return line.append(f"  {layer.note}", style="not bold dim") if layer.note else line
+    return line.append(f"  {layer.note}", style="not bold dim") if layer.note not in view.message else line
 
 
 def _revisions_to_show(view: RolloutView) -> list[RevisionView]:

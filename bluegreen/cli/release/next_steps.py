@@ -22,7 +22,7 @@ from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.engine.job.end_condition import Ending
 from bluegreen.errors import BluegreenError, driver_words
 from bluegreen.ports import Stored
-from bluegreen.views.rollout import RevisionView, RolloutView, summary, unstarted_notice
+from bluegreen.views.rollout import RevisionView, RolloutView, is_stopping, summary, unstarted_notice
 from bluegreen.views.text import PENDING_PROMOTION, format_duration, format_time, serve_command
 
 READ_S = 3.0
@@ -119,11 +119,10 @@ def _scale_down_notices(view: RolloutView, serve: str, *, is_local: bool) -> Ite
         advice = f"The supervisor ({driver_words(view.driver)}) will scale this revision down."
     for revision in view.revisions:
         name = view.describe(revision.id)
-        is_stopping = not revision.replicas and (revision.available or revision.reasons)
         if (duration := _remaining_time(revision, view)) is not None:
             kind = "Aborted" if revision.id == view.current else "Old"
             yield f"{kind} {name} keeps running{duration}. {advice}"
-        elif is_stopping and is_local and not view.driver:
+        elif is_stopping(revision) and is_local and not view.driver:
             yield f"The replicas of {name} may still be running. To stop them: {serve}"
 
 

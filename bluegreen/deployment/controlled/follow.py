@@ -154,8 +154,8 @@ async def _awaits_probes(handle: RolloutHandle, record: Record) -> bool:
         return False
     try:
         return bool(unconfirmed_probes(await handle.declared(), record))
-    except BluegreenError:  # the status message still names the probe
-        return False
+    except BluegreenError:  # without the policy, any router may have a probe
+        return any(route.off_since for route in record.layers if not route.name.endswith("/preview"))
 
 
 async def _awaits_hooks(handle: RolloutHandle, record: Record) -> bool:

@@ -52,7 +52,7 @@ from bluegreen.core.standing import FAILED, Serving, Standing, confirmed_live, s
 from bluegreen.engine.job.exit_code import Exit
 from bluegreen.engine.job.state import RolloutState
 from bluegreen.engine.observation import Observation, awaits_calendars
-from bluegreen.views.rollout import name_of, replica_shortfall, serving_in
+from bluegreen.views.rollout import is_stopping, name_of, replica_shortfall, serving_in
 
 
 class Until(StrEnum):
@@ -427,7 +427,7 @@ def _scale_down_ending(code: Exit, rollout: Rollout, decision: Decision, snapsho
 def _stopping(snapshot: Snapshot) -> list[RevisionId]:
     """Return the revisions that are scaled down, but still have replicas."""
     revisions = snapshot.workloads.value.revisions if isinstance(snapshot.workloads, Observed) else ()
-    return [old.id for old in revisions if not old.replicas and (old.available or old.reasons)]
+    return [old.id for old in revisions if is_stopping(old)]
 
 
 def _held_open(rollout: Rollout, record: Record, old: Retained, snapshot: Snapshot, now: datetime) -> bool:
