@@ -21,8 +21,7 @@ How a change to a Rollout object is processed
        - If there is nothing to do, only the status is updated (`write_pace`, `status_store`).
        - Otherwise the engine runs a step: observe, decide, save the record with the status (`step_records`), act.
        - `analysis_runs.sync` writes the AnalysisRun objects, and `pod_restarts` evicts pods for `spec.restartAt`.
-    5. The object is requeued after a delay, or on the next change. An expected change is handled slightly later
-       (`expectations`).
+    5. The object is requeued after a delay, or on the next change. An expected change (`expectations`) is deferred.
     6. `observability` turns the engine's events into Kubernetes Events, metrics, log lines and notifications.
 
 `manager` starts everything. Every process fills its cache, but only the leader (`runtime.leader_election`) runs

@@ -43,7 +43,7 @@ from bluegreen.controller.reconcilers.dependents import Dependents
 from bluegreen.controller.reconcilers.deployment_cleanup import DeploymentCleanup, watch_paused_deployments
 from bluegreen.controller.reconcilers.instance_cleanup import AnyCleanup, InstanceCleanup, cached_owner, owners_of
 from bluegreen.controller.reconcilers.rollout.dry_run import DryRun
-from bluegreen.controller.reconcilers.rollout.expectations import EXPECTED_DELAY_S, NONE, Expectations
+from bluegreen.controller.reconcilers.rollout.expectations import NONE, Expectations
 from bluegreen.controller.reconcilers.rollout.next_move import STALE_CACHE_S
 from bluegreen.controller.reconcilers.rollout.reconciler import Reconciler
 from bluegreen.controller.reconcilers.route_cleanup import RouteCleanup
@@ -206,11 +206,8 @@ class Controller:
         for kind in WATCHED:
             await self._informers.of(kind).known.wait()
         self._enqueue_all()
-        specs = self._specs
-        enqueue = self.queue.add
-        busy = self.queue.is_behind
         connection = Connection(self._connection.api, self._informers)
-        shared = Dependencies(connection, self._informers, specs, self._clock, self._on_event, enqueue, busy=busy)
+        shared = Dependencies(connection, self._informers, self._specs, self._clock, self._on_event, self.queue)
         shared = evolve(shared, on_status=self.on_status, calendars=self._calendars, lease=self.lease)
         self.leads = not self._dry_run
         try:
@@ -380,16 +377,26 @@ class Controller:
                     self.queue.interrupt(key)  # a user's abort must not wait for a slow write
             else:
                 self._on_own_change(key, cached)
+        rollout = informer.get(cached.namespace, cached.name) if informer.kind in ROLLOUTS and self.leads else None
         for key in self._dependents.of(marks):
-            expected = self._expectations(key).has_revision(informer, cached, key.name)
-            self.queue.add(key, EXPECTED_DELAY_S if expected else 0.0)
+            reconciler = self._reconcilers.get(key)
+            cleanup = reconciler.cleanup if isinstance(reconciler, InstanceCleanup) else reconciler
+            if rollout and isinstance(cleanup, ServiceCleanup) and cleanup.follow_status(rollout):
+                continue
+            if self._expectations(key).has_revision(informer, cached, key.name):
+                self.queue.defer(key)
+            else:
+                self.queue.add(key)
 
     def _on_calendars(self) -> None:
         for key in self._dependents.of([CALENDARS]):
             self.queue.add(key)
 
     def _on_own_change(self, key: ObjectKey, cached: CachedObject) -> None:
-        self._enqueue(key.kind, cached, EXPECTED_DELAY_S if cached.version == self._expectations(key).version else 0.0)
+        if cached.version == self._expectations(key).version and not _requests_abort(cached):
+            self.queue.defer(key)
+        else:
+            self._enqueue(key.kind, cached)
 
     def _expectations(self, key: ObjectKey) -> Expectations:
         reconciler = self._reconcilers.get(key)

@@ -153,6 +153,8 @@ async def run_manager(options: ManagerOptions) -> None:
     events_connection = connect(
         context=options.context,
         kubeconfig=options.kubeconfig,
+        qps=options.qps,
+        burst=options.burst or 0,
         interceptor=RequestCounter(metrics.on_request),
     )
     async with connection as opened, events_connection as api, EventRecorder(api) as recorder:

@@ -71,13 +71,10 @@ class ArgoAnnotations:
         bodies, _ = await self._cache.list(REPLICA_SET, rollout.namespace, labels=f"{ROLLOUT_LABEL}={rollout.name}")
         return read_revisions(bodies)
 
-    async def sync(
-        self, declared: Object, rollout: Rollout, record: Record, postpone: Callable[[], bool] = bool
-    ) -> bool:
+    async def sync(self, declared: Object, rollout: Rollout, record: Record, *, postpone: bool = False) -> bool:
         """Update Argo's annotations on the Rollout and its ReplicaSets if they are out of date.
 
-        Before writing, this calls `postpone()`, which lets the caller delay the writes by returning True. Returns False
-        if the writes were delayed, and True otherwise.
+        With `postpone`, they are only compared. Returns False if that leaves any out of date.
 
         If RBAC forbids the writes, a warning is logged once, because no release depends on these annotations. Raises
         `BackendError` for other failures.
@@ -93,7 +90,7 @@ class ArgoAnnotations:
             own = deadline_annotations(revision, record, self._now()) | stable_mark(revision, record.stable)
             desired.append((REPLICA_SET, revision.body, own))
         is_due = any(_changes(target, values) for kind, target, values in desired if kind not in self._forbidden)
-        if is_due and postpone():
+        if is_due and postpone:
             return False
         for kind, target, values in desired:
             try:

@@ -30,10 +30,6 @@ log = logging.getLogger("bluegreen")
 
 EVENT: Final = Kind("v1", "Event", "events")
 COMPONENT: Final = "bluegreen-controller"
-AT_ONCE = 50
-"""The maximum number of Events written per `EVERY_S`. This limit is separate from the rate limit for releases."""
-EVERY_S = 1.0
-"""Seconds between bursts of Events. Bursts take half the CPU time of evenly spaced writes, also in the API server."""
 QUEUED_MAX: Final = 20_000
 """The maximum number of queued Events, unless there are many rollouts. Further Events are dropped."""
 PER_RELEASE: Final = 10
@@ -44,6 +40,8 @@ REPEAT_S: Final = 60.0
 """The minimum time between two updates of the same Event, in seconds."""
 RETRY_S = 5.0
 """Seconds before a failed write is retried."""
+PAUSE_S: Final = 0.02
+"""Seconds before the next Event after any failure, because a server that is down refuses requests at once."""
 OLD_S = 600.0
 """Seconds after which a queued Event is no longer retried."""
 WARN_EVERY_S: Final = 600.0
@@ -120,12 +118,9 @@ class EventRecorder:
         self._wake.set()
 
     async def _write_queued(self) -> None:
+        """Write one Event at a time. That keeps their order, and slows down when the API server is busy."""
         clock = asyncio.get_running_loop().time
-        budget = AT_ONCE
-        refill_s = 0.0
         while self._queue or not self._closing:
-            if not budget and not self._closing:
-                await asyncio.sleep(refill_s - clock())
             self._wake.clear()
             entry = self._next_entry(clock())
             wait_s = entry.due_s - clock() if entry else math.inf
@@ -133,10 +128,6 @@ class EventRecorder:
                 with suppress(TimeoutError):
                     await asyncio.wait_for(self._wake.wait(), wait_s if entry else None)
                 continue
-            if clock() >= refill_s:
-                budget = AT_ONCE
-                refill_s = clock() + EVERY_S
-            budget = max(budget - 1, 0)
             del self._queue[entry.name]
             await self._try_write(entry)
 
@@ -151,6 +142,7 @@ class EventRecorder:
             await self._write(entry)
             entry.due_s = clock() + REPEAT_S
         except Exception as error:  # no error may stop the remaining Events
+            await asyncio.sleep(0 if self._closing else PAUSE_S)
             if isinstance(error, NotFound) or "being terminated" in str(error):
                 return  # its namespace is being deleted
             self._warn(str(error) or type(error).__name__)

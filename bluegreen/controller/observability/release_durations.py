@@ -95,7 +95,7 @@ class DurationTracker:
                 added.append(event.entry)
             elif isinstance(event, PauseEnded) and event.reason is not PauseReason.CLOCK and at:
                 self._paused_s += elapsed(event.since, at).total_seconds()
-        for release in argo_releases(record):
+        for release in argo_releases(record) if added else ():
             if release.ended and any(entry is release.ended for entry in added):
                 total_s = (release.ended.at - release.began).total_seconds()
                 yield Duration("rollout", total_s, release.result)

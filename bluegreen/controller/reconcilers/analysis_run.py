@@ -125,7 +125,7 @@ class StandaloneRun:
         return self._analysis
 
     async def _open_tasks(self) -> Tasks:
-        context = _measuring_tasks(self._key, self._shared, lambda _: self._shared.enqueue(self._key))
+        context = _measuring_tasks(self._key, self._shared, lambda _: self._shared.queue.add(self._key))
         return await self._tasks.open(context, f"AnalysisRun {self._key}")
 
     async def _write(self, body: Object, run: AnalysisRun, analysis: Analysis | None = None) -> None:

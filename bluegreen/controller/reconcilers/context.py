@@ -15,6 +15,7 @@ from bluegreen.controller.declaration.calendars import CalendarCache
 from bluegreen.controller.declaration.spec_reader import SpecReader
 from bluegreen.controller.reconcilers.shared_listing import SharedListing
 from bluegreen.controller.runtime.cached_client import CachedClient
+from bluegreen.controller.runtime.workqueue import WorkQueue
 from bluegreen.controller.status.writer import StatusWriter
 from bluegreen.engine.clock import Clock
 from bluegreen.engine.events import Event
@@ -43,12 +44,9 @@ class Dependencies:
     specs: SpecReader
     clock: Clock
     on_event: OnEvent
-    enqueue: Callable[[ObjectKey], None]
-    """Schedules an immediate reconcile of an object."""
+    queue: WorkQueue[ObjectKey]
     missing_fields: set[tuple[Kind, str]] = field(factory=set[tuple[Kind, str]])
     """The status fields that the installed CRDs lack. See `StatusStore`."""
-    busy: Callable[[], bool] = bool
-    """Returns True if objects are waiting for a free worker."""
     calendars: CalendarCache | None = None
     statuses: StatusWriter = field(factory=StatusWriter)
     listing: SharedListing = field(factory=SharedListing)

@@ -58,14 +58,14 @@ class InstanceCleanup:
     `create` makes the reconciler that does the cleanup. `instance` is this controller's instance ID.
     """
 
-    __slots__ = ("_cleanup", "_create", "_instance", "_key", "_shared", "marks")
+    __slots__ = ("_create", "_instance", "_key", "_shared", "cleanup", "marks")
 
     def __init__(self, key: ObjectKey, shared: Dependencies, create: type[AnyCleanup], instance: str) -> None:
         self._key = key
         self._shared = shared
         self._create = create
         self._instance = instance
-        self._cleanup: AnyCleanup | None = None
+        self.cleanup: AnyCleanup | None = None
         self.marks: set[Mark] = set()
         """The cache entries that the last reconcile depended on."""
 
@@ -78,13 +78,13 @@ class InstanceCleanup:
         if owners and not any(informers.of(kind).has(namespace, owner) for kind in ROLLOUTS for owner in owners):
             self.marks = {informers.of(kind).mark(namespace, owner) for kind in ROLLOUTS for owner in owners}
             if all([await self._belongs_to_another(owner) for owner in owners]):
-                self._cleanup = None  # what it remembers about the Rollout would go out of date
+                self.cleanup = None  # what it remembers about the Rollout would go out of date
                 return None
-        self._cleanup = self._cleanup or self._create(self._key, self._shared)
+        self.cleanup = self.cleanup or self._create(self._key, self._shared)
         try:
-            return await self._cleanup.reconcile()
+            return await self.cleanup.reconcile()
         finally:
-            self.marks = self._cleanup.marks
+            self.marks = self.cleanup.marks
 
     async def close(self) -> None:
         """Do nothing, because cleanups hold no resources."""

@@ -65,12 +65,21 @@ class ServiceCleanup(CleanupReconciler):
     The controller runs this class like any other `Reconciler`.
     """
 
-    __slots__ = ("_live",)
+    __slots__ = ("_live", "_user")
 
     def __init__(self, key: ObjectKey, shared: Dependencies) -> None:
         super().__init__(key, shared)
         self._live: tuple[str, ...] = ()
         """The revisions that had live traffic when the Rollout was last seen. Empty if it was never seen."""
+        self._user: object = None
+        """The `_declaration` of the Rollout that used the Service in the last reconcile, or None."""
+
+    def follow_status(self, rollout: Object) -> bool:
+        """Note a change of the Rollout that uses the Service. Return False if the change needs a reconcile instead."""
+        if _declaration(rollout) != self._user:
+            return False
+        self._live = _live_revisions(rollout) or self._live
+        return True
 
     async def reconcile(self) -> float | None:
         """Clean up the Service if no Rollout uses it.
@@ -79,6 +88,7 @@ class ServiceCleanup(CleanupReconciler):
         server rejects a request or does not respond.
         """
         cache = self._cache()
+        self._user = None
         service = self._shared.informers.of(SERVICE).get(self._key.namespace, self._key.name)
         if service is None or not (owner := marked_rollout(service)):
             return None
@@ -88,11 +98,12 @@ class ServiceCleanup(CleanupReconciler):
             with suppress(NotFound):
                 declared = await cache.get(kind, self._key.namespace, owner)
                 self._live = _live_revisions(declared) or self._live
-                is_needed = is_needed or self._key.name in stored_names(declared).services
                 if uses_service(declared, service, ()) or uses_service(declared, service, await self._policies(cache)):
                     if not await self._replace_mark(service, kind, declared):
                         await self._add_labels(service, declared)
+                    self._user = _declaration(declared)
                     return None
+                is_needed = is_needed or self._key.name in stored_names(declared).services
                 former_user = kind, declared
         if await self._is_used_by_owner(owner, lambda rollout, policies: uses_service(rollout, service, policies)):
             return None
@@ -285,6 +296,12 @@ def uses_service(declared: Object, service: Object, policies: Iterable[Object]) 
         or (revision_suffix and key == "rootService" and value + revision_suffix == name)
         for key, value in _string_fields(_routers(declared, policies))
     )
+
+
+def _declaration(rollout: Object) -> object:
+    """Return a value that changes with everything in a Rollout that decides how it uses its Services."""
+    metadata = rollout["metadata"]
+    return metadata["uid"], metadata.get("generation"), "deletionTimestamp" in metadata, has_record(rollout)
 
 
 def _is_in_strategy(declared: Object, service: str) -> bool:

@@ -6,7 +6,7 @@ import asyncio
 import heapq
 from collections.abc import AsyncGenerator, Hashable
 from contextlib import asynccontextmanager
-from itertools import islice
+from itertools import filterfalse, islice
 from math import inf
 from typing import Final, Generic, TypeVar
 
@@ -25,6 +25,10 @@ This is also the burst size. After a burst, the key waits for its next slot rath
 """
 BEHIND_S: Final = 0.1
 """The queue is behind if a key has been due for more than this many seconds."""
+DEFER_S: Final = 2.0
+"""Seconds by which `defer` delays a key, so that one reconcile handles many changes."""
+YIELD_S: Final = 10.0
+"""Seconds for which low-priority work yields to other work."""
 STUCK_S: Final = 3.0
 """Seconds after which a key no longer counts as occupying a worker. It is then most likely waiting for a slow write."""
 INTERRUPT_S: Final = 0.5
@@ -64,6 +68,8 @@ class WorkQueue(Generic[K]):
         self._urgent: dict[K, None] = {}
         """The urgent keys, in the order in which they are taken."""
         self._taken_as_urgent = set[K]()
+        self._deferred: dict[K, float] = {}
+        """The time from which each deferred key may be taken if no other is due, earliest first."""
         self._limits: dict[K, asyncio.Timeout] = {}
         """For each key in an `interruptible` block: the timeout that interrupts it."""
         self._failures: dict[K, int] = {}
@@ -108,6 +114,12 @@ class WorkQueue(Generic[K]):
             if key not in self._in_progress:
                 self._push(key, at)
 
+    def defer(self, key: K) -> None:
+        """Schedule the key in `DEFER_S` seconds. It yields to all other keys until `YIELD_S` seconds have passed."""
+        self._deferred.setdefault(key, asyncio.get_running_loop().time() + DEFER_S)
+        self.add(key, YIELD_S)
+        self._changed.set()
+
     @asynccontextmanager
     async def interruptible(self, key: K) -> AsyncGenerator[None]:
         """Process a key in this block, which `interrupt` can end early. The block then ends without an error."""
@@ -132,6 +144,7 @@ class WorkQueue(Generic[K]):
         """Remove a key whose object no longer exists."""
         self._due.pop(key, None)
         self._urgent.pop(key, None)
+        self._deferred.pop(key, None)
         self._failures.pop(key, None)
         self._refilled_at.pop(key, None)
 
@@ -156,6 +169,11 @@ class WorkQueue(Generic[K]):
                 if self._due.get(key) == at and key not in self._in_progress:
                     return self._hand_out(key, now)
             wake_at = min(wake_at, max(self._heap[0][0], free_at) if self._heap else inf)
+            if (deferred := next(filterfalse(self.is_out, self._deferred), None)) is not None:
+                if (at := max(self._deferred[deferred], free_at)) <= now:
+                    self._due[deferred] = now  # the time for which it has yielded is no sign of a backlog
+                    return self._hand_out(deferred, now)
+                wake_at = min(wake_at, at)
             wait_s = None if wake_at == inf else max(wake_at - now, TIMER_S)
             try:
                 async with asyncio.timeout(wait_s):
@@ -194,6 +212,7 @@ class WorkQueue(Generic[K]):
         if key in self._urgent:
             del self._urgent[key]
             self._taken_as_urgent.add(key)
+        self._deferred.pop(key, None)
         self._in_progress[key] = self._due.pop(key), now
         self._refilled_at[key] = max(self._refilled_at.get(key, now), now) + 1 / RATE_LIMIT
         return key

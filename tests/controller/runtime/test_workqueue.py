@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Callable
 
 import pytest
 
-from bluegreen.controller.runtime.workqueue import LAST_BACKOFF_S, RATE_LIMIT, WorkQueue
+from bluegreen.controller.runtime.workqueue import LAST_BACKOFF_S, RATE_LIMIT, STUCK_S, WorkQueue
 from bluegreen.testing import virtual_time
 
 
@@ -208,3 +208,43 @@ def test_slow_work_is_interrupted_for_an_abort_but_the_abort_is_not() -> None:
         assert len(queue) == 0
 
     virtual_time.run(main())
+
+
+@pytest.mark.parametrize(("busy_s", "taken_s"), [(0, 2), (6, 6), (60, 10.5)])
+def test_a_deferred_key_yields_to_other_keys_for_ten_seconds(busy_s, taken_s) -> None:
+    async def scene(queue: WorkQueue[str]) -> None:
+        began = now()
+        while True:
+            queue.defer("deferred")  # repeating this must not postpone it
+            if now() - began < busy_s:
+                queue.add("other")
+            if await queue.take(1) == "deferred":
+                break
+            await asyncio.sleep(1.5)
+            queue.done("other")
+        assert now() - began == pytest.approx(taken_s, abs=0.01)
+        assert queue.done("deferred").waited_s == pytest.approx(max(taken_s - 10, 0), abs=0.01)
+
+    play(scene)
+
+
+def test_a_deferred_key_is_taken_once_by_a_free_worker_unless_it_is_dropped() -> None:
+    async def scene(queue: WorkQueue[str]) -> None:
+        began = now()
+        for key in ("running", "dropped"):
+            queue.defer(key)
+        queue.drop("dropped")
+        queue.add("running")
+        assert (await queue.take(1), now()) == ("running", began)
+        queue.defer("running")
+        queue.defer("waiting")
+        assert await queue.take(1) == "waiting"
+        assert now() - began == pytest.approx(STUCK_S, abs=0.01)
+        queue.done("waiting")
+        queue.done("running")
+        assert await queue.take(1) == "running"
+        queue.done("running")
+        with pytest.raises(TimeoutError):
+            await asyncio.wait_for(queue.take(), 60)
+
+    play(scene)

@@ -1,7 +1,7 @@
 """Recognizes watch events that do not need an immediate reconcile.
 
 Such an event is caused by the reconciler's own write, or by a pod change that leaves the number of available replicas
-the same. Its reconcile is delayed, never dropped, so that one reconcile handles many events.
+the same. Its reconcile is deferred, never dropped, so that one reconcile handles many events.
 """
 
 from __future__ import annotations
@@ -16,9 +16,6 @@ from bluegreen.backends.kubernetes.client.kinds import REPLICA_SET
 from bluegreen.backends.kubernetes.workloads.revisions import ReplicaSetRevision
 from bluegreen.core.snapshot import Observed, Snapshot
 from bluegreen.core.spec import RevisionId
-
-EXPECTED_DELAY_S: Final = 2.0
-"""Seconds by which the reconcile for an expected change is delayed."""
 
 
 @frozen

@@ -12,8 +12,6 @@ from typing import Final
 
 from attrs import frozen
 
-from bluegreen.controller.reconcilers.rollout.write_pace import COUNTS_S
-
 STALE_CACHE_S: Final = 0.5
 """Seconds to wait for a cache that is behind the API server, for example behind this controller's last write."""
 
@@ -63,30 +61,15 @@ class Situation:
     """True if the cache has been lagging for `STALE_CACHE_S` or longer."""
 
 
-@frozen
-class NextMove:
-    """What a reconcile does next (wait, update the status or run an engine step), and how soon to reconcile again."""
-
-    move: Move
-    requeue_s: float | None = None
-    """The maximum delay until the next reconcile, in seconds. None means that the move alone determines the delay."""
-
-
-def choose_move(situation: Situation) -> NextMove:
+def choose_move(situation: Situation) -> Move:
     """Decide whether the reconcile waits for the cache, only updates the status, or runs an engine step."""
     cache = situation.cache
-    if cache is CacheResult.NOT_READ:
-        return NextMove(Move.LIVE_STEP)
-    if cache is CacheResult.LAGGING and not (
-        situation.new_generation or situation.unsaved_record or situation.lag_timed_out
-    ):
-        return NextMove(Move.WAIT, STALE_CACHE_S)
-    if cache in (CacheResult.LAGGING, CacheResult.FAILED):
-        return NextMove(Move.LIVE_STEP, 0.0 if situation.new_generation else None)
+    cannot_wait = situation.new_generation or situation.unsaved_record or situation.lag_timed_out
+    if cache is CacheResult.LAGGING and not cannot_wait:
+        return Move.WAIT
     # A new generation always needs a step: some fields only change ReplicaSets, and do not affect the decision.
     if cache is CacheResult.SETTLED and not situation.new_generation:
-        return NextMove(Move.SETTLE)
-    # Requeue after the step: if the step finds nothing to do, the status still has to be updated.
+        return Move.SETTLE
     if cache is CacheResult.SAVABLE and not situation.save_conflicted:
-        return NextMove(Move.CACHED_STEP, COUNTS_S)
-    return NextMove(Move.LIVE_STEP, COUNTS_S)
+        return Move.CACHED_STEP
+    return Move.LIVE_STEP

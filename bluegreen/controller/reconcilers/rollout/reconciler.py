@@ -73,7 +73,7 @@ class Reconciler:
         self._pod_metadata = PodMetadataRetries(api, self._cache, self._clock)
         self._runs = AnalysisRunSync(api, self._cache, key.kind, self._clock)
         self._annotations = ArgoAnnotations(api, self._cache, key.kind, self._clock.now)
-        self._pace = WritePace(self._clock, shared.busy)
+        self._pace = WritePace(self._clock, shared.queue.is_behind)
         self._after = CachedDependencies(shared.connection, self._cache)
         self._revisions = RevisionMemory()
         self._engine = BackgroundContext[Engine]()
@@ -159,11 +159,9 @@ class Reconciler:
     async def _reconcile(self, cached: RolloutVersion) -> float | None:
         if await self._annotations.note_workload(cached.body, cached.spec.rollout):
             return STALE_CACHE_S  # or sooner, when the watch delivers the annotated object
-        lagging_since_s = self._lagging_since_s
         result, from_cache = await self._decide_from_cache(cached)
         uptime_s = self._clock.uptime_s()
-        if lagging_since_s is None:
-            lagging_since_s = uptime_s
+        lagging_since_s = uptime_s if self._lagging_since_s is None else self._lagging_since_s
         situation = Situation(
             result,
             new_generation=self._is_new_generation(cached.body),
@@ -171,16 +169,19 @@ class Reconciler:
             save_conflicted=self._save_conflicted,
             lag_timed_out=uptime_s >= lagging_since_s + STALE_CACHE_S,
         )
-        choice = choose_move(situation)
-        self._lagging_since_s = lagging_since_s if choice.move is Move.WAIT else None
-        if choice.move is Move.WAIT:
-            return choice.requeue_s  # or sooner, when the watch catches up
-        if choice.move is Move.LIVE_STEP:
-            return _soonest(await self._step(cached, None), choice.requeue_s)
-        assert from_cache is not None, f"internal error: {choice.move} needs a decision from the informer cache"
-        if choice.move is Move.CACHED_STEP:
-            return _soonest(await self._step(cached, from_cache), choice.requeue_s)
-        return await self._settle(cached, from_cache)
+        move = choose_move(situation)
+        self._lagging_since_s = lagging_since_s if move is Move.WAIT else None
+        if move is Move.WAIT:
+            return STALE_CACHE_S  # or sooner, when the watch catches up
+        if move is Move.SETTLE:
+            assert from_cache is not None, "internal error: only a decision from the informer cache can be settled"
+            return await self._settle(cached, from_cache)
+        step_s = await self._step(cached, from_cache if move is Move.CACHED_STEP else None)
+        if situation.new_generation and not self._store.is_ahead_of(cached.body):
+            return 0.0  # clients wait for `observedGeneration`, which the step has not written
+        if from_cache:  # if the step has found nothing to do, the status still has to be updated
+            self._shared.queue.defer(self._key)
+        return step_s
 
     async def _decide_from_cache(self, cached: RolloutVersion) -> tuple[CacheResult, CachedDecision | None]:
         """Try to decide what to do next from the informer cache alone, without API requests.
@@ -244,15 +245,17 @@ class Reconciler:
             version = await self._read_uncached(body) if conflicted else cached
             with self._records.step_from(version):
                 step = await (from_cache.carry_out(engine) if from_cache else engine.step())
-        if self._store.version != cached.stored.version:
-            self._pace.stepped()
+        if self._store.is_ahead_of(body):
+            self._pace.wrote_status()
         self._step_needs_retry = step.again_s is not None
         self._observed_record = self._store.record_json if step.saw_all else None
         runs_s = await self._runs.sync(body, rollout, step.decision.record, step.look.snapshot)
         if not is_cached(rollout):  # otherwise `_settle` syncs the annotations
             await self._annotations.sync(body, rollout, step.decision.record)
         changed_cluster = any(isinstance(action, Ensure | Point | Retire) for action in step.decision.actions)
-        if changed_cluster and not self._step_needs_retry:
+        # A Healthy rollout has only low-priority writes left, which a backlog would postpone anyway.
+        may_yield = isinstance(step.decision.record.phase, Healthy) and self._shared.queue.is_behind()
+        if (changed_cluster or may_yield) and not self._step_needs_retry:
             # The snapshot is from before the actions, so their effects still trigger a reconcile at once.
             self.expectations = Expectations.of(self._store.version, step.look.snapshot)
         wait_s = step.wait_s(self._clock.now(), watched=step.settled or is_cached(rollout))
@@ -267,9 +270,8 @@ class Reconciler:
         if it cannot be observed from the cache, or while an action fails. If the engine's latest `step` changed the
         record again, the update is postponed. Returns the seconds until the next try, or None if none is needed.
         """
-        has_saved = self._store.version != body["metadata"]["resourceVersion"]
         will_settle = is_cached(spec.rollout) and not (self._step_needs_retry and step.look.snapshot.troubles)
-        if not self._store.status_is_stale and (will_settle or has_saved):
+        if not self._store.status_is_stale and (will_settle or self._store.is_ahead_of(body)):
             return None
         record = step.decision.record
         if record is not step.look.stored.record:
@@ -318,7 +320,7 @@ class Reconciler:
         After a save, report the new status.
         """
         if isinstance(event, Finished):
-            self._shared.enqueue(self._key)
+            self._shared.queue.add(self._key)
         elif isinstance(event, Saved):
             self._shared.on_status(self._key, self._store.tracked)
 
@@ -339,15 +341,21 @@ class Reconciler:
             return await hand_over(self._shared.connection.api, self._store, body, snapshot)
         written = await self._write_status(body, self._store.build_status(body, cached.spec, record, snapshot))
         self.expectations = Expectations.of(self._store.version, snapshot)
+        is_unchanged = not self._store.is_ahead_of(body)
+        yield_s = self._pace.yield_s() if is_unchanged else None  # annotations go along with a status write
         if not written:
-            return _soonest(self._pace.again_s, due_s)
+            self._shared.queue.defer(self._key)
+            return _soonest(yield_s, due_s)
         self._shared.on_status(self._key, self._store.latest(body))
-        annotated = await self._annotations.sync(body, rollout, record, self._pace.yields)
-        if isinstance(record.phase, Healthy) and not record.asked and (due_s is None or due_s > IDLE_S):
+        annotated = await self._annotations.sync(body, rollout, record, postpone=yield_s is not None)
+        if not annotated:
+            self._shared.queue.defer(self._key)
+        is_idle = isinstance(record.phase, Healthy) and not record.asked and (due_s is None or due_s > IDLE_S)
+        if is_idle and is_unchanged:  # a write causes another reconcile, which needs the parsed record
             await self.close()
             self._store.free_memory()
         runs_s = await self._runs.sync(body, rollout, record, snapshot)
-        return _soonest(due_s, None if annotated else self._pace.again_s, runs_s)
+        return _soonest(due_s, None if annotated else yield_s, runs_s)
 
     async def _report_invalid_spec(self, body: Object, error: SpecError) -> float | None:
         """Write the spec's errors into the status, unless the spec became invalid less than `GRACE_S` seconds ago.

@@ -6,25 +6,24 @@ from itertools import product
 
 import pytest
 
-from bluegreen.controller.reconcilers.rollout.next_move import CacheResult, Move, NextMove, Situation, choose_move
+from bluegreen.controller.reconcilers.rollout.next_move import CacheResult, Move, Situation, choose_move
 
 ANY = (False, True)
 YES = (True,)
 NO = (False,)
 TABLE = [
     # cache, new generation, unsaved record, save conflicted, lag timed out, expected
-    (CacheResult.NOT_READ, ANY, ANY, ANY, ANY, NextMove(Move.LIVE_STEP)),
-    (CacheResult.LAGGING, NO, NO, ANY, NO, NextMove(Move.WAIT, 0.5)),
-    (CacheResult.LAGGING, NO, NO, ANY, YES, NextMove(Move.LIVE_STEP)),
-    (CacheResult.LAGGING, NO, YES, ANY, ANY, NextMove(Move.LIVE_STEP)),
-    (CacheResult.LAGGING, YES, ANY, ANY, ANY, NextMove(Move.LIVE_STEP, 0.0)),
-    (CacheResult.FAILED, NO, ANY, ANY, ANY, NextMove(Move.LIVE_STEP)),
-    (CacheResult.FAILED, YES, ANY, ANY, ANY, NextMove(Move.LIVE_STEP, 0.0)),
-    (CacheResult.SETTLED, NO, ANY, ANY, ANY, NextMove(Move.SETTLE)),
-    (CacheResult.SETTLED, YES, ANY, ANY, ANY, NextMove(Move.LIVE_STEP, 2.0)),
-    (CacheResult.SAVABLE, ANY, ANY, NO, ANY, NextMove(Move.CACHED_STEP, 2.0)),
-    (CacheResult.SAVABLE, ANY, ANY, YES, ANY, NextMove(Move.LIVE_STEP, 2.0)),
-    (CacheResult.NEEDS_LIVE_READ, ANY, ANY, ANY, ANY, NextMove(Move.LIVE_STEP, 2.0)),
+    (CacheResult.NOT_READ, ANY, ANY, ANY, ANY, Move.LIVE_STEP),
+    (CacheResult.LAGGING, NO, NO, ANY, NO, Move.WAIT),
+    (CacheResult.LAGGING, NO, NO, ANY, YES, Move.LIVE_STEP),
+    (CacheResult.LAGGING, NO, YES, ANY, ANY, Move.LIVE_STEP),
+    (CacheResult.LAGGING, YES, ANY, ANY, ANY, Move.LIVE_STEP),
+    (CacheResult.FAILED, ANY, ANY, ANY, ANY, Move.LIVE_STEP),
+    (CacheResult.SETTLED, NO, ANY, ANY, ANY, Move.SETTLE),
+    (CacheResult.SETTLED, YES, ANY, ANY, ANY, Move.LIVE_STEP),
+    (CacheResult.SAVABLE, ANY, ANY, NO, ANY, Move.CACHED_STEP),
+    (CacheResult.SAVABLE, ANY, ANY, YES, ANY, Move.LIVE_STEP),
+    (CacheResult.NEEDS_LIVE_READ, ANY, ANY, ANY, ANY, Move.LIVE_STEP),
 ]
 
 
@@ -34,7 +33,7 @@ def situations(row: tuple) -> list[Situation]:
     return [Situation(cache, *values) for values in product(*flags)]
 
 
-@pytest.mark.parametrize("row", TABLE, ids=lambda row: f"{row[0].name}-{row[-1].move.name}")
+@pytest.mark.parametrize("row", TABLE, ids=lambda row: f"{row[0].name}-{row[-1].name}")
 def test_the_move_follows_the_table(row: tuple) -> None:
     for situation in situations(row):
         assert choose_move(situation) == row[-1], situation

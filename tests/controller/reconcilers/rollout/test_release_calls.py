@@ -11,6 +11,8 @@ import pytest
 from bluegreen.backends.kubernetes.client.kinds import RELEASE_CALENDAR, REPLICA_SET, ROLLOUT, SERVICE
 from bluegreen.backends.kubernetes.client.request_info import ApiRequest
 from bluegreen.controller.reconcilers.rollout.reconciler import Reconciler
+from bluegreen.controller.reconcilers.service_cleanup import ServiceCleanup
+from bluegreen.controller.runtime.workqueue import WorkQueue
 from bluegreen.testing import virtual_time
 from tests.controller.simulated.life import Process, Team
 from tests.controller.simulated.server import Server
@@ -47,10 +49,11 @@ def declared(server: Server, **strategy: object) -> Team:
     return team
 
 
-async def released() -> list[ApiRequest]:
+async def released(*, preview: bool = False) -> list[ApiRequest]:
     """All that an update of a rollout at rest asks for, until the old revision is gone."""
     server = Listening()
-    team = declared(server)
+    server.create(SERVICE, "shop", {"metadata": {"name": "preview"}, "spec": {"selector": {"app": "shop"}}})
+    team = declared(server, previewService="preview") if preview else declared(server)
     process = Process.start(server)
     await asyncio.sleep(100)
     server.asked.clear()
@@ -68,10 +71,18 @@ def asked() -> list[ApiRequest]:
     return virtual_time.run(released())
 
 
-def test_a_release_takes_few_calls(asked: list[ApiRequest]) -> None:
-    count = Counter("reads" if one.verb in READS else "writes" for one in asked)
-    assert count["reads"] <= 5, [f"{one.verb} {one.what}" for one in asked]
-    assert count["writes"] <= 11, [f"{one.verb} {one.what}" for one in asked]
+def test_a_release_with_a_preview_service_takes_exactly_these_requests() -> None:
+    requests = virtual_time.run(released(preview=True))
+    assert Counter((request.verb, request.kind) for request in requests) == {
+        ("list", REPLICA_SET): 2,  # before the switch, and before the scale-down
+        ("get", SERVICE): 4,
+        ("list", RELEASE_CALENDAR): 1,
+        ("update", ROLLOUT): 5,  # the start, the switch, Healthy, the scale-down, and the final replica counts
+        ("patch", ROLLOUT): 1,  # the revision number
+        ("create", REPLICA_SET): 1,
+        ("patch", REPLICA_SET): 3,  # the annotations of both revisions, and the scale-down
+        ("patch", SERVICE): 2,
+    }
 
 
 def test_traffic_moves_and_revisions_retire_on_a_live_look_and_after_a_save(asked: list[ApiRequest]) -> None:
@@ -88,13 +99,17 @@ def test_traffic_moves_and_revisions_retire_on_a_live_look_and_after_a_save(aske
     assert moved == ["Service", "ReplicaSet"]
 
 
-def test_its_own_writes_and_pods_that_end_take_few_reconciles(monkeypatch: pytest.MonkeyPatch) -> None:
-    times, reconcile = list[float](), Reconciler.reconcile
+@pytest.mark.parametrize(
+    ("reconciler", "is_busy", "expected"), [(Reconciler, False, 11), (Reconciler, True, 12), (ServiceCleanup, False, 4)]
+)
+def test_its_own_writes_and_pods_that_end_take_few_reconciles(monkeypatch, reconciler, is_busy, expected) -> None:
+    times, reconcile = list[float](), reconciler.reconcile
 
-    async def counted(self: Reconciler) -> float | None:
+    async def counted(self) -> float | None:
         times.append(asyncio.get_running_loop().time())
         return await reconcile(self)
 
-    monkeypatch.setattr(Reconciler, "reconcile", counted)
-    virtual_time.run(released())
-    assert sum(one >= 100 for one in times) <= 11
+    monkeypatch.setattr(reconciler, "reconcile", counted)
+    monkeypatch.setattr(WorkQueue, "is_behind", lambda _: is_busy)  # writes yield, but deferred keys do not
+    virtual_time.run(released(preview=True))
+    assert sum(one >= 100 for one in times) == expected

@@ -3,16 +3,16 @@
 from __future__ import annotations
 
 import asyncio
-from collections import Counter
 
 import pytest
 
+from bluegreen.backends.kubernetes.client.errors import NotFound
 from bluegreen.backends.kubernetes.client.kinds import REPLICA_SET, ROLLOUT
 from bluegreen.controller.observability.event_recorder import EventRecorder
 from bluegreen.controller.observability.rollout_events import RolloutEvent
-from bluegreen.controller.reconcilers.rollout.write_pace import COUNTS_S, YIELD_S, WritePace
-from bluegreen.controller.runtime.workqueue import WorkQueue
-from bluegreen.engine.clock import Clock
+from bluegreen.controller.reconcilers.rollout.write_pace import COUNTS_S
+from bluegreen.controller.runtime.workqueue import YIELD_S, WorkQueue
+from bluegreen.errors import BackendError
 from bluegreen.testing import virtual_time
 from tests.controller.argo.test_argo_annotations import NAME, notes, play
 from tests.controller.simulated.life import Process, Team
@@ -46,32 +46,36 @@ def test_annotations_wait_while_the_queue_is_behind_but_no_release_does_and_not_
     play(scene)
 
 
-def test_a_write_that_yields_is_asked_about_seldom_and_no_later_than_it_is_due() -> None:
-    async def run() -> list[float]:
-        pace, waits_s = WritePace(Clock(), busy=lambda: True), list[float]()
-        pace.yields()
+def test_a_new_generation_that_changes_no_record_is_observed_at_once() -> None:
+    async def scene(server: Server, team: Team, process: Process) -> None:
+        await asyncio.sleep(30)
+        team.change(NAME, {"spec": {"progressDeadlineSeconds": 700}})
         await asyncio.sleep(1)
-        while pace.yields():
-            waits_s.append(pace.again_s)
-            await asyncio.sleep(waits_s[-1])
-        return waits_s
+        rollout = team.rollout(NAME)
+        assert rollout["status"]["observedGeneration"] == str(rollout["metadata"]["generation"])
 
-    assert virtual_time.run(run()) == pytest.approx([YIELD_S / 2, YIELD_S / 2 - 1])
+    play(scene)
 
 
-def test_events_are_written_fifty_a_second_one_after_the_other() -> None:
-    seconds = Counter[int]()
+@pytest.mark.parametrize(
+    ("response_s", "error", "expected"), [(0.004, None, 250), (0.1, None, 10), (0, BackendError, 50), (0, NotFound, 50)]
+)
+def test_events_are_written_in_order_at_the_pace_of_the_api_server(response_s, error, expected) -> None:
+    sent = []
 
     class Listener:
-        async def create(self, *_: object) -> None:
-            seconds[round(asyncio.get_running_loop().time())] += 1
+        async def create(self, _kind, _namespace, body) -> None:
+            sent.append(body["reason"])
+            await asyncio.sleep(response_s)
+            if error:
+                raise error("refused")
 
     async def run() -> None:
         async with EventRecorder(Listener()) as recorder:
-            for number in range(120):
+            for number in range(500):
                 about = {"metadata": {"namespace": "shop", "name": "shop", "uid": "1"}}
                 recorder.record(about, RolloutEvent(f"Reason{number}", "it happened"))
-            await asyncio.sleep(10)
+            await asyncio.sleep(0.999)
+            assert sent == [f"Reason{number}" for number in range(expected)]
 
     virtual_time.run(run())
-    assert seconds == {0: 50, 1: 50, 2: 20}
