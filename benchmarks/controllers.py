@@ -10,15 +10,13 @@ import time
 from typing import Any, Final
 
 from benchmarks.bulk import run_limited
-from benchmarks.programs import Program, bluegreen
+from benchmarks.programs import Program, bluegreen, new_cluster
 from benchmarks.rollout_objects import all_reach, deploy, promotions, release
 from bluegreen.backends import kubernetes
 from bluegreen.backends.kubernetes import Connection
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.kinds import ENDPOINT_SLICE, REPLICA_SET, ROLLOUT, SERVICE, Object
-from bluegreen.controller.install import bluegreen_crds
-from tests.cluster.control_plane import ControlPlane, control_plane
-from tests.cluster.network import new_network
+from tests.cluster.control_plane import ControlPlane
 
 CHURN_INTERVAL_S: Final = 0.2
 """The interval between background releases, in seconds. This is half the rate that a two-core machine can sustain."""
@@ -139,6 +137,5 @@ async def _measured(cluster: ControlPlane) -> None:
 
 def main() -> None:
     """Start a dedicated control plane, which needs root, and print the results."""
-    with new_network() as network, control_plane(network, argo=True) as cluster, network.entered():
-        cluster.define(bluegreen_crds())
+    with new_cluster() as cluster:
         asyncio.run(_measured(cluster))

@@ -16,14 +16,12 @@ from pathlib import Path
 from typing import Final
 
 from benchmarks.bulk import run_limited, with_retries
-from benchmarks.programs import bluegreen
+from benchmarks.programs import bluegreen, new_cluster
 from benchmarks.rollout_objects import all_reach, deploy, release
 from bluegreen.backends import kubernetes
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.kinds import REPLICA_SET, ROLLOUT, Object
-from bluegreen.controller.install import bluegreen_crds
-from tests.cluster.control_plane import ControlPlane, control_plane
-from tests.cluster.network import new_network
+from tests.cluster.control_plane import ControlPlane
 from tests.cluster.programs import find
 from tests.reports.browser import Tab, chromium
 
@@ -129,13 +127,7 @@ def main() -> None:
     if not shutil.which("chromium"):
         print("chromium is not installed; on Debian, run: apt-get install chromium")
         return
-    with (
-        tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as profile,
-        new_network() as network,
-        control_plane(network, argo=True) as cluster,
-        network.entered(),
-    ):
-        cluster.define(bluegreen_crds())
+    with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as profile, new_cluster() as cluster:
         times = asyncio.run(_measure(cluster, Path(profile)))
     kubectl_s = statistics.median(times["kubectl get rollouts -A"])
     for name, took in times.items():

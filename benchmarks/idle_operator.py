@@ -20,17 +20,15 @@ from typing import Final
 import yaml
 
 from benchmarks.bulk import run_limited
-from benchmarks.programs import CONTROLLER_USER, Program, bluegreen
+from benchmarks.programs import CONTROLLER_USER, Program, bluegreen, new_cluster
 from benchmarks.rollout_objects import all_reach
 from bluegreen.backends import kubernetes
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.kinds import LEASE, ROLLOUT, SERVICE
 from bluegreen.backends.kubernetes.lease import IDLE_LASTS_S
-from bluegreen.controller.install import bluegreen_crds
 from bluegreen.engine.idleness import IDLE_RESYNC_S
 from examples.custom_controller import SHOP
-from tests.cluster.control_plane import ControlPlane, control_plane
-from tests.cluster.network import new_network
+from tests.cluster.control_plane import ControlPlane
 from tests.manual.markdown import ROOT
 from tests.manual.programs import shop_operator
 from tests.support.waiting import until
@@ -134,6 +132,6 @@ async def _measured(cluster: ControlPlane, seconds: float) -> None:
 def main(seconds: float = IDLE_RESYNC_S) -> None:
     """Start a dedicated control plane, which needs root, and measure for one whole interval of the periodic reads."""
     signal.signal(signal.SIGINT, signal.default_int_handler)  # the children of a background job would ignore Ctrl-C
-    with new_network() as network, control_plane(network, argo=True) as cluster, network.entered():
-        cluster.define([*bluegreen_crds(), yaml.safe_load((ROOT / "examples" / "custom_controller.yaml").read_text())])
+    with new_cluster() as cluster:
+        cluster.define([yaml.safe_load((ROOT / "examples" / "custom_controller.yaml").read_text())])
         asyncio.run(_measured(cluster, seconds))

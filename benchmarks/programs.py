@@ -5,14 +5,17 @@ from __future__ import annotations
 import asyncio
 import os
 import sys
-from collections.abc import AsyncGenerator, Sequence
-from contextlib import asynccontextmanager
+from collections.abc import AsyncGenerator, Callable, Generator, Sequence
+from contextlib import AbstractAsyncContextManager, asynccontextmanager, contextmanager
 from pathlib import Path
-from typing import Final
+from typing import Final, TypeAlias
 
 from attrs import frozen
 
-from tests.cluster.control_plane import ControlPlane
+from bluegreen.controller.install import bluegreen_crds
+from tests.cluster.cache import Missing
+from tests.cluster.control_plane import ControlPlane, control_plane
+from tests.cluster.network import new_network
 from tests.cluster.process import answers
 from tests.cluster.programs import find
 
@@ -43,6 +46,30 @@ class Program:
     def connections(self) -> int:
         """Return the number of open sockets."""
         return sum("socket" in os.readlink(descriptor) for descriptor in Path(f"/proc/{self.pid}/fd").iterdir())
+
+
+Start: TypeAlias = Callable[[ControlPlane], AbstractAsyncContextManager[Program]]
+
+
+@contextmanager
+def new_cluster() -> Generator[ControlPlane]:
+    """Start a control plane with the CRDs of both controllers, and enter its network. This needs root."""
+    with new_network() as network, control_plane(network, argo=True) as cluster, network.entered():
+        cluster.define(bluegreen_crds())
+        yield cluster
+
+
+def compared_controllers() -> dict[str, Start]:
+    """Return the function that starts each controller, by name. Argo's is left out unless it has been built."""
+    try:
+        find("rollouts-controller")
+    except Missing:
+        return {"bluegreen": bluegreen}
+    return {
+        "bluegreen": bluegreen,
+        "Argo Rollouts": argo,
+        "Argo Rollouts --qps 5000": lambda cluster: argo(cluster, "--qps=5000", "--burst=10000"),
+    }
 
 
 @asynccontextmanager

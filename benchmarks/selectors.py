@@ -8,13 +8,10 @@ import time
 from functools import partial
 from typing import Any, Final
 
-from benchmarks.programs import bluegreen
+from benchmarks.programs import bluegreen, new_cluster
 from bluegreen.backends import kubernetes
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, ROLLOUT, SERVICE, Object
-from bluegreen.controller.install import bluegreen_crds
-from tests.cluster.control_plane import control_plane
-from tests.cluster.network import new_network
 from tests.support.waiting import until
 
 TIMES: Final = 30
@@ -74,6 +71,5 @@ def main() -> None:
         async with bluegreen(cluster):
             await _run(str(cluster.kubeconfig))
 
-    with new_network() as network, control_plane(network, argo=True) as cluster, network.entered():
-        cluster.define(bluegreen_crds())
+    with new_cluster() as cluster:
         asyncio.run(run())

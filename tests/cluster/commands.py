@@ -82,6 +82,7 @@ def controllers(cluster: Cluster) -> Command:
         "--secure-port=0",
         "--kube-api-qps=500",
         "--kube-api-burst=1000",
+        "--concurrent-deployment-syncs=20",
         "--concurrent-replicaset-syncs=20",
     ]
 
