@@ -38,6 +38,7 @@ from bluegreen.controller.declaration.calendars import CALENDARS, CalendarCache
 from bluegreen.controller.declaration.default_replicas import DefaultReplicas
 from bluegreen.controller.declaration.spec_reader import SpecReader
 from bluegreen.controller.reconcilers.analysis_run import StandaloneRun, needs_no_reconcile
+from bluegreen.controller.reconcilers.cleanup import CleanupReconciler
 from bluegreen.controller.reconcilers.context import Dependencies, ObjectKey, OnEvent
 from bluegreen.controller.reconcilers.dependents import Dependents
 from bluegreen.controller.reconcilers.deployment_cleanup import DeploymentCleanup, watch_paused_deployments
@@ -380,8 +381,7 @@ class Controller:
         rollout = informer.get(cached.namespace, cached.name) if informer.kind in ROLLOUTS and self.leads else None
         for key in self._dependents.of(marks):
             reconciler = self._reconcilers.get(key)
-            cleanup = reconciler.cleanup if isinstance(reconciler, InstanceCleanup) else reconciler
-            if rollout and isinstance(cleanup, ServiceCleanup) and cleanup.follow_status(rollout):
+            if rollout and isinstance(reconciler, CleanupReconciler) and reconciler.follow(rollout):
                 continue
             if self._expectations(key).has_revision(informer, cached, key.name):
                 self.queue.defer(key)

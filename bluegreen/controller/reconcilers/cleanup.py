@@ -60,6 +60,10 @@ class CleanupReconciler:
     def _api(self) -> Api:
         return self._shared.connection.api
 
+    def follow(self, _rollout: Object, /) -> bool:
+        """Note a change of a Rollout. Return False if the change also needs a reconcile."""
+        return False
+
     async def close(self) -> None:
         """Do nothing, because this reconciler holds no resources."""
 
@@ -146,9 +150,6 @@ class CleanupReconciler:
         """
         return await self._shared.listing.read(self._key.namespace, self._list_declared)
 
-    async def _rollouts(self) -> list[Object]:
-        return (await self._declared()).rollouts
-
     async def _list_declared(self) -> Declared:
         policies, *lists = await asyncio.gather(*map(self._list, (ROLLOUT_POLICY, *ROLLOUTS)))
         if all(rollouts is None for rollouts in lists):
@@ -174,5 +175,6 @@ def _reduced(body: Object) -> Object:
     """Drop the large parts of a Rollout or policy that no cleanup reads, such as the pod template and the record."""
     metadata = {key: value for key, value in body["metadata"].items() if key not in ("annotations", "managedFields")}
     spec = {key: value for key, value in (body.get("spec") or {}).items() if key != "template"}
-    status = status_in(body) if is_canary(body) else {**status_in(body), "conditions": []}
+    needs_record = is_canary(body) or "deletionTimestamp" in metadata
+    status = status_in(body) if needs_record else {**status_in(body), "conditions": []}
     return {"metadata": metadata, "spec": spec, "status": status}

@@ -61,7 +61,7 @@ class DeploymentCleanup(CleanupReconciler):
             with suppress(NotFound):
                 if self._is_used_by(await cache.get(kind, self._key.namespace, owner)):
                     return None
-        if users := [rollout for rollout in await self._rollouts() if self._is_used_by(rollout)]:
+        if users := [rollout for rollout in (await self._declared()).rollouts if self._is_used_by(rollout)]:
             user = users[0]["metadata"]["name"]
             self.marks.update(self._shared.informers.of(kind).mark(self._key.namespace, user) for kind in ROLLOUTS)
             return None

@@ -10,7 +10,6 @@ from contextlib import suppress
 from typing import TypeAlias
 
 from bluegreen.backends.kubernetes.cache.entry import CachedObject
-from bluegreen.backends.kubernetes.cache.informer import Mark
 from bluegreen.backends.kubernetes.client.errors import NotFound
 from bluegreen.backends.kubernetes.client.kinds import (
     DEPLOYMENT,
@@ -30,6 +29,7 @@ from bluegreen.backends.kubernetes.routers.marks import (
     route_owner_names,
 )
 from bluegreen.backends.kubernetes.workloads.workload_ref import PAUSED_BY
+from bluegreen.controller.reconcilers.cleanup import CleanupReconciler
 from bluegreen.controller.reconcilers.context import Dependencies, ObjectKey
 from bluegreen.controller.reconcilers.deployment_cleanup import DeploymentCleanup
 from bluegreen.controller.reconcilers.route_cleanup import RouteCleanup
@@ -52,22 +52,19 @@ def cached_owner(kind: Kind, cached: CachedObject) -> str:
     return next(filter(None, values), "").rpartition("=")[2]
 
 
-class InstanceCleanup:
+class InstanceCleanup(CleanupReconciler):
     """Runs the cleanup of one object, unless all of the object's Rollouts belong to other controllers.
 
     `create` makes the reconciler that does the cleanup. `instance` is this controller's instance ID.
     """
 
-    __slots__ = ("_create", "_instance", "_key", "_shared", "cleanup", "marks")
+    __slots__ = ("_cleanup", "_create", "_instance")
 
     def __init__(self, key: ObjectKey, shared: Dependencies, create: type[AnyCleanup], instance: str) -> None:
-        self._key = key
-        self._shared = shared
+        super().__init__(key, shared)
         self._create = create
         self._instance = instance
-        self.cleanup: AnyCleanup | None = None
-        self.marks: set[Mark] = set()
-        """The cache entries that the last reconcile depended on."""
+        self._cleanup: AnyCleanup | None = None
 
     async def reconcile(self) -> float | None:
         """Clean up the object if necessary. Return the seconds until the next reconcile, or None."""
@@ -78,20 +75,21 @@ class InstanceCleanup:
         if owners and not any(informers.of(kind).has(namespace, owner) for kind in ROLLOUTS for owner in owners):
             self.marks = {informers.of(kind).mark(namespace, owner) for kind in ROLLOUTS for owner in owners}
             if all([await self._belongs_to_another(owner) for owner in owners]):
-                self.cleanup = None  # what it remembers about the Rollout would go out of date
+                self._cleanup = None  # what it remembers about the Rollout would go out of date
                 return None
-        self.cleanup = self.cleanup or self._create(self._key, self._shared)
+        self._cleanup = self._cleanup or self._create(self._key, self._shared)
         try:
-            return await self.cleanup.reconcile()
+            return await self._cleanup.reconcile()
         finally:
-            self.marks = self.cleanup.marks
+            self.marks = self._cleanup.marks
 
-    async def close(self) -> None:
-        """Do nothing, because cleanups hold no resources."""
+    def follow(self, rollout: Object, /) -> bool:
+        """Pass a change of a Rollout on to the cleanup."""
+        return self._cleanup is not None and self._cleanup.follow(rollout)
 
     async def _belongs_to_another(self, owner: str) -> bool:
         for kind in ROLLOUTS:
             with suppress(NotFound):
-                rollout = await self._shared.connection.api.get(kind, self._key.namespace, owner)
+                rollout = await self._api.get(kind, self._key.namespace, owner)
                 return labels_of(rollout).get(INSTANCE, "") != self._instance
         return False

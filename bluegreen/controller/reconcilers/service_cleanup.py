@@ -16,6 +16,7 @@ Invariants
        have lost the name by mistake, and an abort still needs the Service.
     6. A Service that its Rollout no longer names keeps the live revision until the Services that replace it have been
        switched and the Rollout is Healthy. The same edit may have started a release, which has no ReplicaSet yet.
+    7. If a Rollout is deleted during a switch, the Service keeps its revision until a user scales one of the two down.
 
 Until then, this reconciler keeps the Service's mark in the annotation that is safe beside Argo's controller.
 """
@@ -52,9 +53,9 @@ from bluegreen.controller.reconcilers.context import Dependencies, ObjectKey
 from bluegreen.controller.reconcilers.shared_listing import Declared
 from bluegreen.controller.status.parser import status_in
 from bluegreen.controller.status.phase import ArgoPhase
-from bluegreen.controller.status.record_condition import has_record
+from bluegreen.controller.status.record_condition import has_record, record_in
 from bluegreen.core.snapshot import Slot
-from bluegreen.errors import Conflict
+from bluegreen.errors import Conflict, RecordError
 
 log = logging.getLogger("bluegreen")
 
@@ -65,21 +66,21 @@ class ServiceCleanup(CleanupReconciler):
     The controller runs this class like any other `Reconciler`.
     """
 
-    __slots__ = ("_live", "_user")
+    __slots__ = ("_has_seen_owner", "_last_live", "_user")
 
     def __init__(self, key: ObjectKey, shared: Dependencies) -> None:
         super().__init__(key, shared)
-        self._live: tuple[str, ...] = ()
-        """The revisions that had live traffic when the Rollout was last seen. Empty if it was never seen."""
+        self._has_seen_owner = False
+        self._last_live: tuple[str, ...] = ()
+        """The live revisions of the Rollout, if it was seen terminating. Any earlier status may be out of date."""
         self._user: object = None
         """The `_declaration` of the Rollout that used the Service in the last reconcile, or None."""
 
-    def follow_status(self, rollout: Object) -> bool:
-        """Note a change of the Rollout that uses the Service. Return False if the change needs a reconcile instead."""
-        if _declaration(rollout) != self._user:
-            return False
-        self._live = _live_revisions(rollout) or self._live
-        return True
+    def follow(self, rollout: Object, /) -> bool:
+        """Note a change of the Rollout at once, because the Rollout may be gone before the next reconcile."""
+        self._has_seen_owner = self._has_seen_owner or bool(_live_revisions(rollout))
+        self._last_live = _live_revisions(rollout) if "deletionTimestamp" in rollout["metadata"] else ()
+        return _declaration(rollout) == self._user
 
     async def reconcile(self) -> float | None:
         """Clean up the Service if no Rollout uses it.
@@ -97,7 +98,7 @@ class ServiceCleanup(CleanupReconciler):
         for kind in ROLLOUTS:
             with suppress(NotFound):
                 declared = await cache.get(kind, self._key.namespace, owner)
-                self._live = _live_revisions(declared) or self._live
+                self.follow(declared)
                 if uses_service(declared, service, ()) or uses_service(declared, service, await self._policies(cache)):
                     if not await self._replace_mark(service, kind, declared):
                         await self._add_labels(service, declared)
@@ -194,8 +195,8 @@ class ServiceCleanup(CleanupReconciler):
     async def _restored_wait_s(self, service: Object, owner: str, rollouts: Collection[Object]) -> float | None:
         """Return the seconds to wait for the Rollout of a Service that may have been restored, or None to proceed."""
         pinned = _revision(service)
-        is_declared = any(rollout["metadata"]["name"] == owner for rollout in rollouts)
-        if not pinned or self._live or is_declared or is_original(service):
+        is_owner_known = self._has_seen_owner or any(rollout["metadata"]["name"] == owner for rollout in rollouts)
+        if not pinned or is_owner_known or is_original(service):
             return None
         return self._restore_wait_s(service) or (AGAIN_S if await self._is_kept(pinned, owner, rollouts) else None)
 
@@ -208,24 +209,27 @@ class ServiceCleanup(CleanupReconciler):
         pinned = _revision(service)
         rollouts = declared.rollouts
         owners = [rollout for rollout in rollouts if rollout["metadata"]["name"] == owner]
-        self._live = _live_revisions(*owners) or self._live
+        own_live = _live_revisions(*owners) or self._last_live
         managed = [rollout for rollout in owners if "deletionTimestamp" not in rollout["metadata"]]
         if not pinned or not selector:
             return None
-        if self._live and pinned not in self._live:
+        if own_live and pinned not in own_live:
             return SOON_S if await self._follow_stable(service, managed) else None
-        live = {pinned, *self._live, *_live_revisions(*rollouts)}
+        live = {pinned, *own_live, *_live_revisions(*rollouts)}
         if not await self._is_kept(pinned, owner, rollouts):
             return None
         for rollout in managed:
             if not is_canary(rollout) and not await self._has_moved_on(rollout, declared.policies):
                 return AGAIN_S
         # A ReplicaSet counts before it has pods, and pods count after their ReplicaSet was scaled down.
-        others = [pod for pod in await self._pods(selector) if labels_of(pod)[HASH_LABEL] not in live]
-        unreleased = await self._kept_revisions(owner, rollouts) - live
-        if not others and not unreleased:
+        pods = await self._pods(selector)
+        kept = await self._kept_revisions(owner, rollouts)
+        running = kept | {labels_of(pod)[HASH_LABEL] for pod in pods}
+        is_mid_switch = not managed and running.intersection(own_live) - {pinned}
+        if running <= live and not is_mid_switch:
             return None
-        if self._live and not managed and await self._scale_down(owner, unreleased, others):
+        others = [pod for pod in pods if labels_of(pod)[HASH_LABEL] not in live]
+        if own_live and not managed and await self._scale_down(owner, kept - live, others):
             return SOON_S
         return AGAIN_S
 
@@ -338,6 +342,10 @@ def _revision(service: Object) -> str:
 def _live_revisions(*declared: Object) -> tuple[str, ...]:
     """Return the revisions that have had live traffic according to the Rollouts' status: stable and active."""
     revisions = set[str | None]()
-    for status in map(status_in, declared):
+    for rollout in declared:
+        status = status_in(rollout)
         revisions |= {status.get("stableRS"), (status.get("blueGreen") or {}).get("activeSelector")}
+        if "deletionTimestamp" in rollout["metadata"]:  # a switch just before that never reaches `activeSelector`
+            with suppress(RecordError):
+                revisions.update(record.may_show if (record := record_in(rollout)) else ())
     return tuple(filter(None, revisions))

@@ -15,6 +15,7 @@ from attrs import evolve
 from bluegreen.backends.kubernetes import Connection
 from bluegreen.backends.kubernetes.cache.informer import Informers
 from bluegreen.backends.kubernetes.client.kinds import (
+    ANALYSIS_TEMPLATE,
     CONFIG_MAP,
     HASH_LABEL,
     INSTANCE,
@@ -39,6 +40,7 @@ from tests.controller.simulated.server import Change, Server
 
 NAME, PREVIEW = "shop-0", "shop-0-preview"
 DELETED = {"metadata": {"deletionTimestamp": "2026-01-01T12:00:00Z", "finalizers": ["foregroundDeletion"]}}
+ORPHANED = {"metadata": {**DELETED["metadata"], "finalizers": ["orphan"]}}
 
 
 class Cluster:
@@ -95,6 +97,8 @@ class Cluster:
                 if one["metadata"]["name"] != "plain":
                     self.server.delete(REPLICA_SET, NAME, one["metadata"]["name"])
         if cascade == "orphan":
+            self.team.change(NAME, ORPHANED)
+        if cascade in ("orphan", "orphan during a gap in the watch"):
             for one in self.server.select(REPLICA_SET, NAME):
                 self.server.patch(REPLICA_SET, NAME, one["metadata"]["name"], {"metadata": {"ownerReferences": None}})
         self.server.delete(ROLLOUT, NAME, NAME)
@@ -182,6 +186,48 @@ def test_the_previous_revision_does_not_stay_for_ever_when_its_rollout_is_delete
         cluster.delete("orphan")
         await asyncio.sleep(2)
         assert (cluster.replicas(), cluster.is_released()) == ({"shop:v0": 0, "shop:v1": 2}, True)
+
+    play(scene)
+
+
+@pytest.mark.parametrize("terminating_s", [0, 5, None])
+@pytest.mark.parametrize("status_shows_switch", [False, True])
+def test_a_rollout_that_is_orphaned_during_its_switch_leaves_one_revision_in_the_service(
+    status_shows_switch: bool, terminating_s: float | None
+) -> None:
+    async def scene(cluster: Cluster) -> None:
+        metric = {"name": "late", "initialDelay": "1h", "provider": {"web": {"url": "http://127.0.0.1:1"}}}
+        cluster.server.create(ANALYSIS_TEMPLATE, NAME, {"metadata": {"name": "late"}, "spec": {"metrics": [metric]}})
+        cluster.strategy(postPromotionAnalysis={"templates": [{"templateName": "late"}]})
+        cluster.strategy(abortScaleDownDelaySeconds=600)
+        old = cluster.team.shows(NAME)
+        cluster.team.release(NAME)
+        await asyncio.sleep(20)
+        aborted = cluster.team.rollout(NAME)["status"]["currentPodHash"]
+        cluster.team.abort(NAME)
+        await asyncio.sleep(20)
+        cluster.team.release(NAME)
+        await asyncio.sleep(20)
+        switched = asyncio.Event()
+        cluster.server.heard.append(lambda _: cluster.team.shows(NAME) != old and switched.set())
+        cluster.team.promote(NAME)
+        await asyncio.wait_for(switched.wait(), 20)
+        if status_shows_switch:
+            await asyncio.sleep(20)
+        status = cluster.team.rollout(NAME)["status"]
+        assert (status["stableRS"], status["blueGreen"]["activeSelector"] != old) == (old, status_shows_switch)
+        cluster.customers.clear()
+        if terminating_s:
+            cluster.team.change(NAME, ORPHANED)
+            await asyncio.sleep(terminating_s)
+        cluster.delete("orphan during a gap in the watch" if terminating_s is None else "orphan")
+        await asyncio.sleep(60)
+        assert cluster.replicas() == {"shop:v0": 2, "shop:v1": 2 if terminating_s is None else 0, "shop:v2": 2}
+        assert not cluster.is_released()
+        for revision in (old, aborted):
+            cluster.server.patch(REPLICA_SET, NAME, f"{NAME}-{revision}", {"spec": {"replicas": 0}})
+        await asyncio.sleep(2)
+        assert (cluster.customers, cluster.is_released(), cluster.is_released(PREVIEW)) == ({"shop:v2"}, True, True)
 
     play(scene)
 

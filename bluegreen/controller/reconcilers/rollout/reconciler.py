@@ -34,7 +34,7 @@ from bluegreen.controller.reconcilers.rollout.spec_resolver import GRACE_S, Reso
 from bluegreen.controller.reconcilers.rollout.status_records import check_not_deleted, effective_record
 from bluegreen.controller.reconcilers.rollout.status_store import StatusStore
 from bluegreen.controller.reconcilers.rollout.step_records import RolloutVersion, StepRecords
-from bluegreen.controller.reconcilers.rollout.write_pace import COUNTS_S, WritePace, is_awaited
+from bluegreen.controller.reconcilers.rollout.write_pace import WritePace, is_awaited
 from bluegreen.controller.runtime.cached_client import CachedClient
 from bluegreen.controller.status import RECORD, status_in
 from bluegreen.controller.status.parser import conditions_in
@@ -277,7 +277,12 @@ class Reconciler:
         if record is not step.look.stored.record:
             return STALE_CACHE_S
         status = self._store.build_status(body, spec, record, step.look.snapshot)
-        return None if await self._write_status(body, status) else COUNTS_S
+        return None if await self._write_status(body, status) else self._retry_write()
+
+    def _retry_write(self) -> float | None:
+        """Requeue the Rollout for a postponed write. Return the seconds until that stops yielding, if it does."""
+        self._shared.queue.defer(self._key)
+        return self._pace.yield_s()
 
     async def _open_engine(self, body: Object, rollout: Rollout) -> Engine:
         """Return an engine for this spec. The open engine is reused if it was created for an equivalent spec."""
@@ -341,21 +346,18 @@ class Reconciler:
             return await hand_over(self._shared.connection.api, self._store, body, snapshot)
         written = await self._write_status(body, self._store.build_status(body, cached.spec, record, snapshot))
         self.expectations = Expectations.of(self._store.version, snapshot)
-        is_unchanged = not self._store.is_ahead_of(body)
-        yield_s = self._pace.yield_s() if is_unchanged else None  # annotations go along with a status write
         if not written:
-            self._shared.queue.defer(self._key)
-            return _soonest(yield_s, due_s)
+            return _soonest(self._retry_write(), due_s)
         self._shared.on_status(self._key, self._store.latest(body))
-        annotated = await self._annotations.sync(body, rollout, record, postpone=yield_s is not None)
-        if not annotated:
-            self._shared.queue.defer(self._key)
+        is_unchanged = not self._store.is_ahead_of(body)
+        postpone = is_unchanged and self._pace.yield_s() is not None  # annotations go along with a status write
+        annotated = await self._annotations.sync(body, rollout, record, postpone=postpone)
         is_idle = isinstance(record.phase, Healthy) and not record.asked and (due_s is None or due_s > IDLE_S)
         if is_idle and is_unchanged:  # a write causes another reconcile, which needs the parsed record
             await self.close()
             self._store.free_memory()
         runs_s = await self._runs.sync(body, rollout, record, snapshot)
-        return _soonest(due_s, None if annotated else yield_s, runs_s)
+        return _soonest(due_s, None if annotated else self._retry_write(), runs_s)
 
     async def _report_invalid_spec(self, body: Object, error: SpecError) -> float | None:
         """Write the spec's errors into the status, unless the spec became invalid less than `GRACE_S` seconds ago.
