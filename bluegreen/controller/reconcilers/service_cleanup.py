@@ -26,7 +26,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
-from typing import Any
+from typing import Any, Final
 
 from bluegreen.backends.kubernetes.client.errors import NotFound
 from bluegreen.backends.kubernetes.client.kinds import (
@@ -57,6 +57,8 @@ from bluegreen.controller.status.record_condition import has_record, record_in
 from bluegreen.core.snapshot import Slot
 from bluegreen.errors import Conflict, RecordError
 
+HELD_S: Final = 60.0
+"""Seconds between checks of a Service that waits for a user. Watches report most changes sooner."""
 log = logging.getLogger("bluegreen")
 
 
@@ -66,11 +68,13 @@ class ServiceCleanup(CleanupReconciler):
     The controller runs this class like any other `Reconciler`.
     """
 
-    __slots__ = ("_has_seen_owner", "_last_live", "_user")
+    __slots__ = ("_has_seen_owner", "_held_for", "_last_live", "_user")
 
     def __init__(self, key: ObjectKey, shared: Dependencies) -> None:
         super().__init__(key, shared)
         self._has_seen_owner = False
+        self._held_for = ""
+        """The name of the deleted Rollout, once the Service waits for a user to scale down its ReplicaSets."""
         self._last_live: tuple[str, ...] = ()
         """The live revisions of the Rollout, if it was seen terminating. Any earlier status may be out of date."""
         self._user: object = None
@@ -78,6 +82,8 @@ class ServiceCleanup(CleanupReconciler):
 
     def follow(self, rollout: Object, /) -> bool:
         """Note a change of the Rollout at once, because the Rollout may be gone before the next reconcile."""
+        if self._held_for and self._held_for != rollout["metadata"]["name"]:
+            return not _is_in_strategy(rollout, self._key.name)
         self._has_seen_owner = self._has_seen_owner or bool(_live_revisions(rollout))
         self._last_live = _live_revisions(rollout) if "deletionTimestamp" in rollout["metadata"] else ()
         return _declaration(rollout) == self._user
@@ -103,6 +109,7 @@ class ServiceCleanup(CleanupReconciler):
                     if not await self._replace_mark(service, kind, declared):
                         await self._add_labels(service, declared)
                     self._user = _declaration(declared)
+                    self._held_for = ""
                     return None
                 is_needed = is_needed or self._key.name in stored_names(declared).services
                 former_user = kind, declared
@@ -231,7 +238,17 @@ class ServiceCleanup(CleanupReconciler):
         others = [pod for pod in pods if labels_of(pod)[HASH_LABEL] not in live]
         if own_live and not managed and await self._scale_down(owner, kept - live, others):
             return SOON_S
-        return AGAIN_S
+        return AGAIN_S if managed or kept <= {pinned} else self._hold(owner, pinned)
+
+    def _hold(self, owner: str, pinned: str) -> float:
+        """Wait for a user, or for a Rollout that takes the Service over. Return the seconds until the next check."""
+        for kind in ROLLOUTS:
+            self.marks.update(self._shared.informers.of(kind).marks(self._key.namespace, ()))
+        if self._held_for != owner:
+            self._held_for = owner
+            remedy = "scale its ReplicaSets that should get no traffic to 0, that of the active Service last"
+            log.warning("Service %s keeps revision %s of the deleted Rollout %s: %s", self._key, pinned, owner, remedy)
+        return HELD_S
 
     async def _follow_stable(self, service: Object, owners: Collection[Object]) -> bool:
         """Move the Service to its Rollout's stable revision, because an aborted one may still have pods.

@@ -232,7 +232,7 @@ def test_a_rollout_that_is_orphaned_during_its_switch_leaves_one_revision_in_the
     play(scene)
 
 
-def test_without_its_status_nobody_knows_what_was_released_and_the_service_stays_with_who_had_it() -> None:
+def test_without_its_status_nobody_knows_what_was_released_and_the_service_stays_with_who_had_it(caplog) -> None:
     async def scene(cluster: Cluster) -> None:
         cluster.team.release(NAME)
         await asyncio.sleep(20)
@@ -241,9 +241,31 @@ def test_without_its_status_nobody_knows_what_was_released_and_the_service_stays
         assert cluster.replicas() == {"shop:v0": 2, "shop:v1": 2}
         assert cluster.customers == {"shop:v0"}
         live = cluster.service()["spec"]["selector"][HASH_LABEL]
+        calls = cluster.process.api.calls
+        await asyncio.sleep(600)
+        assert cluster.process.api.calls - calls <= 200, "about ten requests per Service and minute"
+        assert [record.levelname for record in caplog.records if live in record.getMessage()] == ["WARNING"]
         cluster.server.patch(REPLICA_SET, NAME, f"{NAME}-{live}", {"spec": {"replicas": 0}})
         await asyncio.sleep(1)
         assert cluster.is_released(), "or it would lead to nobody"
+
+    play(scene)
+
+
+def test_a_service_that_waits_for_a_user_passes_to_a_new_rollout_at_once() -> None:
+    async def scene(cluster: Cluster) -> None:
+        cluster.team.release(NAME)
+        await asyncio.sleep(20)
+        spec = cluster.team.rollout(NAME)["spec"]
+        await cluster.restart(lambda: cluster.delete("orphan"))
+        await asyncio.sleep(5)
+        calls = cluster.process.api.calls
+        cluster.server.create(ROLLOUT, NAME, {"metadata": {"name": "other"}, "spec": {"strategy": {"canary": {}}}})
+        await asyncio.sleep(5)
+        assert cluster.process.api.calls == calls
+        cluster.server.create(ROLLOUT, NAME, {"metadata": {"name": "renamed"}, "spec": spec})
+        await asyncio.sleep(1)
+        assert (marked_name(cluster.service()), cluster.customers) == ("renamed", {"shop:v0"})
 
     play(scene)
 
