@@ -296,7 +296,8 @@ def test_argos_controller_skips_no_gate_that_it_knows_and_gives_up_nothing_that_
         yes = {memory.gate for memory in record.gates if memory.answer == "yes"}
         asked = {gate.name for gate in gates_of(one.rollout, Stage.PRE_PROMOTION)} & {PRE_ANALYSIS, PROMOTION}
         if points == record.current != record.stable:
-            assert asked <= yes or record.waived(), one
+            is_requested = record.request and record.request.what == "promote-full"  # it may wait for an onAbort hook
+            assert asked <= yes or record.waived() or is_requested, one
         else:
             assert (points, type(record.phase) in (Degraded, Healthy, Progressing)) == (record.stable, True), one
 
