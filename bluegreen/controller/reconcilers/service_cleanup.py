@@ -28,12 +28,15 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
 from typing import Any, Final
 
+from bluegreen.backends.kubernetes.cache.label_selector import parse_selector
 from bluegreen.backends.kubernetes.client.errors import NotFound
 from bluegreen.backends.kubernetes.client.kinds import (
     HASH_LABEL,
     POD,
     REPLICA_SET,
     ROLLOUT,
+    ROLLOUT_LABEL,
+    ROLLOUT_POLICY,
     ROLLOUTS,
     SERVICE,
     Kind,
@@ -68,13 +71,13 @@ class ServiceCleanup(CleanupReconciler):
     The controller runs this class like any other `Reconciler`.
     """
 
-    __slots__ = ("_has_seen_owner", "_held_for", "_last_live", "_user")
+    __slots__ = ("_has_seen_owner", "_held", "_last_live", "_user")
 
     def __init__(self, key: ObjectKey, shared: Dependencies) -> None:
         super().__init__(key, shared)
         self._has_seen_owner = False
-        self._held_for = ""
-        """The name of the deleted Rollout, once the Service waits for a user to scale down its ReplicaSets."""
+        self._held: Object | None = None
+        """The Service, once it waits for a user to scale down the ReplicaSets of its deleted Rollout."""
         self._last_live: tuple[str, ...] = ()
         """The live revisions of the Rollout, if it was seen terminating. Any earlier status may be out of date."""
         self._user: object = None
@@ -82,8 +85,10 @@ class ServiceCleanup(CleanupReconciler):
 
     def follow(self, rollout: Object, /) -> bool:
         """Note a change of the Rollout at once, because the Rollout may be gone before the next reconcile."""
-        if self._held_for and self._held_for != rollout["metadata"]["name"]:
-            return not _is_in_strategy(rollout, self._key.name)
+        if self._held and marked_rollout(self._held) != (name := rollout["metadata"]["name"]):
+            selector = parse_selector(f"{ROLLOUT_LABEL}={name}")
+            policies = self._shared.informers.of(ROLLOUT_POLICY).select(self._key.namespace, selector)
+            return not uses_service(rollout, self._held, policies)
         self._has_seen_owner = self._has_seen_owner or bool(_live_revisions(rollout))
         self._last_live = _live_revisions(rollout) if "deletionTimestamp" in rollout["metadata"] else ()
         return _declaration(rollout) == self._user
@@ -109,7 +114,7 @@ class ServiceCleanup(CleanupReconciler):
                     if not await self._replace_mark(service, kind, declared):
                         await self._add_labels(service, declared)
                     self._user = _declaration(declared)
-                    self._held_for = ""
+                    self._held = None
                     return None
                 is_needed = is_needed or self._key.name in stored_names(declared).services
                 former_user = kind, declared
@@ -238,16 +243,16 @@ class ServiceCleanup(CleanupReconciler):
         others = [pod for pod in pods if labels_of(pod)[HASH_LABEL] not in live]
         if own_live and not managed and await self._scale_down(owner, kept - live, others):
             return SOON_S
-        return AGAIN_S if managed or kept <= {pinned} else self._hold(owner, pinned)
+        return AGAIN_S if managed or kept <= {pinned} else self._hold(service, owner, pinned)
 
-    def _hold(self, owner: str, pinned: str) -> float:
+    def _hold(self, service: Object, owner: str, pinned: str) -> float:
         """Wait for a user, or for a Rollout that takes the Service over. Return the seconds until the next check."""
         for kind in ROLLOUTS:
             self.marks.update(self._shared.informers.of(kind).marks(self._key.namespace, ()))
-        if self._held_for != owner:
-            self._held_for = owner
+        if self._held is None:
             remedy = "scale its ReplicaSets that should get no traffic to 0, that of the active Service last"
             log.warning("Service %s keeps revision %s of the deleted Rollout %s: %s", self._key, pinned, owner, remedy)
+        self._held = service
         return HELD_S
 
     async def _follow_stable(self, service: Object, owners: Collection[Object]) -> bool:
@@ -336,7 +341,7 @@ def _routers(declared: Object, policies: Iterable[Object]) -> list[Object]:
         (declared.get("spec") or {}).get("policy"),
         *(policy.get("spec") for policy in policies if rollout_name(policy) == declared["metadata"]["name"]),
     ]
-    blocks = (policy.get("routers") for policy in policy_specs if policy)
+    blocks = (policy.get("routers") for policy in policy_specs if isinstance(policy, dict))
     entries = (entry for block in blocks for entry in (block if isinstance(block, list) else [block]))
     return [entry for entry in entries if isinstance(entry, dict)]
 

@@ -252,7 +252,8 @@ def test_without_its_status_nobody_knows_what_was_released_and_the_service_stays
     play(scene)
 
 
-def test_a_service_that_waits_for_a_user_passes_to_a_new_rollout_at_once() -> None:
+@pytest.mark.parametrize("named_in", ["strategy", "policy"])
+def test_a_service_that_waits_for_a_user_passes_to_a_new_rollout_at_once(named_in: str) -> None:
     async def scene(cluster: Cluster) -> None:
         cluster.team.release(NAME)
         await asyncio.sleep(20)
@@ -263,6 +264,10 @@ def test_a_service_that_waits_for_a_user_passes_to_a_new_rollout_at_once() -> No
         cluster.server.create(ROLLOUT, NAME, {"metadata": {"name": "other"}, "spec": {"strategy": {"canary": {}}}})
         await asyncio.sleep(5)
         assert cluster.process.api.calls == calls
+        if named_in == "policy":
+            spec = {**spec, "strategy": {"blueGreen": {"activeService": "another"}}}
+            policy = {"rolloutRef": {"name": "renamed"}, "routers": [{"service": {"active": NAME}}]}
+            cluster.server.create(ROLLOUT_POLICY, NAME, {"metadata": {"name": "policy"}, "spec": policy})
         cluster.server.create(ROLLOUT, NAME, {"metadata": {"name": "renamed"}, "spec": spec})
         await asyncio.sleep(1)
         assert (marked_name(cluster.service()), cluster.customers) == ("renamed", {"shop:v0"})
