@@ -129,7 +129,7 @@ def _waiting_for(rollout: Rollout, record: Record, standing: Standing, counts: R
     """Return Argo's text for a rollout that has all its replicas, but is not released."""
     has_traffic = counts.active == record.current
     if has_traffic and standing is Standing.UNAVAILABLE:
-        return f"live traffic on {router_names(counts.unserved)} reaches no replica"
+        return f"live traffic on {router_names(counts.unserved)} reaches no replica of this rollout"
     if has_traffic and isinstance(record.phase, Promoting):
         analysed = rollout.strategy.post_promotion_analysis is not None
         return f"waiting for {'analysis' if analysed else 'post-promotion verification'} to complete"

@@ -149,7 +149,10 @@ def report_outage(plan: Plan) -> None:
             down.setdefault(state.active, []).append(name)
     if not down or unknown_live_revision(plan.snapshot):
         return
-    notes = (f"revision {dead} (active on {router_names(names)}) has nothing available" for dead, names in down.items())
+    notes = []
+    for dead, names in down.items():
+        scope = "" if dead in plan.revisions else " in this rollout"  # after a rename, the old rollout's replicas serve
+        notes.append(f"revision {dead} (active on {router_names(names)}) has nothing available{scope}")
     plan.add_message(lost_revision_text(plan.rollout, plan.record, plan.snapshot) or "; ".join(notes))
     plan.found(outage=True)
 

@@ -24,7 +24,8 @@ def test_a_second_router_that_reaches_no_replica_counts_too() -> None:
     play = healthy(layers=("edge", "mesh"))
     play.world.point_elsewhere("mesh", NOTHING)
     status = status_now(play)
-    assert (status["phase"], status["message"]) == ("Progressing", "live traffic on router mesh reaches no replica")
+    assert status["phase"] == "Progressing"
+    assert status["message"] == "live traffic on router mesh reaches no replica of this rollout"
     assert (condition(status, "Available")[0], condition(status, "Healthy")[0]) == ("False", "False")
 
 
