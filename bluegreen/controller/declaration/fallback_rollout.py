@@ -144,8 +144,11 @@ async def fallback_rollout(api: Api, specs: SpecReader, declared: Object, record
     rollout = await _read_valid_part(api, specs, declared, valid_fields, routers, running)
     policies = await policy_specs(api, declared)
     notify = await _readable_notify(api, specs, {**declared, "spec": valid_fields}, routers, policies)
+    # The first attempt keeps waiting for its policy, whose routers may show that it is not a first deployment.
+    version = rollout.policy.version if record.attempt else None
+    policy = evolve(rollout.policy, notify=notify, version=version)
     # With a `workloadRef`, this template replaces the workload's, which may be newer or gone.
-    rollout = evolve(rollout, template=template or rollout.template, policy=evolve(rollout.policy, notify=notify))
+    rollout = evolve(rollout, template=template or rollout.template, policy=policy)
     passed_stages = {Stage.PRE_PREVIEW} if template else set[Stage]()
     gates = [ClosedGate(stage) for stage in Stage if stage not in passed_stages]
     if has_had_dependencies(record) or any(policy.get("after") for policy in policies):

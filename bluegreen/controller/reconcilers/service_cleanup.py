@@ -237,8 +237,8 @@ class ServiceCleanup(CleanupReconciler):
         pods = await self._pods(selector)
         kept = await self._kept_revisions(owner, rollouts)
         running = kept | {labels_of(pod)[HASH_LABEL] for pod in pods}
-        is_mid_switch = not managed and running.intersection(own_live) - {pinned}
-        if running <= live and not is_mid_switch:
+        has_other_orphans = not managed and (kept | running.intersection(own_live)) - {pinned}
+        if running <= live and not has_other_orphans:
             return None
         others = [pod for pod in pods if labels_of(pod)[HASH_LABEL] not in live]
         if own_live and not managed and await self._scale_down(owner, kept - live, others):
@@ -247,7 +247,7 @@ class ServiceCleanup(CleanupReconciler):
 
     def _hold(self, service: Object, owner: str, pinned: str) -> float:
         """Wait for a user, or for a Rollout that takes the Service over. Return the seconds until the next check."""
-        for kind in ROLLOUTS:
+        for kind in (*ROLLOUTS, ROLLOUT_POLICY):
             self.marks.update(self._shared.informers.of(kind).marks(self._key.namespace, ()))
         if self._held is None:
             remedy = "scale its ReplicaSets that should get no traffic to 0, that of the active Service last"

@@ -53,14 +53,14 @@ _STILL_APPLY: dict[WaiverKind | None, str] = {
 def adopt(plan: Plan) -> bool:
     """On the first run, take the revision that was already live as the stable one. See `lost_record` for the rules.
 
-    Return False until the workloads and all routers have been observed together, and True from then on.
+    Return False if the workloads or a router cannot be observed, until there is a stable revision or an attempt.
     """
     record = plan.record
     if record.adopted and record.stable is not None:
         return True
     unseen = [f"router {name}" for name, state in plan.layers if state is None]
     if plan.workloads is None or unseen:
-        if not record.adopted:
+        if not (record.adopted and record.attempt):  # a policy that the first attempt has waited for may add routers
             parts = (["the workloads"] if plan.workloads is None else []) + unseen
             plan.set_message(f"cannot observe {', '.join(parts)} yet")
             return False

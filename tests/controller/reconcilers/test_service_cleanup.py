@@ -31,6 +31,7 @@ from bluegreen.backends.kubernetes.routers.marks import ARGO_MARK, marked_name
 from bluegreen.controller import controller
 from bluegreen.controller.controller import Controller
 from bluegreen.controller.reconcilers.rollout.status_records import read_only_records
+from bluegreen.core.spec.policy_version import POLICY_VERSION
 from bluegreen.errors import RecordConflict
 from bluegreen.testing import virtual_time
 from tests.controller.simulated.api import SimulatedApi
@@ -271,6 +272,49 @@ def test_a_service_that_waits_for_a_user_passes_to_a_new_rollout_at_once(named_i
         cluster.server.create(ROLLOUT, NAME, {"metadata": {"name": "renamed"}, "spec": spec})
         await asyncio.sleep(1)
         assert (marked_name(cluster.service()), cluster.customers) == ("renamed", {"shop:v0"})
+
+    play(scene)
+
+
+async def replace_with_rollout_on_another_service(cluster: Cluster, metadata: Object) -> None:
+    """Orphan the live v0 and the preview v1. A new Rollout declares v1, and names neither of the old Services."""
+    cluster.team.release(NAME)
+    await asyncio.sleep(20)
+    strategy = {"blueGreen": {"activeService": "another", "autoPromotionEnabled": False}}
+    spec = {**cluster.team.rollout(NAME)["spec"], "strategy": strategy}
+    await cluster.restart(lambda: cluster.delete("orphan"))
+    cluster.server.create(SERVICE, NAME, {"metadata": {"name": "another"}, "spec": {"selector": {"app": NAME}}})
+    cluster.server.create(ROLLOUT, NAME, {"metadata": metadata, "spec": spec})
+    await asyncio.sleep(150)
+
+
+def test_a_service_keeps_waiting_when_another_rollout_releases_the_orphaned_preview() -> None:
+    async def scene(cluster: Cluster) -> None:
+        await replace_with_rollout_on_another_service(cluster, {"name": "renamed"})
+        assert cluster.server.get(ROLLOUT, NAME, "renamed")["status"]["phase"] == "Healthy"
+        assert (cluster.customers, cluster.is_released()) == ({"shop:v0"}, False)
+
+    play(scene)
+
+
+@pytest.mark.parametrize("is_invalid_at_first", [False, True])
+def test_a_late_policy_takes_over_a_waiting_service_and_skips_no_gate(is_invalid_at_first: bool) -> None:
+    async def scene(cluster: Cluster) -> None:
+        def phase() -> str:
+            return cluster.server.get(ROLLOUT, NAME, "renamed")["status"]["phase"]
+
+        metadata = {"name": "renamed", "annotations": {POLICY_VERSION: "1"}}
+        await replace_with_rollout_on_another_service(cluster, metadata)
+        phases = set[str]()
+        cluster.server.heard.append(lambda _: phases.add(phase()))
+        routers = [{"service": {}}, {"name": "old", "service": {"active": NAME}}]
+        policy = {"rolloutRef": {"name": "renamed"}, "routers": routers, **({"typo": 1} if is_invalid_at_first else {})}
+        cluster.server.create(ROLLOUT_POLICY, NAME, {"metadata": metadata, "spec": policy})
+        await asyncio.sleep(20)
+        assert ("Degraded" in phases) == is_invalid_at_first
+        cluster.server.patch(ROLLOUT_POLICY, NAME, "renamed", {"spec": {"typo": None}})
+        await asyncio.sleep(60)
+        assert (marked_name(cluster.service()), phase(), cluster.customers) == ("renamed", "Progressing", {"shop:v0"})
 
     play(scene)
 

@@ -42,6 +42,20 @@ def test_a_first_deployment_waits():
     assert declare(play, "1", "1", auto_promotion_enabled=False).stable == V1
 
 
+def test_the_first_attempt_waits_to_observe_a_router_that_came_with_the_policy():
+    play = Play(layers=("edge", "mesh"), auto_promotion_enabled=False)
+    play.world.point_elsewhere("mesh", V2)
+    routers = play.rollout.policy.routers
+    play.alter = lambda snapshot: evolve(snapshot, layers=snapshot.layers[: len(play.rollout.policy.routers)])
+    assert declare(play, "1", None, routers=routers[:1]).adopted
+    play.world.blind("layer mesh")
+    declare(play, "1", "1", routers=routers)
+    play.world.see("layer mesh")
+    play.go(60)
+    assert (play.memory.attempt, play.memory.waiver, play.live()["mesh"]) == (1, None, V2)
+    assert "in this rollout" in play.memory.phase.message, "another rollout's replicas may serve that revision"
+
+
 def test_a_version_on_the_policy_alone_holds_nothing():
     assert declare(healthy(), None, "1", "v2").stable == V2
 
