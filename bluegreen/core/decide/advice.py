@@ -151,7 +151,8 @@ def report_outage(plan: Plan) -> None:
         return
     notes = []
     for dead, names in down.items():
-        scope = "" if dead in plan.revisions else " in this rollout"  # after a rename, the old rollout's replicas serve
+        is_own = dead in plan.revisions or dead == plan.record.stable
+        scope = "" if is_own else " in this rollout"  # after a rename, the old rollout's replicas serve
         notes.append(f"revision {dead} (active on {router_names(names)}) has nothing available{scope}")
     plan.add_message(lost_revision_text(plan.rollout, plan.record, plan.snapshot) or "; ".join(notes))
     plan.found(outage=True)

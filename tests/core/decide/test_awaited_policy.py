@@ -56,6 +56,17 @@ def test_the_first_attempt_waits_to_observe_a_router_that_came_with_the_policy()
     assert "in this rollout" in play.memory.phase.message, "another rollout's replicas may serve that revision"
 
 
+def test_an_adopted_rollout_starts_no_attempt_while_its_workloads_cannot_be_observed():
+    play = healthy()
+    play.record = None
+    declare(play, "1", None, "v2")
+    play.world.blind("workloads")
+    record = declare(play, "1", "1")
+    assert (record.stable, record.current) == (V1, None)
+    play.world.see("workloads")
+    assert play.go(10).record.stable == V2
+
+
 def test_a_version_on_the_policy_alone_holds_nothing():
     assert declare(healthy(), None, "1", "v2").stable == V2
 
