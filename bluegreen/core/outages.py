@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable
 from typing import Final
 
+from bluegreen.core.actions import router_names
 from bluegreen.core.record import Record
 from bluegreen.core.snapshot import Everything, Observed, RevisionState, Shown, Snapshot
 from bluegreen.core.spec import RevisionId, Rollout
@@ -71,6 +73,11 @@ def unserved_routers(rollout: Rollout, snapshot: Snapshot) -> list[str]:
         for name, target in _active_routes(snapshot).items()
         if not (serving if isinstance(target, Everything) else target in serving)
     ]
+
+
+def unserved_text(routers: Iterable[str]) -> str:
+    """Describe the result of `unserved_routers`. The replicas of another rollout may still serve that traffic."""
+    return f"live traffic on {router_names(routers)} reaches no replica of this rollout"
 
 
 def is_lost(revision: RevisionId, snapshot: Snapshot) -> bool:

@@ -11,7 +11,7 @@ from datetime import datetime, timedelta
 import attrs
 from attrs import field, frozen
 
-from bluegreen.core.actions import failure_text, router_names
+from bluegreen.core.actions import failure_text
 from bluegreen.core.added_fields import opens_old_pickles
 from bluegreen.core.outages import (
     UNKNOWN_REPLICAS_NOTE,
@@ -22,6 +22,7 @@ from bluegreen.core.outages import (
     unknown_live_revision,
     unknown_replicas_text,
     unserved_routers,
+    unserved_text,
     with_router_warnings,
     with_unready_reasons,
 )
@@ -287,7 +288,7 @@ def _observed_phase(rollout: Rollout, record: Record | None, snapshot: Snapshot)
     lost = lost_revision_text(rollout, record, snapshot)
     shortfall = lost or replica_shortfall(rollout, record, snapshot)
     if not shortfall and isinstance(phase, Healthy) and (routers := unserved_routers(rollout, snapshot)):
-        shortfall = f"live traffic on {router_names(routers)} reaches no replica of this rollout"
+        shortfall = unserved_text(routers)
     is_known = record.findings.outage and not unknown_live_revision(snapshot)
     if lost:  # it has a remedy of its own, which an earlier report of the outage lacks
         is_known = lost in phase.message

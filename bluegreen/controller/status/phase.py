@@ -10,8 +10,7 @@ from attrs import evolve, frozen
 from bluegreen.backends.kubernetes.rollout_client import ABORTED
 from bluegreen.controller.status.client_requests import RequestFields
 from bluegreen.controller.status.replica_counts import ReplicaCounts
-from bluegreen.core.actions import router_names
-from bluegreen.core.outages import lost_revision_text, with_router_warnings, with_unready_reasons
+from bluegreen.core.outages import lost_revision_text, unserved_text, with_router_warnings, with_unready_reasons
 from bluegreen.core.record import Degraded, Promoting, Reason, Record
 from bluegreen.core.snapshot import Snapshot, Unobserved
 from bluegreen.core.spec import Rollout
@@ -129,7 +128,7 @@ def _waiting_for(rollout: Rollout, record: Record, standing: Standing, counts: R
     """Return Argo's text for a rollout that has all its replicas, but is not released."""
     has_traffic = counts.active == record.current
     if has_traffic and standing is Standing.UNAVAILABLE:
-        return f"live traffic on {router_names(counts.unserved)} reaches no replica of this rollout"
+        return unserved_text(counts.unserved)
     if has_traffic and isinstance(record.phase, Promoting):
         analysed = rollout.strategy.post_promotion_analysis is not None
         return f"waiting for {'analysis' if analysed else 'post-promotion verification'} to complete"

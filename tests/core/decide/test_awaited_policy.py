@@ -4,6 +4,7 @@ import pytest
 from attrs import evolve
 
 from bluegreen.core import commands
+from bluegreen.core.outages import reports_outage
 from bluegreen.core.record import Degraded, Healthy, Paused
 from bluegreen.core.standing import Serving, Standing, standing_of
 from tests.core.decide.test_hooks import ON_ABORT, hook
@@ -54,6 +55,7 @@ def test_the_first_attempt_waits_to_observe_a_router_that_came_with_the_policy()
     play.go(60)
     assert (play.memory.attempt, play.memory.waiver, play.live()["mesh"]) == (1, None, V2)
     assert "in this rollout" in play.memory.phase.message, "another rollout's replicas may serve that revision"
+    assert not reports_outage(play.memory)
 
 
 def test_an_adopted_rollout_starts_no_attempt_while_its_workloads_cannot_be_observed():
