@@ -34,6 +34,7 @@ from bluegreen.engine.follow import Countdown, PolledSource, follow
 from bluegreen.engine.job.end_condition import Ending, Goal
 from bluegreen.engine.job.signals import StopSignal
 from bluegreen.errors import BluegreenError, IllegalCommand
+from bluegreen.views.rollout import outage_notice
 
 
 async def released_revision(handle: RolloutHandle, goal: Goal, flags: str) -> RevisionId:
@@ -158,8 +159,19 @@ async def report_status(common: CommonOptions, screen: Screen, handle: RolloutHa
     with StopSignal(timeout_s) as stop:
         first = await RolloutObject.read(handle, may_be_new=True)
         ending, current = await until_goal(handle, first, Goal(), None, stop)
+    if ending.code and screen.output is OutputFormat.TEXT:
+        await _print_outage(screen, handle)
     screen.echo("\n".join(status_lines(current)))
     return await _conclude(common, screen, handle, current, ending)
+
+
+async def _print_outage(screen: Screen, handle: RolloutHandle) -> None:
+    """Say if the rollout is down, as `get` does. Print nothing if the user can only read the Rollout's status."""
+    with suppress(BluegreenError, TimeoutError):
+        async with asyncio.timeout(BEGIN_S):
+            view = (await read_state(InspectedRollout(handle))).view()
+        if notice := outage_notice(view):
+            screen.echo(f"{view.name}: {notice}")
 
 
 async def print_run_hints(common: CommonOptions, screen: Screen, name: str) -> None:
