@@ -111,7 +111,8 @@ class Reconciler:
             return STALE_CACHE_S  # keep the marks of the last reconcile
         if _may_get_policy(body) and (wait_s := self._starts_at_s - self._clock.uptime_s()) > 0:
             return wait_s  # the first replica could get live traffic before the policy's gates are known
-        self._cache.marks.clear()
+        if not self._step_needs_retry:  # a retry bypasses the cache, so it would not subscribe to changes again
+            self._cache.marks.clear()
         try:
             cached = await self._read(body)
             requeue_s = await self._reconcile(cached)
