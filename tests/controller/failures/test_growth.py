@@ -65,6 +65,7 @@ async def dry_run(access: Path, namespace: str) -> AsyncGenerator[set[ObjectKey]
 
 
 @pytest.mark.nightly
+@pytest.mark.alone  # it keeps a core busy for a minute, and its own requests wait behind its reconciles
 async def test_thousands_of_unchanged_rollouts_are_not_parsed_or_hashed_again(
     api: Api, namespace: str, access: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
