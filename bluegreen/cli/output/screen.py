@@ -202,8 +202,12 @@ class Screen:
         if self.output is not OutputFormat.TEXT:
             self.result(view)
             return
-        if notice := outage_notice(view):
-            echo(f"{view.name}: {notice}")
+        self.outage(view)
         echo(summary(view))
         for notice in pending_notices(view):
             echo(notice)
+
+    def outage(self, view: RolloutView) -> None:
+        """Print why the rollout is down, if it is."""
+        if notice := outage_notice(view):
+            echo(f"{view.name}: {notice}")

@@ -34,7 +34,6 @@ from bluegreen.engine.follow import Countdown, PolledSource, follow
 from bluegreen.engine.job.end_condition import Ending, Goal
 from bluegreen.engine.job.signals import StopSignal
 from bluegreen.errors import BluegreenError, IllegalCommand
-from bluegreen.views.rollout import outage_notice
 
 
 async def released_revision(handle: RolloutHandle, goal: Goal, flags: str) -> RevisionId:
@@ -169,9 +168,7 @@ async def _print_outage(screen: Screen, handle: RolloutHandle) -> None:
     """Say if the rollout is down, as `get` does. Print nothing if the user can only read the Rollout's status."""
     with suppress(BluegreenError, TimeoutError):
         async with asyncio.timeout(BEGIN_S):
-            view = (await read_state(InspectedRollout(handle))).view()
-        if notice := outage_notice(view):
-            screen.echo(f"{view.name}: {notice}")
+            screen.outage((await read_state(InspectedRollout(handle))).view())
 
 
 async def print_run_hints(common: CommonOptions, screen: Screen, name: str) -> None:
