@@ -5,6 +5,8 @@ from attrs import evolve
 
 from bluegreen import Snapshot
 from bluegreen.cli.output.progress import changes
+from bluegreen.cli.output.render import tree
+from bluegreen.cli.output.screen import Screen
 from bluegreen.core.snapshot import EVERYTHING, LayerSeen, Nothing, Unobserved
 from bluegreen.views.rollout import outage
 from tests.views.test_rollout_view import BOTH, NEW, NOW, OLD, PAUSED, look, state, view
@@ -48,3 +50,11 @@ def test_progress_output_reports_an_outage_once() -> None:
     down = view(PAUSED, DEAD, driver=None)
     assert f"Down: {NO_REPLICA}; no supervisor is running" in changes(view(), down)
     assert changes(down, down) == []
+
+
+def test_a_pipe_gets_the_end_of_a_long_message_where_the_remedy_is(capsys) -> None:
+    message = "exceeded quota; " * 1000 + "apply its pod template again"
+    Screen().draw(tree(evolve(view(), message=message), NOW, ""))
+    printed = capsys.readouterr().out
+    assert message in printed
+    assert len(printed) < 2 * len(message), "lines are not padded"

@@ -24,8 +24,8 @@ if TYPE_CHECKING:  # rich's modules are imported on demand. Data and summaries a
     from rich.console import Console, ConsoleOptions, RenderableType, RenderResult
     from rich.live import Live
 
-PIPE_WIDTH = 500
-"""The line width, in columns, for output that is not a terminal. It is wide enough to avoid wrapping."""
+PIPE_WIDTH = 100_000
+"""The line width, in columns, for output that is not a terminal. rich cuts off a tree's longer lines."""
 ROUTINE_S = 3.0
 """The seconds after which brief output explains a wait."""
 
