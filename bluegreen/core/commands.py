@@ -221,7 +221,7 @@ def failed(record: Record, reason: Reason, why: str, now: datetime) -> Record:
         dead_since=None,
         hold=record.hold if previous else None,
         layers=tuple(evolve(layer, off_since=None, heals=0) for layer in record.layers),
-        findings=Findings(rollback=Rollback.REQUESTED),
+        findings=Findings(rollback=Rollback.REQUESTED, recreating=record.findings.recreating),
         interrupted=False,
         freed=record.freed and evolve(record.freed, since=None, retried=False),
     )

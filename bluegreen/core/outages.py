@@ -6,6 +6,8 @@ import re
 from collections.abc import Iterable
 from typing import Final
 
+from attrs import evolve
+
 from bluegreen.core.actions import router_names
 from bluegreen.core.record import Record
 from bluegreen.core.snapshot import Everything, Observed, RevisionState, Shown, Snapshot
@@ -86,6 +88,19 @@ def is_lost(revision: RevisionId, snapshot: Snapshot) -> bool:
         return False
     workloads = snapshot.workloads.value
     return revision not in (workloads.template, *workloads.restorable, *(state.id for state in workloads.revisions))
+
+
+def as_supervisor_sees(snapshot: Snapshot, record: Record | None, supervisor: int | str | None) -> Snapshot:
+    """Return the snapshot in which a revision that the running `supervisor` is recreating is not lost.
+
+    Only the supervisor remembers the template of a deleted revision, so another process relies on its record.
+    """
+    revision = record.findings.recreating if record and supervisor is not None else None
+    seen = snapshot.workloads
+    if revision is None or not isinstance(seen, Observed) or not is_lost(revision, snapshot):
+        return snapshot
+    workloads = evolve(seen.value, restorable=seen.value.restorable | {revision})
+    return evolve(snapshot, workloads=evolve(seen, value=workloads))
 
 
 def lost_revision_text(rollout: Rollout, record: Record, snapshot: Snapshot) -> str:

@@ -19,6 +19,7 @@ from bluegreen.engine.job.report import ReleaseReport as ReleaseReport
 from bluegreen.engine.job.report import ReleaseResult as ReleaseResult
 from bluegreen.engine.job.signals import StopSignal, library_signals, remember_signal
 from bluegreen.engine.job.state import RolloutState
+from bluegreen.engine.status import supervisor_of
 
 _RECHECK_S: Final = 1.0
 """Seconds after which the job looks at a running engine's last step again, for its own time limits."""
@@ -82,7 +83,11 @@ async def _observe(engine: Engine) -> RolloutState | None:
     """Return the last step of a running engine, or else read the backend."""
     driver = driver_of(engine)
     if not driver.is_running:
-        return RolloutState(await driver.reader.observe(), engine.clock.now(), None)
+        observation = await driver.reader.observe()
+        record = observation.stored.record
+        # Finding the supervisor takes a request, and only `as_supervisor_sees` needs it here.
+        supervisor = await supervisor_of(driver) if record and record.findings.recreating else None
+        return RolloutState(observation, engine.clock.now(), supervisor)
     if driver.failure is not None:
         raise driver.failure
     if (step := driver.last) is None or engine.last_error:

@@ -33,6 +33,7 @@ class StatusReader:
         # The loop's reader times how long a router has been unreadable, so it must see only the loop's reads.
         self._reader = WorldReader(driver.reader.rollout, driver.backend, driver.clock, driver.tasks)
         self._unexpected = UnexpectedErrors()
+        self._supervisor: int | str | None = None
 
     async def read(self) -> RolloutView:
         """Load the record, observe the workloads and routers, and return the view. Errors from loading propagate."""
@@ -51,8 +52,8 @@ class StatusReader:
         record = observation.stored.record
         if not self._driver.is_running:
             driver.saw(record, observation)
-        supervisor = await self._supervisor()
-        return view_of(observation.rollout, record, observation.snapshot, driver.clock.now(), supervisor)
+        self._supervisor = await supervisor_of(driver)
+        return view_of(observation.rollout, record, observation.snapshot, driver.clock.now(), self._supervisor)
 
     async def watch(self) -> AsyncGenerator[RolloutView]:
         """Yield the view now, and then whenever it differs from the previous one in more than its time."""
@@ -82,7 +83,7 @@ class StatusReader:
         driver = self._driver
         if not driver.idleness.is_idle or (step := driver.last) is None:
             return await self.read()
-        supervisor = await self._supervisor()
+        supervisor = await supervisor_of(driver)
         return view_of(step.look.rollout, step.decision.record, step.look.snapshot, driver.clock.now(), supervisor)
 
     async def _wait_for_step(self, done: int) -> None:
@@ -99,19 +100,7 @@ class StatusReader:
         unread = Unobserved(now, message)
         layers = tuple(LayerSeen(router.name, unread) for router in driver.backend.routers)
         snapshot = Snapshot(unread, layers, driver.clock.started_at)
-        return evolve(view_of(driver.reader.rollout, None, snapshot, now, self._own_id()), message=message)
-
-    async def _supervisor(self) -> int | str | None:
-        """Return the process that reconciles the rollout. The built-in record stores know about other processes."""
-        found: int | str | None = None
-        if has_ability(records := self._driver.backend.records, SupervisedRecords):
-            with suppress(Exception):  # for example, the account may not read Leases
-                async with asyncio.timeout(LOOK_TIMEOUT_S):
-                    found = await records.find_supervisor()
-        return found or self._own_id()
-
-    def _own_id(self) -> int | None:
-        return os.getpid() if self._driver.is_running else None
+        return evolve(view_of(driver.reader.rollout, None, snapshot, now, _own_id(driver)), message=message)
 
     def sentence(self, phase: Phase | None) -> str:
         """Describe `phase`, or else what the engine last read or saved. This does no I/O."""
@@ -136,11 +125,24 @@ class StatusReader:
     def phase_of(self, seen: LastSeen) -> tuple[str, str]:
         """Return the name and message of the phase, as `read` would have shown them at that time."""
         if seen.observation is not None:
-            view = view_of(
-                seen.observation.rollout, seen.record, seen.observation.snapshot, self._driver.clock.now(), None
-            )
+            now = self._driver.clock.now()
+            view = view_of(seen.observation.rollout, seen.record, seen.observation.snapshot, now, self._supervisor)
             return view.phase, view.message
         return (type(seen.record.phase).__name__, seen.record.phase.message) if seen.record else ("Unknown", "")
+
+
+async def supervisor_of(driver: Driver) -> int | str | None:
+    """Return the process that reconciles the rollout. The built-in record stores know about other processes."""
+    found: int | str | None = None
+    if has_ability(records := driver.backend.records, SupervisedRecords):
+        with suppress(Exception):  # for example, the account may not read Leases
+            async with asyncio.timeout(LOOK_TIMEOUT_S):
+                found = await records.find_supervisor()
+    return found or _own_id(driver)
+
+
+def _own_id(driver: Driver) -> int | None:
+    return os.getpid() if driver.is_running else None
 
 
 def _after_colon(message: str) -> str:

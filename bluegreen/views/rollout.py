@@ -15,6 +15,7 @@ from bluegreen.core.actions import failure_text
 from bluegreen.core.added_fields import opens_old_pickles
 from bluegreen.core.outages import (
     UNKNOWN_REPLICAS_NOTE,
+    as_supervisor_sees,
     is_proxy_stopped,
     lost_revision_text,
     missing_services,
@@ -232,7 +233,7 @@ def view_of(
     phase = record.phase if record else None
     workloads = snapshot.workloads
     state = workloads.value if isinstance(workloads, Observed) else None
-    name, message = _observed_phase(rollout, record, snapshot)
+    name, message = _observed_phase(rollout, record, as_supervisor_sees(snapshot, record, driver))
     older = older_dependencies(rollout, record, snapshot) if record else {}
     unsaved = (warning for need, warning in older.items() if record and need not in record.findings.unmet_needs)
     warnings = (*unsaved, *midnight_warnings(rollout.policy.windows, now))

@@ -98,7 +98,7 @@ def _durable_part(record: Record, still_retained: Collection[RevisionId]) -> Rec
         record,
         schema=SCHEMA,  # an upgrade waits for a write that is needed anyway
         phase=Progressing(phase.revision, phase.since) if is_progressing else phase,
-        findings=Findings() if is_progressing else record.findings,
+        findings=Findings(recreating=record.findings.recreating) if is_progressing else record.findings,
         retained=tuple(_without_short_delay(entry) for entry in record.retained if entry.revision in still_retained),
         previous=record.previous if record.previous in still_retained else None,
         outstanding=(),

@@ -30,6 +30,7 @@ from bluegreen.engine.job.outcome import STALLED, SUPERSEDED, is_rolling_back
 from bluegreen.engine.job.report import ReleaseReport
 from bluegreen.engine.job.signals import StopSignal
 from bluegreen.engine.job.state import RolloutState
+from bluegreen.engine.status import supervisor_of
 from bluegreen.errors import BackendError, CommandError, error_text
 from bluegreen.ports import Stored
 
@@ -211,7 +212,9 @@ class ReleaseJob:
         self.evidence.state = None
         try:
             async with asyncio.timeout(LAST_READ_S), self._connect() as engine:
-                state = RolloutState(await driver_of(engine).reader.observe(), self._clock.now(), None, None)
+                driver = driver_of(engine)
+                observation = await driver.reader.observe()
+                state = RolloutState(observation, self._clock.now(), await supervisor_of(driver), None)
             self.evidence.note(state, self._clock.now())
         except RolloutGone:
             self.evidence.deleted = self.evidence.applied

@@ -8,6 +8,7 @@ from attrs import evolve, field, frozen
 
 from bluegreen.core.actions import Retire
 from bluegreen.core.decide import Decision, decide
+from bluegreen.core.outages import as_supervisor_sees
 from bluegreen.core.record import Healthy, Record
 from bluegreen.core.snapshot import Observed, Snapshot
 from bluegreen.core.spec import Rollout
@@ -29,7 +30,8 @@ class RolloutState:
     def _decide(self) -> Decision | None:
         observation = self.observation
         record = observation.stored.record
-        return decide(observation.rollout, record, observation.snapshot, self.at) if record is not None else None
+        snapshot = as_supervisor_sees(observation.snapshot, record, self.driver)
+        return decide(observation.rollout, record, snapshot, self.at) if record is not None else None
 
     @staticmethod
     def after_step(

@@ -3,6 +3,7 @@
 import pytest
 from attrs import evolve
 
+from bluegreen.controller.status.record_condition import needs_write
 from bluegreen.core.snapshot import NOTHING
 from bluegreen.views.rollout import summary, view_of
 from tests.controller.objects import condition, status_now
@@ -60,3 +61,14 @@ def test_the_status_has_a_routers_warning_but_not_the_rest_of_its_note(converged
     view = view_of(play.rollout, play.memory, play.look(), play.now, None)
     for message in (status_now(play)["message"], summary(view)):
         assert (message.count("the rule is hidden"), message.count("17 requests")) == (1, 0)
+
+
+def test_a_restarted_controller_writes_that_it_cannot_recreate_the_live_revision_of_a_progressing_release() -> None:
+    play = healthy()
+    play.world.set_ready_after("v2", 100)
+    play.apply("v2")
+    play.go(1)
+    play.world.delete_elsewhere(V1, restorable=True)
+    before = play.step(act=False).record
+    play.world.restorable.clear()
+    assert needs_write(before, play.step().record)

@@ -1,10 +1,12 @@
 """The live revision is deleted from outside: it is recreated, or the status gives the way out."""
 
 import pytest
+from attrs import evolve
 
 from bluegreen import Degraded, Healthy, Paused
 from bluegreen.core import commands
-from bluegreen.core.snapshot import EVERYTHING, NOTHING, Foreign, Shown
+from bluegreen.core.record import Findings
+from bluegreen.core.snapshot import EVERYTHING, NOTHING, Foreign, Shown, Snapshot
 from bluegreen.views.rollout import RolloutView, view_of
 from tests.support.worlds import V1, V2, Play, healthy, released
 
@@ -112,3 +114,41 @@ def test_a_revision_that_cannot_be_observed_does_not_count_as_deleted() -> None:
     play.go(5)
     assert view(play).phase == "Unknown"
     assert "deleted" not in view(play).message
+
+
+def being_recreated(play: Play) -> Snapshot:
+    """Delete the live revision, and decide without acting. Return what a process without its template observes."""
+    play.world.delete_elsewhere(V1, restorable=True)
+    play.step(act=False)
+    seen = play.look().workloads
+    return evolve(play.look(), workloads=evolve(seen, value=evolve(seen.value, restorable=frozenset())))
+
+
+@pytest.mark.parametrize(("supervisor", "phase"), [("serve", "Paused"), (None, "Degraded")])
+def test_another_process_calls_a_revision_lost_only_if_no_supervisor_is_recreating_it(supervisor, phase) -> None:
+    play = paused()
+    snapshot = being_recreated(play)
+    shown = view_of(play.rollout, play.record, snapshot, play.now, supervisor)
+    assert (shown.phase, LOST in shown.message, shown.data()["down"]) == (phase, supervisor is None, True)
+
+
+def test_a_revision_stays_recreatable_for_others_between_an_abort_and_the_next_decision() -> None:
+    play = paused()
+    snapshot = being_recreated(play)
+    play.command(commands.abort)
+    assert LOST not in view_of(play.rollout, play.record, snapshot, play.now, "serve").message
+
+
+def test_a_supervisor_that_has_restarted_no_longer_claims_to_recreate_the_revision() -> None:
+    play = paused()
+    snapshot = being_recreated(play)
+    play.world.restorable.clear()
+    play.go(1)
+    assert view_of(play.rollout, play.record, snapshot, play.now, "serve").phase == "Degraded"
+
+
+def test_the_finding_ends_when_the_revision_exists_again() -> None:
+    play = paused()
+    being_recreated(play)
+    assert play.record.findings.recreating == V1
+    assert play.go(5).record.findings == Findings()

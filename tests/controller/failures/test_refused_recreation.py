@@ -1,0 +1,78 @@
+"""A quota refuses to recreate the deleted live ReplicaSet. Other processes must not report it as lost."""
+
+import asyncio
+import json
+from functools import partial
+
+import pytest
+
+from bluegreen import Engine, Healthy, Paused, release
+from bluegreen.backends import kubernetes
+from bluegreen.backends.kubernetes.client.kinds import REPLICA_SET
+from tests.backends.kubernetes.embedding import declared
+from tests.backends.kubernetes.test_cli import bluegreen
+from tests.controller.failures.test_deleted_replicasets import paused
+from tests.controller.failures.test_misspelled_specs import controller
+from tests.controller.world import QUOTA, World
+from tests.support.waiting import until
+
+pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(300)]
+LOST = "cannot be recreated"
+REFUSED = "exceeded quota"
+
+
+async def delete_under_quota(world: World, name: str) -> None:
+    await world.make(QUOTA, "none", spec={"hard": {"count/replicasets.apps": "0"}})
+    await world.until(QUOTA, lambda found: found["none"].get("status", {}).get("used"), "the quota counts")
+    await world.api.delete(REPLICA_SET, world.namespace, name)
+
+
+async def refusal_in(cli) -> dict:
+    """Wait until `get` names the quota, and return its output."""
+
+    async def names_quota() -> bool:
+        return REFUSED in await cli("get", "shop")
+
+    await until(names_quota)
+    return json.loads(await cli("get", "shop", "-o", "json"))
+
+
+async def test_get_agrees_with_the_controller_before_and_after_its_restart(api, namespace, cluster, access) -> None:
+    cli = partial(asyncio.to_thread, bluegreen, cluster.kubeconfig, namespace)
+    world = World(api, namespace, namespace)
+    with controller(access, namespace):
+        shop, live = await paused(world)
+        await delete_under_quota(world, live["metadata"]["name"])
+        shown = await refusal_in(cli)
+        assert (shown["phase"], shown["down"], LOST in shown["message"]) == ("Paused", True, False)
+        assert (await shop.status())["phase"] == "Paused"
+    with controller(access, namespace):
+        await shop.becomes("Degraded", LOST)
+        shown = json.loads(await cli("get", "shop", "-o", "json"))
+        assert (shown["phase"], shown["down"], LOST in shown["message"]) == ("Degraded", True, True)
+
+
+async def test_commands_and_engines_agree_with_a_supervisor_until_it_exits(api, namespace, cluster) -> None:
+    cli = partial(asyncio.to_thread, bluegreen, cluster.kubeconfig, namespace)
+    first = declared(namespace)
+    second = declared(namespace, "shop:v2", auto_promotion_enabled=False)
+    connect = partial(kubernetes.connect, kubeconfig=str(cluster.kubeconfig))
+    async with connect(first) as backend, Engine(first, backend) as engine:
+        live = await engine.apply(first)
+        await engine.wait_for(Healthy, timeout_s=60)
+        await engine.apply(second)
+        await engine.wait_for(Paused, timeout_s=60)
+        await delete_under_quota(World(api, namespace, namespace), f"shop-{live}")
+        assert (await refusal_in(cli))["phase"] == "Paused"
+        status = await cli("status", "shop", "--timeout", "0", code=5)
+        assert ("Down" in status, REFUSED in status, LOST in status) == (True, True, False)
+        async with connect(second) as other:
+            observer = Engine(second, other)
+            assert (await observer.status()).phase == "Paused"
+            assert LOST not in observer.stands()
+            waiting = await release(observer, second, timeout_s=60)
+            timed_out = await release(observer, second, check=lambda _revision: asyncio.sleep(60), timeout_s=2)
+            for report in (waiting, timed_out):
+                assert (report.status.phase, LOST in str(report)) == ("Paused", False)
+            assert (waiting.exit_code, timed_out.exit_code) == (4, 5)
+    assert LOST in await cli("get", "shop")
