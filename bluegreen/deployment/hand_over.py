@@ -188,6 +188,8 @@ class HandOver:
             line = f"{name}: {status.phase}" + (f": {status.message}" if status.message else "")
             if status.held and status.phase != "Degraded":
                 line = paused_line(name, status.held)
+            if status.phase == "Paused" and status.record and status.lacks_replicas:
+                line = f"{name}: Paused, and the live revision lacks replicas: {status.record.phase.message}"
         elif not status.seen and status.hook_wait:
             line = f"{name}: {status.hook_wait}"
         if line != self._shown:
@@ -239,6 +241,8 @@ class HandOver:
             return outcome_for(standing, None, status.message) if stopped else None
         if standing not in (Standing.WAITING, Standing.TIMED_PAUSE):
             return outcome_for(standing, status.record, status.message)
+        if status.lacks_replicas and not stopped:  # as without a controller, a pause is no result during an outage
+            return None
         if self._will_resume(status) and self._options.until is not Until.PAUSED:
             return None
         why = status.record.phase.message if status.record else ""

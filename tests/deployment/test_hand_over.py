@@ -272,3 +272,19 @@ def test_a_retry_is_sent_until_the_timeout_and_its_old_failure_is_not_reported()
     assert api.release(retry=True, timeout_s=10).reason == "timed_out"
     report = api.release((5, api.errors, {"patch": None}), (20, api.status, HEALTHY), retry=True)
     assert (report.reason, api.status["abort"]) == ("released", False)
+
+
+@pytest.mark.parametrize(("back_at_s", "code", "took_s"), [(60, Exit.PAUSED, 60), (200, Exit.TIMED_OUT, 100)])
+def test_a_pause_is_no_result_until_the_live_revision_is_available(back_at_s, code, took_s, caplog):
+    play = healthy(auto_promotion_enabled=False)
+    play.apply("v2")
+    play.go(10)
+    play.world.fail(play.memory.stable)
+    play.go(1)
+    available = {"type": "Available", "status": "False"}
+    api = Scripted()
+    api.status |= {"phase": "Paused", "conditions": [available, condition_of(dump_record(play.memory), play.now)]}
+    with caplog.at_level("INFO"):
+        report = api.release((back_at_s, available, {"status": "True"}), timeout_s=100)
+    assert (report.exit_code, api.took_s) == (code, pytest.approx(took_s, abs=1))
+    assert play.memory.phase.message in caplog.text

@@ -83,6 +83,12 @@ class RolloutStatus:
         return self.phase == "Degraded" and self.reason == ABORTED and not self.aborted
 
     @property
+    def lacks_replicas(self) -> bool:
+        """Whether bluegreen's controller reports that a stable revision exists, and live traffic lacks replicas."""
+        available = next((condition for condition in self.conditions if condition["type"] == "Available"), {})
+        return bool(self.record and self.record.stable) and available.get("status") == "False"
+
+    @property
     def standing(self) -> Standing:
         """The standing that the controller has published. Argo's fields tell only some of them apart."""
         if self.aborted:  # a client sets `abort` before the phase and the traffic change

@@ -9,6 +9,7 @@ import pytest
 from bluegreen import Engine, Healthy, Paused, release
 from bluegreen.backends import kubernetes
 from bluegreen.backends.kubernetes.client.kinds import REPLICA_SET
+from bluegreen.backends.kubernetes.rollout_client import RolloutStatus
 from tests.backends.kubernetes.embedding import declared
 from tests.backends.kubernetes.test_cli import bluegreen
 from tests.controller.failures.test_deleted_replicasets import paused
@@ -46,6 +47,7 @@ async def test_get_agrees_with_the_controller_before_and_after_its_restart(api, 
         shown = await refusal_in(cli)
         assert (shown["phase"], shown["down"], LOST in shown["message"]) == ("Paused", True, False)
         assert (await shop.status())["phase"] == "Paused"
+        assert RolloutStatus.of(await shop.get()).lacks_replicas
     with controller(access, namespace):
         await shop.becomes("Degraded", LOST)
         shown = json.loads(await cli("get", "shop", "-o", "json"))
