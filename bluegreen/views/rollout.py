@@ -254,7 +254,7 @@ def view_of(
         gate=phase.gate if isinstance(phase, Paused | Promoting) else "",
         message=with_router_warnings(message, snapshot),
         since=phase.since if phase else None,
-        until=_until(rollout, record),
+        until=None if is_outage and isinstance(phase, Progressing) else _until(rollout, record),
         attempt=record.attempt if record else 0,
         declared=state.template if state else None,
         current=record.current if record else None,
@@ -293,7 +293,10 @@ def _observed_phase(rollout: Rollout, record: Record | None, snapshot: Snapshot)
     is_known = record.findings.outage and not unknown_live_revision(snapshot)
     if lost:  # it has a remedy of its own, which an earlier report of the outage lacks
         is_known = lost in phase.message
-    message = "; ".join(filter(None, (phase.message, "" if is_known else shortfall)))
+    stored = phase.message
+    if lost and record.findings.recreating:  # the supervisor has exited, so its errors and advice no longer apply
+        stored = phase.why if isinstance(phase, Degraded) else ""
+    message = "; ".join(filter(None, (stored, "" if is_known else shortfall)))
     message = message and with_unready_reasons(message, record, snapshot)
     missing = [error for error in _errors(snapshot) if missing_services(error)]
     if missing and isinstance(phase, Healthy):

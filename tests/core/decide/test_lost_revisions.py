@@ -152,3 +152,20 @@ def test_the_finding_ends_when_the_revision_exists_again() -> None:
     being_recreated(play)
     assert play.record.findings.recreating == V1
     assert play.go(5).record.findings == Findings()
+
+
+def test_the_advice_of_a_supervisor_that_has_exited_is_replaced() -> None:
+    play = paused()
+    play.command(commands.abort)
+    snapshot = being_recreated(play)
+    assert view_of(play.rollout, play.record, snapshot, play.now, None).message == f"aborted by ann; {LOST}"
+
+
+def test_the_progress_deadline_is_not_shown_as_the_end_of_the_outage() -> None:
+    play = healthy()
+    play.world.set_ready_after("v2", 100)
+    play.apply("v2")
+    play.go(1)
+    assert view(play).until is not None
+    play.world.delete_elsewhere(V1)
+    assert (view(play).phase, view(play).until) == ("Degraded", None)
