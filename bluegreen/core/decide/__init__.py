@@ -124,7 +124,13 @@ from datetime import datetime
 from attrs import evolve
 
 from bluegreen.core.actions import Cancel, Ensure, Measure, RunHook
-from bluegreen.core.decide.advice import report_fast_track, report_mistakes, report_open_connections, report_outage
+from bluegreen.core.decide.advice import (
+    report_fast_track,
+    report_mistakes,
+    report_open_connections,
+    report_outage,
+    report_recreation,
+)
 from bluegreen.core.decide.always_hooks import report_always_hooks
 from bluegreen.core.decide.awaited_policy import report_policy
 from bluegreen.core.decide.capacity import retry_rejected
@@ -222,6 +228,7 @@ def _name_incarnation(plan: Plan, before: Record) -> None:
 def _warn(plan: Plan) -> None:
     """Add warnings to the message. This follows the phase, which replaces the message in every decision."""
     report_outage(plan)
+    report_recreation(plan)
     report_fast_track(plan)
     report_dependencies(plan)
     report_unfit(plan)

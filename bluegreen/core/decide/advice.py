@@ -158,6 +158,15 @@ def report_outage(plan: Plan) -> None:
     plan.found(outage=True)
 
 
+def report_recreation(plan: Plan) -> None:
+    """During an outage, record that the deleted stable revision is being created again from this process's memory."""
+    stable = plan.record.stable
+    if not plan.findings.outage or plan.workloads is None:
+        return
+    if stable in plan.workloads.restorable and stable != plan.workloads.template:
+        plan.found(recreating=stable)
+
+
 def report_fast_track(plan: Plan) -> None:
     """Add a note to the status message if gates and hooks are being skipped for a rollback to a recent revision."""
     if (why := fast_track_reason(plan.record)) and not isinstance(plan.record.phase, Healthy | Degraded):

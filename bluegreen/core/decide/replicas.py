@@ -228,8 +228,6 @@ def ensure_replicas(plan: Plan) -> None:
         if state is None:
             if revision == plan.workloads.template or revision in plan.workloads.restorable:
                 plan.act(Ensure(revision, _desired_size(plan, revision)))
-            if revision == record.stable and revision in plan.workloads.restorable:
-                plan.found(recreating=revision)
             continue
         minimum = standby_size(plan, state) if _is_standby(plan, state) else _desired_size(plan, revision)
         maximum = max(minimum, desired, _largest_preview(plan, revision))

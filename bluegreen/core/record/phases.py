@@ -149,7 +149,7 @@ class Findings:
     - `unmet_needs`: the dependencies that are missing, or older than a live revision needs.
     - `awaits_policy`: the next attempt is due, and waits for the version of the policy that the rollout names.
     - `hooks_due`: a hook that follows the failure of the attempt is running, or has yet to start.
-    - `recreating`: the stable revision, if it was deleted and the supervisor is creating it again.
+    - `recreating`: during an outage, the stable revision, if it was deleted and the supervisor is creating it again.
     """
 
     outage: bool = False
