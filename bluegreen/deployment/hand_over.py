@@ -188,8 +188,8 @@ class HandOver:
             line = f"{name}: {status.phase}" + (f": {status.message}" if status.message else "")
             if status.held and status.phase != "Degraded":
                 line = paused_line(name, status.held)
-            if status.phase == "Paused" and status.record and status.lacks_replicas:
-                line = f"{name}: Paused, and the live revision lacks replicas: {status.record.phase.message}"
+            if status.phase == "Paused" and (shortage := _shortage_text(status)):
+                line = f"{name}: Paused, and {shortage}"
         elif not status.seen and status.hook_wait:
             line = f"{name}: {status.hook_wait}"
         if line != self._shown:
@@ -320,12 +320,12 @@ class HandOver:
         assert code is not None  # `follow` returns None only after a stop
         if not self._options.abort_on_stop:
             rolling_back = self._status is not None and self._rollback_since_s is not None
-            return _incomplete(self._status, code) if rolling_back else _continued(code)
+            return _incomplete(self._status, code) if rolling_back else _continued(self._status, code)
         with StopSignal(self._rollback_limit_s, stop.signals) as limit:
             try:
                 outcome = await self._until_outcome(progress, limit, code)
             except PermanentBackendError as error:
-                return _not_aborted(_continued(code), error, progress)
+                return _not_aborted(_continued(self._status, code), error, progress)
         if outcome is None and self._rollback_since_s is not None:
             return _incomplete(self._status, code)
         if outcome is None:
@@ -341,6 +341,13 @@ def paused_line(name: str, phase: Paused | Promoting) -> str:
     return f"{name}: {type(phase).__name__} ({phase.reason}): {phase.message}{hint}"
 
 
+def _shortage_text(status: RolloutStatus) -> str:
+    """Say that live traffic lacks replicas, or return "". The message in the status of a paused Rollout does not."""
+    if status.record is None or not status.lacks_replicas:
+        return ""
+    return ": ".join(filter(None, ("the live revision lacks replicas", status.record.phase.message)))
+
+
 def _has_completed_return(status: RolloutStatus) -> bool:
     """Return True if a rollback has completed. With `spec.paused`, Argo's phase stays Paused even then."""
     record = status.record
@@ -353,8 +360,10 @@ def _has_request(status: RolloutStatus) -> bool:
     return any(condition["type"].startswith(REQUEST_PREFIX) for condition in status.conditions)
 
 
-def _continued(code: Exit) -> JobOutcome:
+def _continued(status: RolloutStatus | None, code: Exit) -> JobOutcome:
     why = "the job was stopped, and the controller continues the release"
+    if status and (shortage := _shortage_text(status)):
+        why += f"; {shortage}"
     return JobOutcome(ReleaseResult.LATE, stop_reason(code), why, code)
 
 

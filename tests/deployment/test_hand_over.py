@@ -288,3 +288,4 @@ def test_a_pause_is_no_result_until_the_live_revision_is_available(back_at_s, co
         report = api.release((back_at_s, available, {"status": "True"}), timeout_s=100)
     assert (report.exit_code, api.took_s) == (code, pytest.approx(took_s, abs=1))
     assert play.memory.phase.message in caplog.text
+    assert play.memory.phase.message in report.why
