@@ -83,10 +83,14 @@ class RolloutStatus:
         return self.phase == "Degraded" and self.reason == ABORTED and not self.aborted
 
     @property
+    def is_available(self) -> bool | None:
+        """Whether live traffic reaches all desired replicas, or None if there is no `Available` condition."""
+        return next((item.get("status") == "True" for item in self.conditions if item["type"] == "Available"), None)
+
+    @property
     def lacks_replicas(self) -> bool:
         """Whether bluegreen's controller reports that a stable revision exists, and live traffic lacks replicas."""
-        available = next((condition for condition in self.conditions if condition["type"] == "Available"), {})
-        return bool(self.record and self.record.stable) and available.get("status") == "False"
+        return bool(self.record and self.record.stable) and self.is_available is False
 
     @property
     def standing(self) -> Standing:

@@ -7,7 +7,7 @@ from contextlib import suppress
 from functools import partial
 from typing import Final
 
-from bluegreen.backends.kubernetes.rollout_client import INVALID_SPEC, conditions_by_type
+from bluegreen.backends.kubernetes.rollout_client import INVALID_SPEC
 from bluegreen.core.hook_runs import waits_for_hooks
 from bluegreen.core.record import (
     Degraded,
@@ -207,7 +207,7 @@ def ending_of(goal: Goal, current: RolloutObject) -> Ending:
     has_failed = standing_of(record) in FAILED
     if has_failed and runs_abort_hooks(record):
         return NOT_DONE
-    is_down = record.stable is not None and status.phase != Healthy.__name__ and not _is_available(current)
+    is_down = record.stable is not None and status.phase != Healthy.__name__ and not status.is_available
     if is_down and not has_failed:  # the command must not report success while the live revision lacks replicas
         return NOT_DONE
     code = exit_code_of(goal.until, record, _serving(current))
@@ -247,7 +247,7 @@ def _rollback_ending(goal: Goal, current: RolloutObject) -> Ending:
         return NOT_DONE
     if record.stable is None and is_live:
         return Ending(Exit.DEGRADED, f"There is no stable revision, so revision {goal.revision} keeps the traffic.")
-    is_done = record.stable is None or (standing is Standing.ROLLED_BACK and _is_available(current))
+    is_done = record.stable is None or (standing is Standing.ROLLED_BACK and current.status.is_available)
     return Ending(Exit.OK, called_off_notice(record)) if is_done else NOT_DONE
 
 
@@ -260,10 +260,6 @@ def _superseded_abort_ending(current: RolloutObject) -> Ending:
     if current.status.active == record.current:
         return Ending(Exit.DEGRADED, f"{newer}, which has the live traffic now. Use undo to roll back.")
     return Ending(Exit.OK, f"{newer}, which continues. Use undo to stop it.")
-
-
-def _is_available(current: RolloutObject) -> bool:
-    return conditions_by_type(current.body).get("Available", {}).get("status") == "True"
 
 
 def _is_retiring(current: RolloutObject) -> bool:
