@@ -116,7 +116,7 @@ class HandOver:
             with suppress(BluegreenError, TimeoutError):
                 async with asyncio.timeout(OBSERVE_S):
                     self._evidence.note(await self._observe(), datetime.now(UTC))
-        live = RevisionId(self._status.active) if self._status and self._status.active else None
+        live = _confirmed_live(self._status) if self._status else None
         paused = outcome.code is Exit.PAUSED and self._options.until is Until.PAUSED
         return Ending(Exit.OK if paused else outcome.code), self._evidence.report_of(outcome, datetime.now(UTC), live)
 
@@ -339,6 +339,13 @@ def paused_line(name: str, phase: Paused | Promoting) -> str:
     """Describe what a release waits for. The message in the status of a paused Rollout does not say."""
     hint = f"\n{WINDOW_HINT}" if phase.gate == WINDOW_GATE and phase.until else ""
     return f"{name}: {type(phase).__name__} ({phase.reason}): {phase.message}{hint}"
+
+
+def _confirmed_live(status: RolloutStatus) -> RevisionId | None:
+    """Return the live revision, if the status confirms it. Its fields describe one router, and its record all."""
+    routes = status.record.layers if status.record else ()
+    is_split = any(route.on != status.active for route in routes if not route.name.endswith("/preview"))
+    return None if is_split or status.lacks_replicas or not status.active else RevisionId(status.active)
 
 
 def _shortage_text(status: RolloutStatus) -> str:

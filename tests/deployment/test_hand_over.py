@@ -11,7 +11,7 @@ from bluegreen.backends.kubernetes.client.kinds import ROLLOUT
 from bluegreen.backends.kubernetes.rollout_client import RolloutClient
 from bluegreen.codec import dump_record
 from bluegreen.controller.status.record_condition import condition_of
-from bluegreen.core.record import Paused, PauseReason
+from bluegreen.core.record import LayerMemory, Paused, PauseReason
 from bluegreen.core.snapshot import DependencyState
 from bluegreen.deployment.hand_over import HandOver
 from bluegreen.deployment.progress import LoggedProgress
@@ -26,7 +26,7 @@ from bluegreen.ports import Stored
 from bluegreen.testing.virtual_time import run
 from tests.backends.kubernetes import shop
 from tests.core.decide.test_dependencies import Pair
-from tests.support.worlds import V2, healthy
+from tests.support.worlds import V1, V2, healthy
 
 STALL = {"phase": "Degraded", "message": "ProgressDeadlineExceeded: no progress"}
 ABORTED = {"phase": "Degraded", "message": "RolloutAborted: given up", "abort": True}
@@ -289,3 +289,17 @@ def test_a_pause_is_no_result_until_the_live_revision_is_available(back_at_s, co
     assert (report.exit_code, api.took_s) == (code, pytest.approx(took_s, abs=1))
     assert play.memory.phase.message in caplog.text
     assert play.memory.phase.message in report.why
+
+
+@pytest.mark.parametrize(
+    ("second_route", "available", "live"),
+    [(V1, "True", V1), (None, "True", None), (V2, "True", None), (V1, "False", None)],
+)
+def test_the_live_revision_is_reported_only_if_every_router_has_confirmed_it(second_route, available, live):
+    play = healthy()
+    routes = (LayerMemory("edge", V1), LayerMemory("edge/preview", V2), LayerMemory("mesh", second_route))
+    record = condition_of(dump_record(evolve(play.memory, layers=routes)), play.now)
+    api = Scripted()
+    api.status["blueGreen"] = {"activeSelector": V1}
+    api.status["conditions"] = [{"type": "Available", "status": available}, record]
+    assert api.release(timeout_s=5).live == live
