@@ -284,6 +284,8 @@ def _observed_phase(rollout: Rollout, record: Record | None, snapshot: Snapshot)
     Service does not exist.
     """
     if record is None:
+        if isinstance(snapshot.workloads, Unobserved):  # for example, a controller runs the rollout and has its record
+            return "Unknown", snapshot.workloads.error
         return "Unknown", "no state has been saved for this rollout yet"
     phase = record.phase
     lost = lost_revision_text(rollout, record, snapshot)

@@ -5,9 +5,11 @@ import asyncio
 import pytest
 import yaml
 
-from bluegreen import deploy_async, promote, undo
+from bluegreen import Engine, deploy_async, promote, undo
+from bluegreen.backends import kubernetes
 from bluegreen.backends.kubernetes.client.kinds import ANALYSIS_TEMPLATE
 from bluegreen.errors import CommandError, StaleCommand
+from tests.backends.kubernetes.embedding import declared
 from tests.controller import handed_over
 from tests.controller.meter import meter
 from tests.controller.pipeline import Pipeline
@@ -122,3 +124,12 @@ async def test_an_unverified_promotion_is_reported(world, cluster, monkeypatch, 
         options = {"backend": "kubernetes", "namespace": world.namespace, "timeout_s": timeout_s}
         report = await asyncio.to_thread(promote, "shop", revision=2, **options)
         assert (report.reason, await shop.live()) == (reason, live)
+
+
+async def test_the_status_of_an_engine_says_that_a_controller_manages_the_rollout(world, cluster):
+    shop = await world.deploy()
+    rollout = declared(shop.namespace)
+    async with kubernetes.connect(rollout, kubeconfig=str(cluster.kubeconfig)) as backend:
+        status = await Engine(rollout, backend).status()
+    assert status.phase == "Unknown"
+    assert f"{shop.namespace}/shop is a Rollout object" in status.message
