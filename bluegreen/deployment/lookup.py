@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
+from collections.abc import Sequence
 from contextlib import suppress
 from difflib import get_close_matches
 
@@ -50,6 +52,7 @@ async def _uncontrolled(store: RolloutStore) -> tuple[list[RolloutHandle], Perma
 
 async def find_any(store: RolloutStore, name: str | None) -> RolloutHandle:
     """Like `find`, but `name` can also be a Rollout object that a controller manages."""
+    store = await store.containing(name or "")
     controlled = await store.controlled(name) if name else None
     if controlled is None:
         return await find(store, name)
@@ -75,6 +78,7 @@ async def find(store: RolloutStore, name: str | None) -> RolloutHandle:
 
     Raises `NoSuchRollout` with a message that lists the existing rollouts.
     """
+    store = await store.containing(name or "")
     known, refusal = await _uncontrolled(store)
     is_unknown = not any(name in _names_of(handle) for handle in known)
     if name and is_unknown and await store.controlled(name):
@@ -102,6 +106,20 @@ async def find(store: RolloutStore, name: str | None) -> RolloutHandle:
     near = get_close_matches(name, [handle.name for handle in known], 1)
     hint = f"did you mean {near[0]}?" if near else f"choose from: {names}"
     raise NoSuchRollout(f"no rollout named {name} in {store.where}; {hint}")
+
+
+async def find_all(store: RolloutStore, names: Sequence[str]) -> list[RolloutHandle]:
+    """Return the existing rollouts without a controller that have one of these names. Without names, return all."""
+    if not names:
+        return await store.all()
+    by_namespace = defaultdict[str, list[str]](list)
+    for name in names:
+        by_namespace[name.rpartition("/")[0]].append(name)
+    found = dict[str, RolloutHandle]()
+    for group in by_namespace.values():
+        known = await (await store.containing(group[0])).all()
+        found |= {handle.name: handle for handle in known if {handle.name, handle.plain} & set(group)}
+    return list(found.values())
 
 
 async def revision_id(handle: RolloutHandle, number_or_id: str) -> RevisionId:

@@ -25,6 +25,7 @@ from bluegreen.cli.release.report_files import ReportFiles
 from bluegreen.cli.release.start import release
 from bluegreen.core.units import backoff_s
 from bluegreen.deployment.follow import run_or_follow
+from bluegreen.deployment.lookup import find_all
 from bluegreen.deployment.manifest import only_rollout, read_manifest, select_rollouts, show_warnings, with_image
 from bluegreen.deployment.operator_command import user
 from bluegreen.deployment.stores.base import RolloutHandle
@@ -155,8 +156,7 @@ async def serve(common: CommonOptions, screen: Screen, names: tuple[str, ...]) -
         async with shared_notify_queue(), asyncio.TaskGroup() as group:
             while stop.received is None:
                 with FileWatch(store.watched_paths()) as files:
-                    known = await store.all()
-                    selected = [handle for handle in known if not names or {handle.name, handle.plain} & set(names)]
+                    selected = await find_all(store, names)
                     served = {name: task for name, task in served.items() if not task.done()}
                     new = [handle for handle in selected if handle.name not in served]
                     if store.backend == "local":

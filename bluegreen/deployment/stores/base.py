@@ -157,6 +157,10 @@ class RolloutStore(Protocol):
     async def all(self) -> list[RolloutHandle]:
         """Return all rollouts in the store, sorted by name."""
 
+    async def containing(self, name: str) -> RolloutStore:
+        """Return the store in which to look for `NAME` or `NAMESPACE/NAME`. In a cluster, each namespace has one."""
+        return self
+
     def watched_paths(self) -> Iterable[Path]:
         """Return the paths that change whenever the result of `all` does. Without any, the caller must poll."""
         return ()

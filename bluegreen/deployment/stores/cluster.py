@@ -92,6 +92,16 @@ class ClusterRolloutStore(RolloutStore):
         names = await kubernetes.all_records((await self.connection()).api, namespace)
         return [ClusterRollout(self, name, namespace) for name in names]
 
+    async def containing(self, name: str) -> RolloutStore:
+        namespace = name.rpartition("/")[0]
+        # A suggested command names a rollout in `default` without its namespace, so it could reach another rollout.
+        if self._namespace or namespace in ("", DEFAULT):
+            return self
+        store = ClusterRolloutStore(self._closing, self._context, namespace, self.secrets)
+        store.metrics = self.metrics
+        store._opened = await self.connection()
+        return store
+
     async def controlled(self, name: str) -> ControlledRollout | None:
         namespace, _, plain = name.rpartition("/")
         namespace = namespace or await self.namespace()

@@ -4,6 +4,7 @@ import json
 import subprocess
 import sys
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -18,6 +19,7 @@ from bluegreen.deployment.stores.observe import RolloutReader
 from tests.backends.kubernetes.jobs.support import SLEEPS
 from tests.cli.support import BLUEGREEN, environment, read_until
 from tests.cluster.cluster import Cluster
+from tests.support.waiting import until_blocking
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(400)]
 ROOT = Path(__file__).parents[3]
@@ -59,7 +61,7 @@ def shop(tmp_path: Path) -> Callable[..., str]:
 
 def bluegreen(kubeconfig: Path, namespace: str, *words: str, code: int = 0) -> str:
     """Return the program's output, or its error message for bad input. `code` is the expected exit code."""
-    place = ("--backend", "kubernetes", "--namespace", namespace)
+    place = ("--backend", "kubernetes", *(("--namespace", namespace) if namespace else ()))
     done = subprocess.run(
         [sys.executable, "-m", "bluegreen", *words, *place],
         cwd=ROOT,
@@ -104,6 +106,27 @@ def test_a_release_waits_for_a_person_and_goes_on_when_they_say_so(
     assert (row["live_image"], row["wanted"], row["down"]) == ("shop:v2", 0, False)
     run("delete", "--yes")
     assert "No rollouts in" in run("list")
+
+
+def test_a_name_with_its_namespace_needs_no_namespace_option(
+    cluster: Cluster, namespace: str, shop: Callable[..., str]
+) -> None:
+    name = f"{namespace}/shop"
+    run = partial(bluegreen, cluster.kubeconfig)
+    run(namespace, "run", "-f", shop("shop:v1"))
+    run(namespace, "run", "-f", shop("shop:v2", autoPromotionEnabled=False), code=4)
+    run("default", "delete", name, "--yes", code=2)
+    assert name in run("", "get", f"{namespace}/shopp", code=2)
+    run("", "promote", name)
+    assert json.loads(run("", "get", name, "-o", "json"))["phase"] == "Healthy"
+
+    command = [*BLUEGREEN, "serve", name, "--backend", "kubernetes"]
+    variables = environment() | {"KUBECONFIG": str(cluster.kubeconfig)}
+    with subprocess.Popen(command, env=variables, stdout=subprocess.DEVNULL) as serve:
+        try:
+            until_blocking(lambda: json.loads(run("", "get", name, "-o", "json"))["driver"])
+        finally:
+            serve.terminate()
 
 
 def test_undo_rolls_back_once_and_names_the_command_that_skips_its_gates(
