@@ -25,7 +25,7 @@ from bluegreen.core.spec import RevisionId
 from bluegreen.views.analysis import run_data
 from bluegreen.views.history import history_rows
 from bluegreen.views.rollout import RolloutView, summary
-from tests.views.test_rollout_view import BOTH, NEW, NOW, OLD, view
+from tests.views.test_rollout_view import BOTH, NEW, NOW, OLD, look, state, view
 
 GATE = "prePromotionAnalysis"
 
@@ -195,6 +195,17 @@ def test_a_gate_that_a_person_opens_has_two(capsys: pytest.CaptureFixture[str]) 
     ]
     spec = Paused(NEW, NOW, PauseReason.SPEC, "paused")
     assert ways(view(waiting(phase=spec)), capsys) == ["To continue: bluegreen resume shop"]
+
+
+def test_an_abort_is_not_suggested_while_only_the_new_revision_runs(capsys: pytest.CaptureFixture[str]) -> None:
+    record = waiting(phase=Paused(NEW, NOW, PauseReason.PERSON, "waits", gate="promotion"))
+    stable_is_deleted = look(OLD, state(NEW, 2))
+    assert ways(view(record, stable_is_deleted), capsys) == ["To continue: bluegreen promote shop --revision bbb"]
+    new_is_down = view(
+        waiting(phase=Promoting(NEW, NOW, reason=PauseReason.PERSON, gate="sign-off")),
+        look(NEW, state(OLD, 1), state(NEW, 2, 0)),
+    )
+    assert ways(new_is_down, capsys)[-1] == "To abort: bluegreen abort shop --revision bbb"
 
 
 def test_no_command_continues_a_release_that_is_about_to_be_replaced(capsys: pytest.CaptureFixture[str]) -> None:

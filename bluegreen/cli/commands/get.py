@@ -249,12 +249,14 @@ def _availability(view: RolloutView | None) -> dict[str, JSON]:
     live = live_revision(view) if view else None
     cause = outage(view) if view else ""
     available = live.available if live else 0
+    is_observed = view is not None and not view.workloads_error and not has_unknown_replicas(view)
+    stable = view.stable if view and is_observed else None  # `live_revision` does not find a deleted one
     return {
         "down": bool(cause),
         "outage": cause,
-        "live": live.id if live else None,
+        "live": live.id if live else stable,
         "live_image": " ".join(live.images) if live else None,
-        "available": available if view and not view.workloads_error and not has_unknown_replicas(view) else None,
+        "available": available if is_observed else None,
         "wanted": view.wanted if view else None,
     }
 

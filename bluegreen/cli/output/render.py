@@ -145,7 +145,7 @@ def _layer(view: RolloutView, layer: LayerView) -> Text:
     traffic = view.no_traffic_text if layer.active == NO_TARGET else f"live traffic on {view.describe(layer.active)}"
     line.append(f"  {traffic}", style="not bold")
     if not layer.converged:
-        line.append("  the routing change has not propagated yet", style="not bold yellow")
+        line.append("  the route is not confirmed yet", style="not bold yellow")
     elif not layer.drained:
         line.append("  requests to another revision are still in flight", style="not bold dim")
     if layer.preview is not None:

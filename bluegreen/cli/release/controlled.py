@@ -204,9 +204,11 @@ def _print_hints(common: CommonOptions, screen: Screen, handle: RolloutHandle, c
         return
     if phase.until is None or phase.gate == WINDOW_GATE:
         pause = (phase.revision, type(phase).__name__, phase.reason, phase.gate)
-        is_return = current.record.is_return
+        is_down = current.status.lacks_replicas and not current.body["status"].get("availableReplicas")
+        is_stable_down = is_down and isinstance(phase, Paused)
+        is_abort_safe = not current.record.is_return and not is_stable_down
         for hint in continuation_hints(
-            common, handle.name, *pause, is_paused=current.is_paused, is_supervised=True, is_return=is_return
+            common, handle.name, *pause, is_paused=current.is_paused, is_supervised=True, is_abort_safe=is_abort_safe
         ):
             screen.echo(hint)
 

@@ -22,7 +22,7 @@ from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.engine.job.end_condition import Ending
 from bluegreen.errors import BluegreenError, driver_words
 from bluegreen.ports import Stored
-from bluegreen.views.rollout import RevisionView, RolloutView, is_stopping, summary, unstarted_notice
+from bluegreen.views.rollout import RevisionView, RolloutView, is_stopping, outage, summary, unstarted_notice
 from bluegreen.views.text import PENDING_PROMOTION, format_duration, format_time, serve_command
 
 READ_S = 3.0
@@ -161,8 +161,10 @@ def print_how_to_continue(common: CommonOptions, screen: Screen, name: str, view
     if unstarted_notice(view):  # the pause belongs to a release that is about to be replaced
         return
     pause = (str(view.current), view.phase, view.reason, view.gate)
+    is_stable_down = bool(outage(view)) and all(layer.active != view.current for layer in view.layers)
+    is_abort_safe = not view.is_return and not is_stable_down
     for hint in continuation_hints(
-        common, name, *pause, is_paused=view.paused, is_supervised=bool(view.driver), is_return=view.is_return
+        common, name, *pause, is_paused=view.paused, is_supervised=bool(view.driver), is_abort_safe=is_abort_safe
     ):
         screen.echo(hint)
 
@@ -177,11 +179,13 @@ def continuation_hints(
     *,
     is_paused: bool,
     is_supervised: bool,
-    is_return: bool,
+    is_abort_safe: bool,
 ) -> Iterator[str]:
     """Yield the lines of `print_how_to_continue`, for a pause with this `reason` at this `gate`.
 
     `is_paused` is `spec.paused`. Before the switch, it blocks the release whichever gate is pending.
+
+    `is_abort_safe` is False if an abort would leave the traffic on a revision that is being undone, or that is down.
     """
     serve = serve_command(name, common.flags)
     name = shlex.quote(name)
@@ -214,5 +218,5 @@ def continuation_hints(
         yield f"To override the window: {approve} --why REASON{revision}"
     else:
         yield f"To continue: {approve}{revision}"
-    if gate and not is_return:  # that would leave the traffic on the revision that is being undone
+    if gate and is_abort_safe:
         yield f"To {'cancel the promotion' if gate == WINDOW_GATE else 'abort'}: bluegreen abort {name}{revision}"

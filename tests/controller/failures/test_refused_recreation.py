@@ -8,7 +8,7 @@ import pytest
 
 from bluegreen import Engine, Healthy, Paused, release
 from bluegreen.backends import kubernetes
-from bluegreen.backends.kubernetes.client.kinds import REPLICA_SET
+from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, REPLICA_SET
 from bluegreen.backends.kubernetes.rollout_client import RolloutStatus
 from tests.backends.kubernetes.embedding import declared
 from tests.backends.kubernetes.test_cli import bluegreen
@@ -43,11 +43,16 @@ async def test_get_agrees_with_the_controller_before_and_after_its_restart(api, 
     world = World(api, namespace, namespace)
     with controller(access, namespace):
         shop, live = await paused(world)
+        assert "bluegreen abort" in await cli("status", "shop", code=4)
         await delete_under_quota(world, live["metadata"]["name"])
         shown = await refusal_in(cli)
         assert (shown["phase"], shown["down"], LOST in shown["message"]) == ("Paused", True, False)
         assert (await shop.status())["phase"] == "Paused"
         assert RolloutStatus.of(await shop.get()).lacks_replicas
+        (row,) = json.loads(await cli("list", "-o", "json"))
+        assert (row["live"], row["live_image"], row["available"]) == (live["metadata"]["labels"][HASH_LABEL], None, 0)
+        status = await cli("status", "shop", "--timeout", "0", code=5)
+        assert ("bluegreen promote" in status, "bluegreen abort" in status) == (True, False)
     with controller(access, namespace):
         await shop.becomes("Degraded", LOST)
         shown = json.loads(await cli("get", "shop", "-o", "json"))
