@@ -343,7 +343,8 @@ def paused_line(name: str, phase: Paused | Promoting) -> str:
 
 def _confirmed_live(status: RolloutStatus) -> RevisionId | None:
     """Return the live revision, if the status confirms it. Its fields describe one router, and its record all."""
-    routes = status.record.layers if status.record else ()
+    # Once the release is complete, the record may still have the last state of a router that was removed.
+    routes = status.record.layers if status.record and status.standing is not Standing.RELEASED else ()
     is_split = any(route.on != status.active for route in routes if not route.name.endswith("/preview"))
     return None if is_split or status.lacks_replicas or not status.active else RevisionId(status.active)
 

@@ -303,3 +303,11 @@ def test_the_live_revision_is_reported_only_if_every_router_has_confirmed_it(sec
     api.status["blueGreen"] = {"activeSelector": V1}
     api.status["conditions"] = [{"type": "Available", "status": available}, record]
     assert api.release(timeout_s=5).live == live
+
+
+def test_a_removed_router_does_not_hide_the_live_revision_of_a_finished_release():
+    play = healthy()
+    record = evolve(play.memory, layers=(LayerMemory("edge", "v2"), LayerMemory("removed")))
+    api = Scripted()
+    api.status |= {**HEALTHY, "conditions": [condition_of(dump_record(record), play.now)]}
+    assert api.release().live == "v2"
