@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from datetime import datetime, timedelta
 
 import attrs
-from attrs import field, frozen
+from attrs import evolve, field, frozen
 
 from bluegreen.core.actions import failure_text
 from bluegreen.core.added_fields import opens_old_pickles
@@ -293,9 +293,11 @@ def _observed_phase(rollout: Rollout, record: Record | None, snapshot: Snapshot)
     if not shortfall and isinstance(phase, Healthy) and (routers := unserved_routers(rollout, snapshot)):
         shortfall = unserved_text(routers)
     is_known = record.findings.outage and not unknown_live_revision(snapshot)
-    if lost:  # it has a remedy of its own, which an earlier report of the outage lacks
-        is_known = lost in phase.message
     stored = phase.message
+    if lost:  # it has a remedy of its own, which an earlier report of the outage lacks
+        before_pause_or_resume = lost_revision_text(evolve(rollout, paused=not rollout.paused), record, snapshot)
+        stored = stored.replace(before_pause_or_resume, lost)
+        is_known = lost in stored
     if lost and record.findings.recreating:  # the supervisor has exited, so its errors and advice no longer apply
         stored = phase.why if isinstance(phase, Degraded) else ""
     message = "; ".join(filter(None, (stored, "" if is_known else shortfall)))

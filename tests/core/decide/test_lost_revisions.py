@@ -169,3 +169,11 @@ def test_the_progress_deadline_is_not_shown_as_the_end_of_the_outage() -> None:
     assert view(play).until is not None
     play.world.delete_elsewhere(V1)
     assert (view(play).phase, view(play).until) == ("Degraded", None)
+
+
+def test_the_remedy_follows_a_pause_before_an_engine_has_seen_it() -> None:
+    play = paused()
+    play.world.delete_elsewhere(V1)
+    play.go(5)
+    shown = view_of(evolve(play.rollout, paused=True), play.record, play.look(), play.now, None)
+    assert shown.message == f"waiting for an operator to promote; {LOST.replace('use ', 'use resume and ')}"
