@@ -15,7 +15,7 @@ from bluegreen.core.restrictions.dependencies import dependency_state, older_dep
 from bluegreen.core.snapshot import DependencyState, Snapshot, Unobserved
 from bluegreen.core.spec import RevisionId
 from bluegreen.deployment.lookup import all_rollouts
-from bluegreen.deployment.stores.base import RolloutHandle, RolloutStore
+from bluegreen.deployment.stores.base import NoSuchRollout, RolloutHandle, RolloutStore
 from bluegreen.errors import BluegreenError
 
 SEARCH_S: Final = 20.0
@@ -30,14 +30,18 @@ async def search_dependents(
     *,
     is_deleted: bool = False,
 ) -> None:
-    """Call `report_dependents` with all rollouts of the store, and ignore errors.
+    """Call `report_dependents` with all rollouts of the store and of the handle's namespace, and ignore errors.
 
     A `target` of None is the revision that an abort returns to.
     """
     with suppress(BluegreenError, OSError):
         async with asyncio.timeout(SEARCH_S):
-            rollouts, _ = await all_rollouts(store)
-            await report_dependents(rollouts, handle, target, warn, is_deleted=is_deleted)
+            own = store
+            with suppress(NoSuchRollout):  # a Rollout object is found even if the options select another namespace
+                own = await store.containing(f"{handle.namespace}/{handle.plain}")
+            for searched in [store] if own is store else [own, store]:
+                rollouts, _ = await all_rollouts(searched)
+                await report_dependents(rollouts, handle, target, warn, is_deleted=is_deleted)
 
 
 async def report_dependents(

@@ -18,7 +18,8 @@ _ID_LENGTH = 8
 """An argument with this many digits or more is a revision ID that happens to have no letters."""
 
 
-def _names_of(handle: RolloutHandle) -> tuple[str, ...]:
+def names_of(handle: RolloutHandle) -> tuple[str, ...]:
+    """Return each form in which a user can name the rollout."""
     return handle.name, handle.plain, f"{handle.namespace}/{handle.plain}"
 
 
@@ -52,13 +53,12 @@ async def _uncontrolled(store: RolloutStore) -> tuple[list[RolloutHandle], Perma
 
 async def find_any(store: RolloutStore, name: str | None) -> RolloutHandle:
     """Like `find`, but `name` can also be a Rollout object that a controller manages."""
-    store = await store.containing(name or "")
     controlled = await store.controlled(name) if name else None
-    if controlled is None:
+    if not name or controlled is None:
         return await find(store, name)
     if not await _is_managed(controlled):
-        with suppress(PermanentBackendError):
-            return next((handle for handle in await store.all() if name in _names_of(handle)), controlled)
+        with suppress(PermanentBackendError, NoSuchRollout):
+            return next(iter(await find_all(store, [name])), controlled)
     return controlled
 
 
@@ -78,9 +78,9 @@ async def find(store: RolloutStore, name: str | None) -> RolloutHandle:
 
     Raises `NoSuchRollout` with a message that lists the existing rollouts.
     """
-    store = await store.containing(name or "")
+    store = await store.containing(name) if name else store
     known, refusal = await _uncontrolled(store)
-    is_unknown = not any(name in _names_of(handle) for handle in known)
+    is_unknown = not any(name in names_of(handle) for handle in known)
     if name and is_unknown and await store.controlled(name):
         raise NoSuchRollout(f"{name} is a Rollout object, which its controller manages: use kubectl for this")
     if not known and (objects := await store.all_controlled()):
@@ -96,7 +96,7 @@ async def find(store: RolloutStore, name: str | None) -> RolloutHandle:
         if len(known) > 1:
             raise NoSuchRollout(f"there are several rollouts in {store.where}; specify one of: {names}")
         return known[0]
-    matches = [handle for handle in known if name in _names_of(handle)]
+    matches = [handle for handle in known if name in names_of(handle)]
     exact = [handle for handle in matches if name == handle.name]
     if len(matches) == 1 or len(exact) == 1:
         return (exact or matches)[0]
@@ -118,7 +118,7 @@ async def find_all(store: RolloutStore, names: Sequence[str]) -> list[RolloutHan
     found = dict[str, RolloutHandle]()
     for group in by_namespace.values():
         known = await (await store.containing(group[0])).all()
-        found |= {handle.name: handle for handle in known if {handle.name, handle.plain} & set(group)}
+        found |= {handle.name: handle for handle in known if not set(group).isdisjoint(names_of(handle))}
     return list(found.values())
 
 

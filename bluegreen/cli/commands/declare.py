@@ -18,12 +18,12 @@ from bluegreen.core.actions import router_names
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.deployment.lookup import all_rollouts, find, find_any
 from bluegreen.deployment.operator_command import user
-from bluegreen.deployment.stores.base import RolloutHandle
+from bluegreen.deployment.stores.base import NoSuchRollout, RolloutHandle
 from bluegreen.deployment.undo import plan_undo, send_undo
 from bluegreen.deployment.version_label import warn_of_set_image
 from bluegreen.engine import Engine
 from bluegreen.engine.job.end_condition import Goal, Until
-from bluegreen.errors import BluegreenError, CommandError
+from bluegreen.errors import BluegreenError, CommandError, PermanentBackendError
 from bluegreen.views.rollout import images_of
 
 name_argument = click.argument("name", required=False)
@@ -126,7 +126,10 @@ async def set_image(
 
 async def _reject_rollout_name(common: CommonOptions, argument: str) -> None:
     """Raise `CommandError` if the only argument is a rollout's name, which means that the image was left out."""
-    handles, _ = await all_rollouts(store_of(common))
+    try:
+        handles, _ = await all_rollouts(await store_of(common).containing(argument))
+    except (NoSuchRollout, PermanentBackendError):  # an image is no valid name, or seems to have a foreign namespace
+        return
     if argument in {name for handle in handles for name in (handle.name, handle.plain)}:
         message = f"{argument} is the name of a rollout, and no image was given"
         raise CommandError(f"{message}: use bluegreen set image {shlex.quote(argument)} IMAGE{common.flags}")

@@ -5,6 +5,7 @@ Scripts call these commands repeatedly, so they import `render`, and with it ric
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING
@@ -73,10 +74,11 @@ async def get(
     if len(after_kind) > 1 or (after_kind and name not in _ROLLOUT_KINDS):
         raise click.UsageError("expected `bluegreen get NAME` or `bluegreen get rollout NAME`")
     name = after_kind[0] if after_kind else name
-    screen.no_supervisor = no_supervisor_notice(common.flags, local=common.backend == LOCAL)
     controlled = await store_of(common).controlled(name) if name else None
     handle = controlled or await find(store_of(common), name)
-    screen.no_supervisor = copy_notice(common, handle) or screen.no_supervisor
+    # Without a name, `serve` covers only the namespace that the options select.
+    words = f" {shlex.quote(handle.name)}{common.flags}" if name and "/" in name else common.flags
+    screen.no_supervisor = copy_notice(common, handle) or no_supervisor_notice(words, local=common.backend == LOCAL)
     if watch:
         return await _watch(handle, screen)
     view = await _read_view(handle, _inspected(handle))

@@ -25,7 +25,7 @@ from bluegreen.cli.release.report_files import ReportFiles
 from bluegreen.cli.release.start import release
 from bluegreen.core.units import backoff_s
 from bluegreen.deployment.follow import run_or_follow
-from bluegreen.deployment.lookup import find_all
+from bluegreen.deployment.lookup import find_all, names_of
 from bluegreen.deployment.manifest import only_rollout, read_manifest, select_rollouts, show_warnings, with_image
 from bluegreen.deployment.operator_command import user
 from bluegreen.deployment.stores.base import RolloutHandle
@@ -153,6 +153,7 @@ async def serve(common: CommonOptions, screen: Screen, names: tuple[str, ...]) -
         served: dict[str, asyncio.Task[None]] = {}
         store = store_of(common)
         limit = DescriptorLimit(screen.echo)
+        spans_namespaces = len({name.rpartition("/")[0] for name in names}) > 1
         async with shared_notify_queue(), asyncio.TaskGroup() as group:
             while stop.received is None:
                 with FileWatch(store.watched_paths()) as files:
@@ -161,8 +162,10 @@ async def serve(common: CommonOptions, screen: Screen, names: tuple[str, ...]) -
                     new = [handle for handle in selected if handle.name not in served]
                     if store.backend == "local":
                         limit.make_room(len(new))
-                    served.update({handle.name: group.create_task(_serve(common, handle, stop)) for handle in new})
-                    existing = {name for handle in selected for name in (handle.name, handle.plain)}
+                    for handle in new:
+                        own_screen = Screen(common.output, about=handle.name if spans_namespaces else "")
+                        served[handle.name] = group.create_task(_serve(own_screen, handle, stop))
+                    existing = {name for handle in selected for name in names_of(handle)}
                     missing = [name for name in names if name not in existing] or ([] if selected else ["a rollout"])
                     if missing:
                         screen.failure(f"Waiting for {', '.join(missing)} to be declared with bluegreen run -f FILE")
@@ -193,9 +196,8 @@ async def _wait_for_rollouts(files: FileWatch, served: Collection[asyncio.Task[N
         task.remove_done_callback(files.wake)
 
 
-async def _serve(common: CommonOptions, handle: RolloutHandle, stop: StopSignal) -> None:
+async def _serve(screen: Screen, handle: RolloutHandle, stop: StopSignal) -> None:
     """Supervise one rollout until the stop signal. Failures are printed and retried."""
-    screen = Screen(common.output)
     handle.mark_served()
     failures = 0
     while stop.received is None:

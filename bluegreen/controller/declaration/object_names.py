@@ -7,7 +7,6 @@ stored ones only once their objects exist (`check_names`), so a misspelled name 
 from __future__ import annotations
 
 import json
-import re
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from datetime import datetime
@@ -15,19 +14,17 @@ from typing import Any, Final
 
 from attrs import asdict, field, frozen
 
-from bluegreen.backends.kubernetes.client.kinds import Object
+from bluegreen.backends.kubernetes.client.kinds import PLAIN_NAME, Object
 from bluegreen.backends.kubernetes.rollout_client import conditions_by_type, is_written_by_argo
 from bluegreen.controller.status.conditions import Condition, merge_conditions
 from bluegreen.core.spec import Rollout
 
 NAMES: Final = "bluegreen.dev/Names"
 """The type of the status condition whose message holds the names."""
-_PLAIN: Final = re.compile(r"[\w-][\w.-]*(/[\w-][\w.-]*)?", re.ASCII)
-"""A name, or `NAMESPACE/NAME`. Other text is dropped, because a name becomes part of a request's path."""
 
 
 def _plain(value: Any) -> str:
-    return str(value) if isinstance(value, str) and _PLAIN.fullmatch(value) else ""
+    return str(value) if isinstance(value, str) and PLAIN_NAME.fullmatch(value) else ""
 
 
 def _strings(fields: Mapping[str, Any]) -> dict[str, str]:

@@ -158,7 +158,10 @@ class RolloutStore(Protocol):
         """Return all rollouts in the store, sorted by name."""
 
     async def containing(self, name: str) -> RolloutStore:
-        """Return the store in which to look for `NAME` or `NAMESPACE/NAME`. In a cluster, each namespace has one."""
+        """Return the store in which to look for `NAME` or `NAMESPACE/NAME`. In a cluster, each namespace has one.
+
+        Raises `NoSuchRollout` if the name is malformed, or the command's options select another namespace.
+        """
         return self
 
     def watched_paths(self) -> Iterable[Path]:

@@ -19,7 +19,16 @@ from bluegreen.backends import kubernetes
 from bluegreen.backends.kubernetes import Connection
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import Forbidden, NotFound, Refused
-from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, POD, ROLLOUT, ROLLOUTS, SERVICE, Kind, Object
+from bluegreen.backends.kubernetes.client.kinds import (
+    HASH_LABEL,
+    PLAIN_NAME,
+    POD,
+    ROLLOUT,
+    ROLLOUTS,
+    SERVICE,
+    Kind,
+    Object,
+)
 from bluegreen.backends.kubernetes.deleted_services import ServiceCopies
 from bluegreen.backends.kubernetes.name_check import active_services, check_names
 from bluegreen.backends.kubernetes.preflight import object_warnings
@@ -39,7 +48,7 @@ from bluegreen.deployment.comparison.defaults import bypassed_approvals
 from bluegreen.deployment.comparison.revisions import Revisions
 from bluegreen.deployment.comparison.workload import released_template
 from bluegreen.deployment.hand_over import HandOver
-from bluegreen.deployment.stores.base import ManifestObject, PrintedLine, RolloutHandle, RolloutStore
+from bluegreen.deployment.stores.base import ManifestObject, NoSuchRollout, PrintedLine, RolloutHandle, RolloutStore
 from bluegreen.deployment.stores.cluster_calendars import ClusterCalendarStore
 from bluegreen.deployment.stores.observe import read_state
 from bluegreen.deployment.stores.secrets import check_secrets, secrets_in, warn_about_notify_secrets
@@ -93,18 +102,26 @@ class ClusterRolloutStore(RolloutStore):
         return [ClusterRollout(self, name, namespace) for name in names]
 
     async def containing(self, name: str) -> RolloutStore:
-        namespace = name.rpartition("/")[0]
-        # A suggested command names a rollout in `default` without its namespace, so it could reach another rollout.
-        if self._namespace or namespace in ("", DEFAULT):
+        namespace, _ = await self._split(name)
+        if namespace == (own := await self.namespace()):
             return self
+        # A suggested command names a rollout in `default` without its namespace, so it could reach another rollout.
+        if self._namespace or namespace == DEFAULT:
+            raise NoSuchRollout(f"{name} is not in the namespace {own}: use --namespace {namespace}")
         store = ClusterRolloutStore(self._closing, self._context, namespace, self.secrets)
         store.metrics = self.metrics
         store._opened = await self.connection()
         return store
 
-    async def controlled(self, name: str) -> ControlledRollout | None:
+    async def _split(self, name: str) -> tuple[str, str]:
+        """Return the namespace and the name in `NAME` or `NAMESPACE/NAME`."""
+        if not PLAIN_NAME.fullmatch(name):
+            raise NoSuchRollout(f"{name!r} is not the name of a rollout: use NAME or NAMESPACE/NAME")
         namespace, _, plain = name.rpartition("/")
-        namespace = namespace or await self.namespace()
+        return namespace or await self.namespace(), plain
+
+    async def controlled(self, name: str) -> ControlledRollout | None:
+        namespace, plain = await self._split(name)
         kind, _ = await self._rollout_object(namespace, plain)
         return ControlledRollout(self, kind, plain, namespace) if kind else None
 

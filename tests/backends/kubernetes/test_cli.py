@@ -115,7 +115,11 @@ def test_a_name_with_its_namespace_needs_no_namespace_option(
     run = partial(bluegreen, cluster.kubeconfig)
     run(namespace, "run", "-f", shop("shop:v1"))
     run(namespace, "run", "-f", shop("shop:v2", autoPromotionEnabled=False), code=4)
-    run("default", "delete", name, "--yes", code=2)
+    assert f"--namespace {namespace}" in run("default", "delete", name, "--yes", code=2)
+    for malformed in (f"{namespace}/", f"k8s/{name}"):
+        assert "NAMESPACE/NAME" in run("", "get", malformed, code=2)
+    assert f"set image {name} IMAGE" in run("", "set", "image", name, code=2)
+    assert f"bluegreen serve {name} " in run("", "get", name)
     assert name in run("", "get", f"{namespace}/shopp", code=2)
     run("", "promote", name)
     assert json.loads(run("", "get", name, "-o", "json"))["phase"] == "Healthy"
@@ -127,6 +131,21 @@ def test_a_name_with_its_namespace_needs_no_namespace_option(
             until_blocking(lambda: json.loads(run("", "get", name, "-o", "json"))["driver"])
         finally:
             serve.terminate()
+
+
+def test_a_name_with_its_namespace_finds_the_dependents_there(
+    cluster: Cluster, namespace: str, shop: Callable[..., str], tmp_path: Path
+) -> None:
+    api = Path(shop("shop:v1"))
+    documents = list(yaml.safe_load_all(api.read_text().replace("shop", "web")))
+    documents[-1]["spec"]["after"] = [{"name": "shop"}]
+    (web := tmp_path / "web.yaml").write_text(yaml.safe_dump_all(documents))
+    bluegreen(cluster.kubeconfig, namespace, "run", "-f", str(api))
+    bluegreen(cluster.kubeconfig, namespace, "run", "-f", str(web))
+    command = [*BLUEGREEN, "delete", f"{namespace}/shop", "--yes", "--backend", "kubernetes"]
+    variables = environment() | {"KUBECONFIG": str(cluster.kubeconfig)}
+    deleted = subprocess.run(command, env=variables, capture_output=True, text=True, check=True)
+    assert f"warning: {namespace}/web" in deleted.stderr
 
 
 def test_undo_rolls_back_once_and_names_the_command_that_skips_its_gates(

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import secrets
 from collections.abc import Mapping
 from typing import Any, Final, TypeAlias
@@ -11,6 +12,8 @@ from attrs import field, frozen
 Object: TypeAlias = Mapping[str, Any]
 """A Kubernetes object, as decoded JSON."""
 
+PLAIN_NAME: Final = re.compile(r"[\w-][\w.-]*(/[\w-][\w.-]*)?", re.ASCII)
+"""A name, or `NAMESPACE/NAME`. Other text must not become part of a request's path."""
 HASH_LABEL: Final = "rollouts-pod-template-hash"
 """Argo's label for the revision ID. It is set on ReplicaSets, on their pods, and in Service selectors."""
 ROLLOUT_LABEL: Final = "bluegreen.dev/rollout"
