@@ -203,12 +203,13 @@ def test_after_promote_the_old_revision_is_named_with_who_sees_to_it(machine: Ma
     assert "To scale it down on time: bluegreen serve shop" in said.text.splitlines()[-1]
 
 
-def test_the_name_of_a_rollout_is_no_image(machine: Machine) -> None:
+@pytest.mark.parametrize("name", ["shop", "default/shop"])
+def test_the_name_of_a_rollout_is_no_image(machine: Machine, name: str) -> None:
     async def main() -> None:
         await machine("run", "-f", machine.write())
-        refused = await machine("set", "image", "shop")
+        refused = await machine("set", "image", name)
         assert refused.code is Exit.BAD_INPUT
-        assert "bluegreen set image shop IMAGE" in refused.text
+        assert f"bluegreen set image {name} IMAGE" in refused.text
         assert images(machine) == ("shop:v1", 1)
 
     play(main(), machine)

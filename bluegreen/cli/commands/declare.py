@@ -16,7 +16,7 @@ from bluegreen.cli.release.release_command import follow_saved, release_command,
 from bluegreen.core import commands
 from bluegreen.core.actions import router_names
 from bluegreen.core.spec import RevisionId, Rollout
-from bluegreen.deployment.lookup import all_rollouts, find, find_any
+from bluegreen.deployment.lookup import find, find_all, find_any
 from bluegreen.deployment.operator_command import user
 from bluegreen.deployment.stores.base import NoSuchRollout, RolloutHandle
 from bluegreen.deployment.undo import plan_undo, send_undo
@@ -126,11 +126,12 @@ async def set_image(
 
 async def _reject_rollout_name(common: CommonOptions, argument: str) -> None:
     """Raise `CommandError` if the only argument is a rollout's name, which means that the image was left out."""
+    store = store_of(common)
     try:
-        handles, _ = await all_rollouts(await store_of(common).containing(argument))
+        is_rollout = bool(await store.controlled(argument) or await find_all(store, [argument]))
     except (NoSuchRollout, PermanentBackendError):  # an image is no valid name, or seems to have a foreign namespace
         return
-    if argument in {name for handle in handles for name in (handle.name, handle.plain)}:
+    if is_rollout:
         message = f"{argument} is the name of a rollout, and no image was given"
         raise CommandError(f"{message}: use bluegreen set image {shlex.quote(argument)} IMAGE{common.flags}")
 

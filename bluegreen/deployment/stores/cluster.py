@@ -107,7 +107,8 @@ class ClusterRolloutStore(RolloutStore):
             return self
         # A suggested command names a rollout in `default` without its namespace, so it could reach another rollout.
         if self._namespace or namespace == DEFAULT:
-            raise NoSuchRollout(f"{name} is not in the namespace {own}: use --namespace {namespace}")
+            remedy = f"use --namespace {DEFAULT}" if namespace == DEFAULT else "omit --namespace"
+            raise NoSuchRollout(f"{name} is not in the namespace {own}: {remedy}")
         store = ClusterRolloutStore(self._closing, self._context, namespace, self.secrets)
         store.metrics = self.metrics
         store._opened = await self.connection()

@@ -115,7 +115,7 @@ def test_a_name_with_its_namespace_needs_no_namespace_option(
     run = partial(bluegreen, cluster.kubeconfig)
     run(namespace, "run", "-f", shop("shop:v1"))
     run(namespace, "run", "-f", shop("shop:v2", autoPromotionEnabled=False), code=4)
-    assert f"--namespace {namespace}" in run("default", "delete", name, "--yes", code=2)
+    assert "--namespace" in run("default", "delete", name, "--yes", code=2)
     for malformed in (f"{namespace}/", f"k8s/{name}"):
         assert "NAMESPACE/NAME" in run("", "get", malformed, code=2)
     assert f"set image {name} IMAGE" in run("", "set", "image", name, code=2)
@@ -124,10 +124,11 @@ def test_a_name_with_its_namespace_needs_no_namespace_option(
     run("", "promote", name)
     assert json.loads(run("", "get", name, "-o", "json"))["phase"] == "Healthy"
 
-    command = [*BLUEGREEN, "serve", name, "--backend", "kubernetes"]
+    command = [*BLUEGREEN, "serve", name, f"{namespace}-other/shop", "--backend", "kubernetes"]
     variables = environment() | {"KUBECONFIG": str(cluster.kubeconfig)}
-    with subprocess.Popen(command, env=variables, stdout=subprocess.DEVNULL) as serve:
+    with subprocess.Popen(command, env=variables, stdout=subprocess.PIPE, text=True) as serve:
         try:
+            assert read_until(serve, "Healthy").splitlines()[-1].startswith(f"{name}: ")
             until_blocking(lambda: json.loads(run("", "get", name, "-o", "json"))["driver"])
         finally:
             serve.terminate()
