@@ -29,24 +29,26 @@ from tests.support.waiting import until
 pytestmark = [pytest.mark.real, pytest.mark.cluster]
 
 
-def template(revision: str = "") -> dict[str, Any]:
+def template(revision: str = "", pre_stop_s: int = 3) -> dict[str, Any]:
     """Of pods that go on for as long as the data plane may take to hear that they go. They answer with their revision,
     or with this one."""
     made = shop.template("finish")
     container = made["spec"]["containers"][0]
-    container["lifecycle"] = {"preStop": {"exec": {"command": ["sleep", "3"]}}}
+    container["lifecycle"] = {"preStop": {"exec": {"command": ["sleep", str(pre_stop_s)]}}}
+    made["spec"]["terminationGracePeriodSeconds"] = pre_stop_s + 2
     if revision:
         container["env"] = [{"name": "REVISION", "value": revision}]
     return made
 
 
-async def declared(world: World, name: str = "shop", **strategy: Any) -> str:
+async def declared(world: World, name: str = "shop", *, pre_stop_s: int = 3, **strategy: Any) -> str:
     """A Rollout of this name that names the Service `shop`; its revision, once that is healthy."""
     blue_green = {"activeService": "shop", "scaleDownDelaySeconds": 1, **strategy}
     policy = {"settleSeconds": 1, "drain": {"minSeconds": 0}, "rolloutRef": {"name": name}}
     await world.make(ROLLOUT_POLICY, name, spec=policy)
     selector = {"selector": {"matchLabels": shop.LABELS}, "strategy": {"blueGreen": blue_green}}
-    await world.make(ROLLOUT, name, labels={INSTANCE: world.instance}, spec={**selector, "template": template()})
+    spec = {**selector, "template": template(pre_stop_s=pre_stop_s)}
+    await world.make(ROLLOUT, name, labels={INSTANCE: world.instance}, spec=spec)
     return await healthy(world, name)
 
 
@@ -87,7 +89,8 @@ CASCADING = [pytest.param(cascade, marks=pytest.mark.recent) for cascade in ("Ba
 @pytest.mark.parametrize("cascade", [*CASCADING, "Orphan"])
 async def test_a_deployment_takes_over_from_a_rollout_that_is_deleted(world: World, cascade: str) -> None:
     url = await shop.expose(world.api, world.namespace, "shop")
-    revision = await declared(world)
+    # The terminating pods must serve until the selector has changed, however busy the machine is.
+    revision = await declared(world, pre_stop_s=int(shop.WITHIN_S))
     await deployed(world)
     async with load(url, per_s=50) as traffic:
         await until(partial(traffic.reaches, revision))
