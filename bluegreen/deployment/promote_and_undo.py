@@ -29,7 +29,6 @@ from bluegreen.deployment.operator_command import OperatorCommand
 from bluegreen.deployment.progress import LoggedProgress
 from bluegreen.deployment.run import FinishedRelease, job_for, run_job
 from bluegreen.deployment.stores.base import RolloutHandle, RolloutStore
-from bluegreen.deployment.stores.selection import KUBERNETES
 from bluegreen.deployment.undo import plan_undo, send_undo
 from bluegreen.deployment.unstarted import must_have_started
 from bluegreen.engine.clock import Clock
@@ -73,13 +72,14 @@ def promote(
     The other arguments are those of `deploy`. A revision that is promoted already is only followed. Raises
     `StaleCommand` if it is not the current revision, and `IllegalCommand` if it failed before any promotion.
     """
-    target = _in_namespace_of(name, BackendOptions(backend, context, namespace, state_dir, secrets_dir, metrics))
+    target = BackendOptions(backend, context, namespace, state_dir, secrets_dir, metrics)
     options = job_options(by, until, Until.HEALTHY, abort_on_stop, rollback_timeout_s)
     wanted = "" if revision is None else str(revision).strip()
     if not wanted:
         raise CommandError("the revision to promote is empty: check that the earlier job has released one")
 
     async def work(store: RolloutStore, stop: StopSignal) -> list[ReleaseReport]:
+        store = await store.containing(_name_of(name))
         handle = await find_any(store, _name_of(name))
         rollout = await _stored_rollout(handle, name)
         order = OperatorCommand("promote", await revision_id(handle, wanted), by=by)
@@ -125,10 +125,11 @@ def undo(
 
     Raises `IllegalCommand` if there is no revision to go back to, or if the last release was already a rollback.
     """
-    target = _in_namespace_of(name, BackendOptions(backend, context, namespace, state_dir, secrets_dir, metrics))
+    target = BackendOptions(backend, context, namespace, state_dir, secrets_dir, metrics)
     options = job_options(by, until, Until.HEALTHY, False, ROLLBACK_TIMEOUT_S)
 
     async def work(store: RolloutStore, stop: StopSignal) -> list[ReleaseReport]:
+        store = await store.containing(_name_of(name))
         handle = await find_any(store, _name_of(name))
         plan = await plan_undo(handle, None if to_revision is None else str(to_revision).strip())
         log.info("%s: %s", handle.name, plan.headline)
@@ -159,16 +160,6 @@ def _name_of(given: object) -> str:
     if not isinstance(given, str) or not _NAME.fullmatch(given) or given.endswith((".yaml", ".yml")):
         raise CommandError(f"{given!r} is not the name of a rollout: pass its metadata.name, not its manifest")
     return given
-
-
-def _in_namespace_of(given: str | Rollout, target: BackendOptions) -> BackendOptions:
-    """Return the options with the namespace in the rollout's name, because a cluster's store covers only one."""
-    namespace = _name_of(given).rpartition("/")[0]
-    if target.backend != KUBERNETES or not namespace:
-        return target
-    if target.namespace not in (None, namespace):
-        raise CommandError(f"{_name_of(given)} is not in the namespace {target.namespace}: omit namespace")
-    return evolve(target, namespace=namespace)
 
 
 async def _stored_rollout(handle: RolloutHandle, given: str | Rollout) -> Rollout:

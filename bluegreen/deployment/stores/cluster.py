@@ -82,6 +82,8 @@ class ClusterRolloutStore(RolloutStore):
         self._context = context
         self._namespace = namespace
         self._opened: Connection | None = None
+        self.home = namespace
+        """The namespace in which the user's commands look for a bare name. The context's is known once connected."""
         cluster = f"context {context}" if context else "the current context"
         self.where = f"{cluster}, namespace {namespace}" if namespace else cluster
 
@@ -90,6 +92,7 @@ class ClusterRolloutStore(RolloutStore):
         if self._opened is None:
             opening = kubernetes.connection(context=self._context)
             self._opened = await self._closing.enter_async_context(opening)
+            self.home = self._namespace or self._opened.api.namespace
         return self._opened
 
     async def namespace(self) -> str:
@@ -105,12 +108,11 @@ class ClusterRolloutStore(RolloutStore):
         namespace, _ = await self._split(name)
         if namespace == (own := await self.namespace()):
             return self
-        # A suggested command names a rollout in `default` without its namespace, so it could reach another rollout.
-        if self._namespace or namespace == DEFAULT:
-            remedy = f"use --namespace {DEFAULT}" if namespace == DEFAULT else "omit --namespace"
-            raise NoSuchRollout(f"{name} is not in the namespace {own}: {remedy}")
+        if self._namespace:
+            raise NoSuchRollout(f"{name} is not in the namespace {own}: omit --namespace")
         store = ClusterRolloutStore(self._closing, self._context, namespace, self.secrets)
         store.metrics = self.metrics
+        store.home = own
         store._opened = await self.connection()
         return store
 
@@ -302,6 +304,11 @@ class ClusterRollout(RolloutHandle):
         self._secrets = cluster.secrets
         self._owner: ManifestObject | None = None
         """The owner of the record when it was last read. Both may be deleted before the Lease is taken."""
+
+    @property
+    def name(self) -> str:
+        # Unless the user works in `default`, a suggested command with the bare name would reach another rollout.
+        return super().name if self._cluster.home in (None, DEFAULT) else f"{self.namespace}/{self.plain}"
 
     async def driver(self) -> str | None:
         return await kubernetes.DriverLease((await self._cluster.connection()).api, self.plain, self.namespace).holder()

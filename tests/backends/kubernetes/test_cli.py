@@ -12,10 +12,12 @@ import pytest
 import yaml
 from click.testing import CliRunner
 
+from bluegreen import promote
 from bluegreen.backends.kubernetes.lease import lease_spec
 from bluegreen.backends.kubernetes.owners import owned_by
 from bluegreen.cli.program import program
 from bluegreen.deployment.stores.observe import RolloutReader
+from bluegreen.errors import CommandError
 from tests.backends.kubernetes.jobs.support import SLEEPS
 from tests.cli.support import BLUEGREEN, environment, read_until
 from tests.cluster.cluster import Cluster
@@ -132,6 +134,37 @@ def test_a_name_with_its_namespace_needs_no_namespace_option(
             until_blocking(lambda: json.loads(run("", "get", name, "-o", "json"))["driver"])
         finally:
             serve.terminate()
+
+
+def test_a_rollout_in_default_is_not_confused_with_its_namesake_in_the_current_namespace(
+    cluster: Cluster, namespace: str, shop: Callable[..., str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    name = namespace  # all tests share `default`
+    config = yaml.safe_load(cluster.kubeconfig.read_text())
+    for entry in config["contexts"]:
+        entry["context"]["namespace"] = namespace
+    (kubeconfig := tmp_path / "kubeconfig").write_text(yaml.safe_dump(config))
+    run = partial(bluegreen, kubeconfig)
+
+    def phases() -> list[str]:
+        return [json.loads(run(place, "get", name, "-o", "json"))["phase"] for place in ("default", namespace)]
+
+    for image, code in (("shop:v1", 0), ("shop:v2", 4)):
+        manifest = Path(shop(image, autoPromotionEnabled=False))
+        manifest.write_text(manifest.read_text().replace("shop", name))
+        for place in ("default", namespace):
+            run(place, "run", "-f", str(manifest), code=code)
+
+    assert f"set image default/{name} IMAGE" in run("", "set", "image", f"default/{name}", code=2)
+    assert f"bluegreen promote {name} " in run("default", "status", name, code=4)
+    assert f"bluegreen promote default/{name} " in run("", "status", f"default/{name}", code=4)
+    monkeypatch.setenv("KUBECONFIG", str(kubeconfig))
+    with pytest.raises(CommandError, match=f"not in the namespace {namespace}"):
+        promote(f"default/{name}", revision=2, backend="kubernetes", namespace=namespace)
+    assert phases() == ["Paused", "Paused"]
+    assert promote(f"default/{name}", revision=2, backend="kubernetes").ok
+    assert phases() == ["Healthy", "Paused"]
+    run("", "delete", f"default/{name}", "--yes")
 
 
 def test_a_name_with_its_namespace_finds_the_dependents_there(
