@@ -7,6 +7,8 @@ from collections.abc import Iterable
 from contextlib import suppress
 from functools import cache
 
+from attrs import evolve
+
 from bluegreen.cli.options import KUBERNETES, CommonOptions
 from bluegreen.deployment.stores.base import RolloutHandle, RolloutStore
 from bluegreen.deployment.stores.calendars import CalendarStore, LocalCalendarStore, hold_line
@@ -49,8 +51,13 @@ async def hold_notices(common: CommonOptions, handles: Iterable[RolloutHandle]) 
     return [f"note: {line}" for line in dict.fromkeys(lines)]
 
 
-def backend_line(common: CommonOptions) -> str:
-    """Return the `Using backend ...` line, which a command prints before it changes anything."""
+def backend_line(common: CommonOptions, controlled: RolloutHandle | None = None) -> str:
+    """Return the `Using backend ...` line, which a command prints before it changes anything.
+
+    `controlled` is the command's Rollout object. The namespace in its name takes precedence over --namespace.
+    """
+    if controlled and common.namespace:
+        common = evolve(common, namespace=controlled.namespace)
     store = store_of(common)
     return f"Using backend {store.backend}, {store.where}"
 

@@ -467,3 +467,19 @@ async def test_a_tool_that_applies_only_an_annotation_is_not_given_the_container
     annotate("1")
     await cli("set", "image", "shop", "shop:v2")
     assert annotate("2")["spec"]["template"]["spec"]["containers"][0]["image"] == "shop:v2"
+
+
+async def test_a_command_names_the_namespace_of_the_object_that_it_changes(world, cluster):
+    shop = await released(world, "v1", "v2")
+    elsewhere = Shell(cluster.kubeconfig, "default")
+    for command in ("pause", "resume", "restart", "abort"):
+        output = await elsewhere(command, f"{world.namespace}/shop")
+        assert re.findall(r"Using backend .* namespace (\S+)", output) == [world.namespace]
+    assert await shop.live() == "v1"
+
+
+async def test_the_name_of_a_rollout_object_without_a_record_is_no_image(world, cli):
+    spec = {"selector": SELECTOR, "template": template("v1"), "strategy": {"blueGreen": {"activeService": ACTIVE}}}
+    await world.make(ROLLOUT, "shop", labels={INSTANCE: f"not-{world.instance}"}, spec=spec)
+    for name in ("shop", f"{world.namespace}/shop"):
+        assert f"set image {name} IMAGE" in await cli("set", "image", name, code=2)

@@ -78,6 +78,6 @@ async def _restart_on_cluster(
             f"cannot restart {uncontrolled.name}: only a controller restarts pods, and this rollout has no Rollout "
             "object; nothing was changed. To get new pods, release a pod template with a changed annotation"
         )
-    screen.echo(backend_line(common))
+    screen.echo(backend_line(common, handle))
     api = (await store.connection()).api
     return handle, await restart_pods(api, handle.kind, handle.namespace, handle.plain, screen, stop)

@@ -78,7 +78,7 @@ async def request_and_follow(
     timeout_s: float | None,
 ) -> Exit:
     """Send a command to the controller, wait until it is recorded, and follow the release until `goal`."""
-    screen.echo(backend_line(common))
+    screen.echo(backend_line(common, handle))
     receipt = await send_command(handle, order.name, order.revision, gate=order.gate, reason=order.reason)
     assert receipt is not None  # the rollout has a controller
     if isinstance(receipt, ApprovalReceipt):
@@ -109,7 +109,7 @@ async def follow_change(
     """
     for warning in receipt.warnings if isinstance(receipt, SpecReceipt) else ():
         screen.echo(f"warning: {warning}")
-    screen.echo(backend_line(common))
+    screen.echo(backend_line(common, handle))
     with StopSignal(timeout_s) as stop:
         if code := await _await_answer(screen, handle, receipt, stop):
             return code
