@@ -241,8 +241,9 @@ def retry(record: Record, revision: RevisionId, by: str, now: datetime) -> Recor
     """
     _must_be_current(record, revision, "retry")
     if not isinstance(record.phase, Degraded) and not failed_hook(record):
-        raise IllegalCommand(
-            f"revision {revision} is {type(record.phase).__name__}: only a Degraded rollout can be retried"
+        raise IllegalCommand(  # no phase is named, because an outage is shown as Degraded in any phase of the record
+            f"the release of revision {revision} has not failed, so there is nothing to retry: "
+            "check the rollout's status for the next step"
         )
     if is_frozen(record):
         raise IllegalCommand(

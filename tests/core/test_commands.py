@@ -167,7 +167,7 @@ def test_what_is_refused_says_what_would_help() -> None:
         released().command(commands.promote)
     with pytest.raises(IllegalCommand, match="use abort to roll back, or promote --full to accept the revision"):
         frozen().command(commands.retry)
-    with pytest.raises(IllegalCommand, match="only a Degraded rollout can be retried"):
+    with pytest.raises(IllegalCommand, match="has not failed"):
         paused().command(commands.retry)
 
 
