@@ -20,7 +20,7 @@ from bluegreen.backends.kubernetes.client.kinds import Object
 from bluegreen.backends.kubernetes.rollout_client import RolloutClient, RolloutStatus
 from bluegreen.controller.status.command_requests import ABORT_QUEUED, REQUEST_PREFIX, CommandRequest
 from bluegreen.core.gate_names import AFTER_GATE_PREFIX, WINDOW_GATE
-from bluegreen.core.record import Healthy, Paused, PauseReason, Promoting
+from bluegreen.core.record import Healthy, Paused, PauseReason, Promoting, active_routes
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.core.standing import Standing
 from bluegreen.deployment.progress import ProgressOutput
@@ -344,8 +344,8 @@ def paused_line(name: str, phase: Paused | Promoting) -> str:
 def _confirmed_live(status: RolloutStatus) -> RevisionId | None:
     """Return the live revision, if the status confirms it. Its fields describe one router, and its record all."""
     # Once the release is complete, the record may still have the last state of a router that was removed.
-    routes = status.record.layers if status.record and status.standing is not Standing.RELEASED else ()
-    is_split = any(route.on != status.active for route in routes if not route.name.endswith("/preview"))
+    routes = active_routes(status.record) if status.record and status.standing is not Standing.RELEASED else ()
+    is_split = any(route.on != status.active for route in routes)
     return None if is_split or status.lacks_replicas or not status.active else RevisionId(status.active)
 
 

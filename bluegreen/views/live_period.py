@@ -7,7 +7,7 @@ from datetime import datetime
 from attrs import frozen
 
 from bluegreen.core.attempts import Attempt, attempts
-from bluegreen.core.record import EntryKind, Healthy, Record, elapsed, has_failed
+from bluegreen.core.record import EntryKind, Healthy, Record, active_routes, elapsed, has_failed
 from bluegreen.core.record.stable_order import stable_before
 from bluegreen.core.spec import RevisionId
 from bluegreen.views.report_content import ReportContent
@@ -69,6 +69,6 @@ def _promoted_at(attempt: Attempt) -> datetime | None:
 
 def _returned_at(record: Record) -> datetime:
     """Return when the last router was back on the stable revision. A router that was repaired since does not say."""
-    routes = (route for route in record.layers if not route.name.endswith("/preview") and not route.heals)
+    routes = (route for route in active_routes(record) if not route.heals)
     times = (route.converged_at for route in routes if route.on == record.stable and route.converged_at)
     return max((record.phase.since, *times))

@@ -239,6 +239,11 @@ def is_switching(record: Record) -> bool:
     return any(write.object.startswith("layer:") for write in record.outstanding)
 
 
+def active_routes(record: Record) -> list[LayerMemory]:
+    """Return what the record stores about each router's active route, without the preview routes."""
+    return [route for route in record.layers if not route.name.endswith("/preview")]
+
+
 def waiver_kind(record: Record) -> WaiverKind | None:
     """Return why the current attempt skips gates, or None if it does not."""
     waiver = record.waived()

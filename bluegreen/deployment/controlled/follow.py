@@ -18,6 +18,7 @@ from bluegreen.core.record import (
     Record,
     Rollback,
     WaiverKind,
+    active_routes,
     is_called_off,
     waits_aborted,
     waiver_kind,
@@ -155,7 +156,7 @@ async def _awaits_probes(handle: RolloutHandle, record: Record) -> bool:
     try:
         return bool(unconfirmed_probes(await handle.declared(), record))
     except BluegreenError:  # without the policy, any router may have a probe
-        return any(route.off_since for route in record.layers if not route.name.endswith("/preview"))
+        return any(route.off_since for route in active_routes(record))
 
 
 async def _awaits_hooks(handle: RolloutHandle, record: Record) -> bool:
