@@ -70,7 +70,9 @@ async def test_a_shop_moves_to_ours_and_back_and_to_a_deployment(
     strategy = {"activeService": "shop", "autoPromotionEnabled": False, "scaleDownDelaySeconds": 1}
     policy = {"settleSeconds": 1, "drain": {"minSeconds": 0}, "rolloutRef": {"name": "shop"}}
     await world.make(ROLLOUT_POLICY, "shop", spec=policy)
-    spec = {"selector": {"matchLabels": shop.LABELS}, "strategy": {"blueGreen": strategy}, "template": template()}
+    # The terminating pods must serve until the selector has changed, however busy the machine is.
+    pod = template(pre_stop_s=int(shop.WITHIN_S))
+    spec = {"selector": {"matchLabels": shop.LABELS}, "strategy": {"blueGreen": strategy}, "template": pod}
     await world.make(ROLLOUT, "shop", spec=spec)
     with skipping(), Processes(cluster.network, tmp_path) as processes:
         argos = argo(cluster, processes, namespace, "--namespaced", f"--namespace={namespace}")
