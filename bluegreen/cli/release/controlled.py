@@ -15,7 +15,7 @@ from bluegreen.cli.lookup import backend_line, store_of
 from bluegreen.cli.options import CommonOptions
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.screen import Screen
-from bluegreen.cli.release.next_steps import continuation_hints, failure_hints
+from bluegreen.cli.release.next_steps import continuation_hints, failure_hints, is_stable_down
 from bluegreen.cli.release.retirement_notices import failure_notices
 from bluegreen.core.gate_names import UNFIT_GATE, WINDOW_GATE
 from bluegreen.core.record import Healthy, Paused, Promoting, Record, has_ended
@@ -34,6 +34,7 @@ from bluegreen.engine.follow import Countdown, PolledSource, follow
 from bluegreen.engine.job.end_condition import Ending, Goal
 from bluegreen.engine.job.signals import StopSignal
 from bluegreen.errors import BluegreenError, IllegalCommand
+from bluegreen.views.rollout import RolloutView
 
 
 async def released_revision(handle: RolloutHandle, goal: Goal, flags: str) -> RevisionId:
@@ -158,25 +159,28 @@ async def report_status(common: CommonOptions, screen: Screen, handle: RolloutHa
     with StopSignal(timeout_s) as stop:
         first = await RolloutObject.read(handle, may_be_new=True)
         ending, current = await until_goal(handle, first, Goal(), None, stop)
-    if ending.code and screen.output is OutputFormat.TEXT:
-        await _print_outage(screen, handle)
+    if ending.code and screen.output is OutputFormat.TEXT and (view := await _observed_view(handle)):
+        screen.outage(view)
     screen.echo("\n".join(status_lines(current)))
     return await _conclude(common, screen, handle, current, ending)
 
 
-async def _print_outage(screen: Screen, handle: RolloutHandle) -> None:
-    """Say if the rollout is down, as `get` does. Print nothing if the user can only read the Rollout's status."""
+async def _observed_view(handle: RolloutHandle) -> RolloutView | None:
+    """Observe the rollout as `get` does. Return None if the user can only read the Rollout's status."""
     with suppress(BluegreenError, TimeoutError):
         async with asyncio.timeout(BEGIN_S):
-            screen.outage((await read_state(InspectedRollout(handle))).view())
+            return (await read_state(InspectedRollout(handle))).view()
+    return None
 
 
 async def print_run_hints(common: CommonOptions, screen: Screen, name: str) -> None:
     """Print how to continue a release that `run` has left waiting. Print nothing if Argo's controller runs it."""
     with suppress(BluegreenError, TimeoutError):
         async with asyncio.timeout(BEGIN_S):
-            if handle := await store_of(common).controlled(name):
-                _print_hints(common, screen, handle, await RolloutObject.read(handle))
+            handle = await store_of(common).controlled(name)
+            current = handle and await RolloutObject.read(handle)
+        if handle and current:
+            await _print_hints(common, screen, handle, current)
 
 
 async def _conclude(
@@ -184,7 +188,7 @@ async def _conclude(
 ) -> Exit:
     if ending.reason:
         screen.echo(ending.reason)
-    _print_hints(common, screen, handle, current)
+    await _print_hints(common, screen, handle, current)
     for notice in failure_notices(common, handle.name, current.record):
         screen.echo(notice)
     can_restart = standing_of(current.record) in GIVEN_UP and current.status.reason != INVALID_SPEC
@@ -196,7 +200,7 @@ async def _conclude(
     return ending.code or Exit.OK
 
 
-def _print_hints(common: CommonOptions, screen: Screen, handle: RolloutHandle, current: RolloutObject) -> None:
+async def _print_hints(common: CommonOptions, screen: Screen, handle: RolloutHandle, current: RolloutObject) -> None:
     phase = current.record.phase
     if not isinstance(phase, Paused | Promoting) or phase.reason is None or current.record.asked:
         return
@@ -204,13 +208,20 @@ def _print_hints(common: CommonOptions, screen: Screen, handle: RolloutHandle, c
         return
     if phase.until is None or phase.gate == WINDOW_GATE:
         pause = (phase.revision, type(phase).__name__, phase.reason, phase.gate)
-        is_down = current.status.lacks_replicas and not current.body["status"].get("availableReplicas")
-        is_stable_down = is_down and isinstance(phase, Paused)
-        is_abort_safe = not current.record.is_return and not is_stable_down
+        is_abort_safe = not current.record.is_return and not await _is_stable_down(handle, current)
         for hint in continuation_hints(
             common, handle.name, *pause, is_paused=current.is_paused, is_supervised=True, is_abort_safe=is_abort_safe
         ):
             screen.echo(hint)
+
+
+async def _is_stable_down(handle: RolloutHandle, current: RolloutObject) -> bool:
+    """Return True if the status or the cluster shows that. The status is out of date while no controller is running."""
+    has_none_available = current.status.lacks_replicas and not current.body["status"].get("availableReplicas")
+    if has_none_available and isinstance(current.record.phase, Paused):
+        return True
+    view = await _observed_view(handle)
+    return view is not None and is_stable_down(view)
 
 
 async def _print_data(screen: Screen, handle: RolloutHandle, current: RolloutObject) -> None:

@@ -161,12 +161,16 @@ def print_how_to_continue(common: CommonOptions, screen: Screen, name: str, view
     if unstarted_notice(view):  # the pause belongs to a release that is about to be replaced
         return
     pause = (str(view.current), view.phase, view.reason, view.gate)
-    is_stable_down = bool(outage(view)) and all(layer.active != view.current for layer in view.layers)
-    is_abort_safe = not view.is_return and not is_stable_down
+    is_abort_safe = not view.is_return and not is_stable_down(view)
     for hint in continuation_hints(
         common, name, *pause, is_paused=view.paused, is_supervised=bool(view.driver), is_abort_safe=is_abort_safe
     ):
         screen.echo(hint)
+
+
+def is_stable_down(view: RolloutView) -> bool:
+    """Return True if the rollout is down, and no router has been switched to the current revision."""
+    return bool(outage(view)) and all(layer.active != view.current for layer in view.layers)
 
 
 def continuation_hints(

@@ -59,6 +59,16 @@ async def test_get_agrees_with_the_controller_before_and_after_its_restart(api, 
         assert (shown["phase"], shown["down"], LOST in shown["message"]) == ("Degraded", True, True)
 
 
+async def test_status_suggests_no_abort_in_an_outage_that_no_controller_has_seen(
+    api, namespace, cluster, access
+) -> None:
+    with controller(access, namespace):
+        _, live = await paused(World(api, namespace, namespace))
+    await api.delete(REPLICA_SET, namespace, live["metadata"]["name"])
+    status = await asyncio.to_thread(bluegreen, cluster.kubeconfig, namespace, "status", "shop", code=4)
+    assert ("bluegreen promote" in status, "bluegreen abort" in status) == (True, False)
+
+
 async def test_commands_and_engines_agree_with_a_supervisor_until_it_exits(api, namespace, cluster) -> None:
     cli = partial(asyncio.to_thread, bluegreen, cluster.kubeconfig, namespace)
     first = declared(namespace)
