@@ -83,8 +83,9 @@ def approve(record: Record, revision: RevisionId, by: str, now: datetime, *, gat
     if record.approved(gate):
         return record
     if not _may_still_run(record, gate):
-        hint = "use retry to start a new attempt" if has_failed(record) else "there is nothing left to approve"
-        raise IllegalCommand(f"revision {revision} is {type(record.phase).__name__}: {hint}")
+        if has_failed(record):
+            raise IllegalCommand(f"revision {revision} is Degraded: use retry to start a new attempt")
+        raise IllegalCommand(f"revision {revision} is already promoted: there is nothing left to approve")
     approval = Approval(gate, revision, record.attempt, by, now)
     record = evolve(record, approvals=(*record.approvals, approval))
     if gate == PROMOTION:
@@ -120,7 +121,7 @@ def promote_full(record: Record, revision: RevisionId, by: str, now: datetime) -
     _must_be_current(record, revision, "fully promote")
     full = WaiverKind.PROMOTE_FULL
     if isinstance(record.phase, Healthy):
-        raise IllegalCommand(f"revision {revision} is Healthy: it is already promoted")
+        raise IllegalCommand(f"revision {revision} is already promoted")
     if has_failed(record):
         if requests_full_promotion(record):
             return record
@@ -185,7 +186,7 @@ def abort(record: Record, revision: RevisionId, by: str, now: datetime, *, why: 
         advice = "use undo to roll back"
         if any(mark.later_revision == revision for mark in record.unfit):
             advice = "release a fix, because after its afterRetirement hook only undo --force can roll back"
-        raise IllegalCommand(f"revision {revision} is Healthy and no previous revision is still running: {advice}")
+        raise IllegalCommand(f"revision {revision} is released and no previous revision is still running: {advice}")
     reason = f"aborted by {by}" + (f": {why}" if why else "")
     aborted = failed(record, Reason.ABORTED, reason, now)
     if record.is_return:  # the operator has changed their mind, which says nothing about the revision
