@@ -483,3 +483,4 @@ async def test_the_name_of_a_rollout_object_without_a_record_is_no_image(world, 
     await world.make(ROLLOUT, "shop", labels={INSTANCE: f"not-{world.instance}"}, spec=spec)
     for name in ("shop", f"{world.namespace}/shop"):
         assert f"set image {name} IMAGE" in await cli("set", "image", name, code=2)
+    assert "Rollout object" in await cli("set", "image", "shop:v2", code=2)

@@ -30,6 +30,7 @@ ARGUMENTS = """\
 - `NAME` is the name of a rollout. You can omit it if there is only one rollout, and that is not a Rollout object. A
   rollout outside the namespace `default` is shown as `NAMESPACE/NAME`, and that form works as `NAME` too,
   without `--namespace`. If your current namespace is not `default`, use `default/NAME` for a rollout in `default`.
+  For a Rollout object, that namespace takes precedence over `--namespace`. For other rollouts, the two must agree.
 - `-f` accepts a file, a directory, or `-` for standard input. All [manifests](manifests.md) of one command are read
   together, so a Rollout and its Services can be in different files.
 - `--revision` accepts a revision's number (`2`) or its ID (`3f2a91c0de`). With `promote`, `approve`, `abort` and

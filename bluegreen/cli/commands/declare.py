@@ -6,6 +6,7 @@ import shlex
 import sys
 
 import click
+from attrs import evolve
 
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.lookup import backend_line, store_of
@@ -126,10 +127,12 @@ async def set_image(
 
 async def _reject_rollout_name(common: CommonOptions, argument: str) -> None:
     """Raise `CommandError` if the only argument is a rollout's name, which means that the image was left out."""
+    if "/" in argument:  # NAMESPACE/NAME is no image even if --namespace selects another namespace
+        common = evolve(common, namespace=None)
     store = store_of(common)
     try:
         is_rollout = bool(await store.controlled(argument) or await find_all(store, [argument]))
-    except (NoSuchRollout, PermanentBackendError):  # an image is no valid name, or seems to have a foreign namespace
+    except (NoSuchRollout, PermanentBackendError):  # an image is no valid name, or seems to name a forbidden namespace
         return
     if is_rollout:
         message = f"{argument} is the name of a rollout, and no image was given"

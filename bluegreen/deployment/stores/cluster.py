@@ -67,6 +67,7 @@ class ClusterRolloutStore(RolloutStore):
     """The rollouts in one Kubernetes namespace. The whole command shares one connection."""
 
     backend = "kubernetes"
+    hint = " --backend kubernetes, or name a Rollout object"
     check: Check = staticmethod(kubernetes.check)
     check_around: CheckAround = staticmethod(kubernetes.check_around)
 

@@ -155,7 +155,8 @@ def test_a_rollout_in_default_is_not_confused_with_its_namesake_in_the_current_n
         for place in ("default", namespace):
             run(place, "run", "-f", str(manifest), code=code)
 
-    assert f"set image default/{name} IMAGE" in run("", "set", "image", f"default/{name}", code=2)
+    for place in ("", namespace):
+        assert f"set image default/{name} IMAGE" in run(place, "set", "image", f"default/{name}", code=2)
     assert f"bluegreen promote {name} " in run("default", "status", name, code=4)
     assert f"bluegreen promote default/{name} " in run("", "status", f"default/{name}", code=4)
     monkeypatch.setenv("KUBECONFIG", str(kubeconfig))
