@@ -186,16 +186,18 @@ def test_retry_is_not_suggested_once_another_template_is_declared():
     assert after.endswith(f"all traffic is on revision {V1}")
 
 
-def test_the_suggested_command_is_one_that_would_continue_the_release(capsys):
-    def suggested(current):
+async def test_the_suggested_command_is_one_that_would_continue_the_release(capsys, monkeypatch):
+    monkeypatch.setattr(controlled, "_observed_view", AsyncMock(return_value=None))  # only the status can be read
+
+    async def suggested(current):
         common = CommonOptions(None, OutputFormat.TEXT, debug=False)
-        controlled._print_hints(common, Screen(), SimpleNamespace(name="shop"), current)
+        await controlled._print_hints(common, Screen(), SimpleNamespace(name="shop"), current)
         return re.findall(r"To continue: bluegreen (\w+)", capsys.readouterr().out)
 
     play = waiting()
-    assert suggested(seen(play)) == ["promote"]
-    assert suggested(seen(play, declared(play.rollout, status_now(play), paused=True))) == ["resume"]
-    assert suggested(with_new_template(seen(play))) == []
+    assert await suggested(seen(play)) == ["promote"]
+    assert await suggested(seen(play, declared(play.rollout, status_now(play), paused=True))) == ["resume"]
+    assert await suggested(with_new_template(seen(play))) == []
 
 
 def test_a_release_that_waits_at_a_gate_also_shows_a_manual_pause():
