@@ -107,7 +107,7 @@ def test_retry_makes_the_controller_run_a_failed_retirement_hook_again(monkeypat
         monkeypatch.setattr(RolloutObject, "read", read)
         monkeypatch.setattr(promote, "find_any", find_any)
         monkeypatch.setattr(send, "_requester", AsyncMock(return_value="ann"))
-        monkeypatch.setattr(controlled, "backend_line", lambda _: "")
+        monkeypatch.setattr(controlled, "backend_line", lambda *_: "")
         await start_contract(play)
         await finish(play, "Failed")
         await asyncio.sleep(60)

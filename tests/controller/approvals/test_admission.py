@@ -213,7 +213,7 @@ async def test_users_promote_abort_retry_and_approve_under_the_admission_policie
 async def a_promoter_promotes(users, shop):
     before = record_text(await shop.get())
     assert "the current revision is" in await users.run("pat", "promote", "shop", "--revision", "1", code=2)
-    assert "only a Degraded rollout" in await users.run("pat", "retry", "shop", code=2)
+    assert "nothing to retry" in await users.run("pat", "retry", "shop", code=2)
     assert "cannot be rejected" in await users.run("pat", "approve", "shop", "--gate", "promotion", "--reject", code=2)
     assert "rollout-promoter" in await users.run("sam", "abort", "shop", code=6)
     assert record_text(await shop.get()) == before
