@@ -46,9 +46,11 @@ def start(node: RealNode, processes: Processes) -> None:
     for_pods = ["--controllers=root-ca-cert-publisher,nodelifecycle", f"--root-ca-file={node.certificate}"]
     processes.start("kube-controller-manager", [*commands.controllers(node), *for_pods])
     processes.start("kube-scheduler", [conda.find("kube-scheduler"), admin, "--secure-port=0", *LONG_LEASE])
-    processes.start(
-        "kubelet", [conda.find("kubelet"), admin, f"--config={folder}/config/kubelet.yaml", f"--node-ip={NODE}"]
-    )
+    # The kubelet's garbage collector counts a container that is created but not yet started as dead. If it runs during
+    # a restart, it deletes the previous container, with the exit code and the log that tests expect.
+    keep_containers = "--minimum-container-ttl-duration=1h"
+    config = f"--config={folder}/config/kubelet.yaml"
+    processes.start("kubelet", [conda.find("kubelet"), admin, config, f"--node-ip={NODE}", keep_containers])
     processes.wait_for("kubelet", lambda: _is_ready(node), WITHIN_S)
     processes.start("kube-proxy", commands.proxy(node))
     processes.wait_for("kube-proxy", lambda: answers(commands.PROXY_HEALTH) == 200, WITHIN_S)
