@@ -16,7 +16,8 @@ Safety rules
     3. A revision that has traffic, or may be needed for a rollback, is never scaled below the desired replicas, and its
        replicas are retried indefinitely. If there is no revision to roll back to, an aborted revision is scaled down,
        unless it has traffic.
-       - A revision that never served is scaled down when its delay expires.
+       - A revision that never served is scaled down when its delay expires. The delay of an aborted one does not run
+         while the live revision is deleted.
        - A revision that served is scaled down after its delay, once the stable revision has 75% of the desired replicas
          available. After any moment with fewer, the previous revision is held until it has had 75% for 60 s.
        - Until then, it shrinks only by the number of the stable revision's replicas that were rejected for lack of

@@ -23,6 +23,7 @@ from bluegreen.core.decide.preview_route import in_use
 from bluegreen.core.decide.timekeeping import backend_confirms
 from bluegreen.core.decide.traffic import all_followed, followed, is_reconfirming
 from bluegreen.core.history import without_forgotten
+from bluegreen.core.outages import unserved_routers
 from bluegreen.core.record import Healthy, Promoting, Retained, is_frozen
 from bluegreen.core.snapshot import Everything, RevisionState, Target
 from bluegreen.core.spec import RevisionId
@@ -42,6 +43,9 @@ def retire_expired(plan: Plan) -> None:
     A timer starts when every router has converged on the stable revision. It keeps running while connections drain and
     while other revisions are released. It is reset whenever its revision may have traffic.
     """
+    if last_resort := _last_resort(plan):
+        report_held(plan, last_resort, f"revision {plan.record.stable} was deleted")
+        _keep(plan, [Retained(last_resort, None)])
     entries = _retained_entries(plan)
     if not entries:
         if plan.record.retained or (plan.record.previous and plan.workloads is not None):
@@ -107,7 +111,7 @@ def _retained_entries(plan: Plan) -> list[Retained]:
     """
     record = plan.record
     strategy = plan.rollout.strategy
-    needed = {record.stable} if plan.given_up else {record.stable, record.current}
+    needed = {record.stable, _last_resort(plan) if plan.given_up else record.current}
     if record.stable is None:  # no revision can take over, so keep every revision that has traffic
         needed |= _with_traffic(plan)
         needed |= {revision for revision in plan.revisions if _is_referenced(plan, revision)}
@@ -121,6 +125,21 @@ def _retained_entries(plan: Plan) -> list[Retained]:
             delay = strategy.abort_scale_down_delay_seconds or None
         entries.append(Retained(state.id, delay))
     return entries
+
+
+def _last_resort(plan: Plan) -> RevisionId | None:
+    """Return the aborted revision that never served, if it still runs while the live revision is deleted.
+
+    Only promote-full may end that outage. A live revision that exists does not count, however it fails: the aborted one
+    may be the cause, for example by holding its capacity or its database connections.
+    """
+    record = plan.record
+    if not plan.given_up or record.stable is None or record.stable in plan.revisions:
+        return None
+    aborted = plan.revisions.get(record.current) if record.current else None
+    if aborted is None or not aborted.replicas or not is_unserved(plan, aborted.id):
+        return None
+    return aborted.id if unserved_routers(plan.rollout, plan.snapshot) else None
 
 
 def _is_referenced(plan: Plan, revision: RevisionId) -> bool:

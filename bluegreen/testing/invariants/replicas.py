@@ -72,6 +72,9 @@ def _check_scale_down(facts: Facts, landed: Landed) -> Iterator[Broken]:
         yield Broken(
             landed.number, f"{event} while stable revision {stable} had only {count} of {desired} replicas available"
         )
+    is_live_deleted = stable is not None and stable not in (turn.revisions or {})
+    if is_live_deleted and desired and revision == turn.decision.record.current:
+        yield Broken(landed.number, f"{event}, although the live revision {stable} was deleted")
     for name, layer in landed.after.layers.items():
         state = turn.layers.get(name)
         if layer.active == revision and (

@@ -16,9 +16,9 @@ from tests.controller.world import World, beside
 pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(300)]
 
 
-async def paused(world: World) -> tuple[Shop, Object]:
+async def paused(world: World, **strategy: object) -> tuple[Shop, Object]:
     """Return a shop whose v2 waits for its promotion, and the live ReplicaSet."""
-    shop = await world.deploy(replicas=2, strategy={"autoPromotionEnabled": False})
+    shop = await world.deploy(replicas=2, strategy={"autoPromotionEnabled": False, **strategy})
     await shop.release("v2")
     stable = (await shop.becomes("Paused"))["status"]["stableRS"]
     return shop, await world.api.get(REPLICA_SET, world.namespace, f"shop-{stable}")

@@ -59,6 +59,17 @@ async def test_get_agrees_with_the_controller_before_and_after_its_restart(api, 
         assert (shown["phase"], shown["down"], LOST in shown["message"]) == ("Degraded", True, True)
 
 
+async def test_an_aborted_revision_runs_until_the_live_one_is_recreated(world: World) -> None:
+    shop, live = await paused(world, abortScaleDownDelaySeconds=1)
+    await delete_under_quota(world, live["metadata"]["name"])
+    await shop.abort()
+    await shop.becomes("Degraded", "is on hold")
+    await shop.has(v2=2)
+    await world.api.delete(QUOTA, world.namespace, "none")
+    await shop.runs(v1=2)
+    assert await shop.traffic() == ["v1"]
+
+
 async def test_status_suggests_no_abort_in_an_outage_that_no_controller_has_seen(
     api, namespace, cluster, access
 ) -> None:

@@ -5,6 +5,7 @@ from attrs import evolve
 
 from bluegreen import Degraded, Healthy, Paused
 from bluegreen.core import commands
+from bluegreen.core.actions import Retire
 from bluegreen.core.record import Findings
 from bluegreen.core.snapshot import EVERYTHING, NOTHING, Foreign, Shown, Snapshot
 from bluegreen.views.rollout import RolloutView, view_of
@@ -14,6 +15,7 @@ LOST = (
     f"live revision {V1} was deleted and cannot be recreated, so it has nothing available. "
     f"Apply its pod template again, or use promote --full to send traffic to revision {V2}"
 )
+HELD = f"the scale-down of revision {V2} is on hold: revision {V1} was deleted"
 
 
 def paused() -> Play:
@@ -54,13 +56,77 @@ def test_both_ways_out_end_the_outage(way_out: str, aborted: bool) -> None:
     if aborted:
         play.command(commands.abort)
         play.go(60)
-        assert play.phase(Degraded).message == view(play).message == f"aborted by ann; {LOST}"
+        assert play.phase(Degraded).message == view(play).message == f"aborted by ann; {LOST}; {HELD}"
     if way_out == V1:
         play.apply("v1")
     else:
         play.command(commands.promote_full)
     play.go(5)
     assert (view(play).phase, play.live()) == ("Healthy", {"edge": way_out})
+
+
+def aborted_without_live_revision(aborted_for_s: float = 0) -> Play:
+    play = paused()
+    play.command(commands.abort)
+    if aborted_for_s:
+        play.go(aborted_for_s)
+    play.world.delete_elsewhere(V1)
+    play.go(600)
+    return play
+
+
+@pytest.mark.parametrize("aborted_for_s", [0, 20])
+def test_an_aborted_revision_keeps_running_while_the_live_one_is_deleted(aborted_for_s: float) -> None:
+    play = aborted_without_live_revision(aborted_for_s)
+    assert (play.wanted(), play.live()) == ({V2: 2}, {"edge": V1})
+    assert play.record.retained == (), "a job that waits for the scale-down would never end"
+
+
+def test_the_delay_of_an_aborted_revision_starts_again_when_the_live_one_is_recreated() -> None:
+    play = paused()
+    play.command(commands.abort)
+    play.go(20)
+    play.world.delete_elsewhere(V1, restorable=True)
+    remembered = play.world.restorable.pop(V1)
+    play.go(600)
+    play.world.restorable[V1] = remembered
+    play.go(25)
+    assert play.wanted() == {V1: 2, V2: 2}
+    play.go(15)
+    assert play.wanted() == {V1: 2}
+
+
+def test_a_pending_scale_down_is_invalidated_when_the_live_revision_is_deleted() -> None:
+    play = paused()
+    play.command(commands.abort)
+    play.go(29)
+    play.seconds += 5
+    (late,) = play.step(act=False).actions
+    play.world.delete_elsewhere(V1)
+    play.go(1)
+    assert (type(late), play.wanted(), play.record.outstanding) == (Retire, {V2: 2}, ())
+    assert late.if_version != play.look().workloads.value.revisions[0].version
+
+
+def test_an_aborted_revision_that_was_scaled_down_is_not_started_for_a_deleted_live_one() -> None:
+    play = aborted_without_live_revision(60)
+    assert (play.wanted(), view(play).message) == ({}, f"aborted by ann; {LOST}")
+
+
+@pytest.mark.parametrize("change", [{"replicas": 0}, {"image": "v3"}], ids=["scaled to zero", "another release"])
+def test_an_aborted_revision_is_not_kept_once_it_is_no_way_out(change) -> None:
+    play = aborted_without_live_revision()
+    play.apply(**change)
+    play.go(60)
+    assert V2 not in play.wanted()
+
+
+def test_an_aborted_revision_is_not_kept_for_a_live_one_that_it_may_have_brought_down() -> None:
+    play = paused()
+    play.world.fail(V1)
+    play.command(commands.abort)
+    play.go(40)
+    assert play.wanted() == {V1: 2}
 
 
 def test_the_way_out_of_a_manually_paused_rollout_starts_with_resume() -> None:

@@ -51,6 +51,12 @@ BUGS: dict[str, tuple[str, str, Callable[..., Any], str]] = {
         lambda original, plan, state: plan.revisions[plan.record.stable].rejected > 0,
         "replicas available",
     ),
+    "an abort stops the only running revision": (
+        "a deleted revision",
+        "replicas._last_resort",
+        _always(None),
+        "was deleted",
+    ),
     "the preview waits for a ready replica": (
         "readiness gates",
         "preview_route._preview_target",
