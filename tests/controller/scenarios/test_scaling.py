@@ -2,7 +2,8 @@
 
 import pytest
 
-from bluegreen.backends.kubernetes.client.kinds import OWN_ROLLOUT, POD
+from bluegreen.backends.kubernetes.client.kinds import OWN_ROLLOUT, POD, SERVICE
+from tests.controller.shop import ACTIVE
 from tests.controller.world import World
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(300)]
@@ -81,3 +82,15 @@ async def test_min_ready_seconds_change_in_place(world: World) -> None:
     await shop.runs(v1=2)
     await shop.becomes("Healthy")
     assert before[0]["metadata"]["name"] in {one["metadata"]["name"] for one in await shop.pods("v1")}
+
+
+async def test_a_service_without_endpoints_holds_no_scale_down_after_scaling_to_zero(world: World) -> None:
+    shop = await world.deploy(strategy={"scaleDownDelaySeconds": 600, "abortScaleDownDelaySeconds": 10})
+    await shop.upgrade("v2")
+    await shop.abort()
+    await shop.becomes("Degraded", "all traffic is on")
+    await shop.scale(0)
+    await shop.has_pods("v1", 0)
+    edit = {"metadata": {"labels": {"team": "shop"}}}  # the router checks the endpoints again after any edit
+    await world.api.patch(SERVICE, world.namespace, ACTIVE, edit)
+    await shop.runs()

@@ -14,11 +14,12 @@ from bluegreen import hooks, metrics
 from bluegreen.backends import kubernetes
 from bluegreen.backends.dependencies import DependencyReader
 from bluegreen.backends.kubernetes import Connection, JobMetric, Jobs
-from bluegreen.backends.kubernetes.adapters import open_routers
+from bluegreen.backends.kubernetes.adapters import FollowedReplicaSets, open_routers
 from bluegreen.backends.kubernetes.client.kinds import ROLLOUTS, Object
 from bluegreen.backends.kubernetes.dependencies import ClusterDependencies
 from bluegreen.backends.kubernetes.jobs import FindRun
 from bluegreen.backends.kubernetes.routers.marks import Marker
+from bluegreen.backends.kubernetes.routers.service_router import ServiceRouter
 from bluegreen.backends.kubernetes.secrets import KubernetesSecrets
 from bluegreen.backends.kubernetes.workloads.deleted_revisions import RevisionMemory
 from bluegreen.backends.kubernetes.workloads.replicasets import ReplicaSets
@@ -109,12 +110,20 @@ async def open_engine(
     api = connection.api
     caches = connection.caches
     secrets = KubernetesSecrets(api, rollout.namespace)
-    workloads = ReplicaSets(api, caches, rollout, owner=owner, memory=memory, records=records)
+    service_routers: list[ServiceRouter] = []
+
+    async def follow(declared: Rollout) -> None:
+        """The engine stays open when the Rollout is scaled, and a Service needs no endpoint at zero replicas."""
+        for router in service_routers:
+            router.follow(declared)
+
+    workloads = FollowedReplicaSets(api, caches, rollout, owner=owner, memory=memory, records=records)
+    workloads.follow = follow
     read_only = ReplicaSets(api, caches, rollout, owner=owner, drives=False, addressed=True)
     async with (
         hooks.with_webhooks("job", jobs) as hook_runners,
         metrics.connect(rollout, read_only, services=services, own=restricted) as providers,
-        open_routers(rollout, api, caches, secrets, Marker(kind)) as routers,
+        open_routers(rollout, api, caches, secrets, Marker(kind), service_routers) as routers,
     ):
         # Unlike `kubernetes.backend_for`, this backend creates no Services and takes no Lease.
         parts = (workloads, routers, records, providers, hook_runners, secrets)
