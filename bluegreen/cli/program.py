@@ -194,7 +194,7 @@ def program() -> None:
     One supervisor (`run` or `serve`) at a time reconciles a rollout. Commands such as `promote` are saved for the
     supervisor to act on. If no supervisor is running, the command reconciles the rollout itself.
 
-    You can omit NAME if there is only one rollout.
+    You can omit NAME if there is only one rollout, unless it is a Rollout object.
     """
 
 
