@@ -60,6 +60,11 @@ def retire_expired(plan: Plan) -> None:
         _keep(plan, [entry for entry in remaining if entry.delay_s is None or entry.since is None])
     elif is_frozen(plan.record) and plan.workloads is not None:
         _keep(plan, remaining)
+    elif _is_routed_to_nothing(plan):
+        unserved = [entry for entry in remaining if is_unserved(plan, entry.revision)]
+        plan.expired = frozenset(_expired(plan, running)) & {entry.revision for entry in unserved}
+        _scale_down_or_hold(plan, unserved)
+        _keep(plan, unserved)
     if tuple(remaining) != plan.record.retained:
         plan.remember(retained=tuple(remaining))
     previous = plan.record.previous
@@ -102,6 +107,19 @@ def _window_open(plan: Plan) -> bool:
     if is_frozen(record):
         return False
     return all_followed(plan, record.stable)
+
+
+def _is_routed_to_nothing(plan: Plan) -> bool:
+    """Return True if every router routes to the stable revision, and that has no available replica.
+
+    A router may be unable to confirm such a route. A revision that never served must not wait for that, because it may
+    hold the capacity that would end the outage.
+    """
+    stable = plan.record.stable
+    if stable is None or plan.workloads is None or plan.available(stable):
+        return False
+    is_switching = isinstance(plan.record.phase, Promoting) or plan.pending_layers()
+    return not is_switching and all(state is not None and state.active == stable for _, state in plan.layers)
 
 
 def _retained_entries(plan: Plan) -> list[Retained]:

@@ -8,7 +8,7 @@ import pytest
 
 from bluegreen import Engine, Healthy, Paused, release
 from bluegreen.backends import kubernetes
-from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, REPLICA_SET
+from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, POD, REPLICA_SET
 from bluegreen.backends.kubernetes.rollout_client import RolloutStatus
 from tests.backends.kubernetes.embedding import declared
 from tests.backends.kubernetes.test_cli import bluegreen
@@ -68,6 +68,28 @@ async def test_an_aborted_revision_runs_until_the_live_one_is_recreated(world: W
     await world.api.delete(QUOTA, world.namespace, "none")
     await shop.runs(v1=2)
     assert await shop.traffic() == ["v1"]
+
+
+@pytest.mark.parametrize("way_out", ["v1", "v3", "scale to zero"])
+async def test_an_aborted_revision_frees_its_quota_for_the_way_out(api, namespace, access, way_out) -> None:
+    """A controller that starts during the outage finds no ready endpoint, so it cannot confirm the Service's route."""
+    world = World(api, namespace, namespace)
+    with controller(access, namespace):
+        shop, live = await paused(world, abortScaleDownDelaySeconds=1, scaleDownDelaySeconds=1)
+    await api.delete(REPLICA_SET, namespace, live["metadata"]["name"])
+    await world.until(POD, lambda found: len(found) == 2, "the live pods are gone")
+    await world.make(QUOTA, "two", spec={"hard": {"pods": "2"}})
+    await world.until(QUOTA, lambda found: found["two"].get("status", {}).get("used"), "the quota counts")
+    with controller(access, namespace):
+        await shop.becomes("Degraded", LOST)
+        await shop.abort()
+        await shop.becomes("Degraded", "is on hold")
+        if way_out == "scale to zero":
+            await shop.scale(0)
+            await shop.runs()
+        else:
+            await shop.release(way_out)
+            await shop.runs(**{way_out: 2})
 
 
 async def test_status_suggests_no_abort_in_an_outage_that_no_controller_has_seen(

@@ -129,6 +129,37 @@ def test_an_aborted_revision_is_not_kept_for_a_live_one_that_it_may_have_brought
     assert play.wanted() == {V1: 2}
 
 
+def unconfirm(play: Play) -> None:
+    play.world.layers["edge"].converged_at = play.seconds + 10_000
+
+
+@pytest.mark.parametrize("way_out", ["v1", "v3"])
+def test_an_aborted_revision_frees_its_capacity_although_no_router_confirms_the_dead_route(way_out: str) -> None:
+    play = aborted_without_live_revision()
+    unconfirm(play)
+    play.world.set_capacity(2)
+    play.apply(way_out)
+    play.go(60)
+    assert V2 not in play.wanted()
+
+
+def test_an_aborted_revision_waits_for_a_router_that_can_confirm_its_route() -> None:
+    play = paused()
+    unconfirm(play)
+    play.command(commands.abort)
+    play.go(600)
+    assert play.wanted() == {V1: 2, V2: 2}
+
+
+def test_a_revision_that_served_is_kept_while_no_router_confirms_the_dead_route() -> None:
+    play = released()
+    play.world.fail(V1)
+    play.world.fail(V2)
+    unconfirm(play)
+    play.go(600)
+    assert play.wanted() == {V1: 2, V2: 2}
+
+
 def test_the_way_out_of_a_manually_paused_rollout_starts_with_resume() -> None:
     play = paused()
     play.apply(paused=True)
