@@ -313,3 +313,14 @@ def released(**fields: Any) -> Play:
     play.apply("v2")
     play.go()
     return play
+
+
+def with_router(play: Play, **fields: Any) -> None:
+    """Set fields in the state of the only router, in every later snapshot."""
+
+    def alter(snapshot):
+        (layer,) = snapshot.layers
+        seen = evolve(layer.seen, value=evolve(layer.seen.value, **fields))
+        return evolve(snapshot, layers=(evolve(layer, seen=seen),))
+
+    play.alter = alter

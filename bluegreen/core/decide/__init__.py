@@ -17,8 +17,8 @@ Safety rules
        replicas are retried indefinitely. If there is no revision to roll back to, an aborted revision is scaled down,
        unless it has traffic.
        - A revision that never served is scaled down when its delay expires. The delay of an aborted one does not run
-         while the live revision is deleted. While the stable revision has nothing available, such a scale-down does not
-         wait for the routers to confirm their routes to it.
+         while the stable revision is deleted or has no replicas. A router that reaches no replica at all need not
+         confirm its route for such a scale-down.
        - A revision that served is scaled down after its delay, once the stable revision has 75% of the desired replicas
          available. After any moment with fewer, the previous revision is held until it has had 75% for 60 s.
        - Until then, it shrinks only by the number of the stable revision's replicas that were rejected for lack of

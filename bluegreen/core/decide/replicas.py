@@ -23,7 +23,7 @@ from bluegreen.core.decide.preview_route import in_use
 from bluegreen.core.decide.timekeeping import backend_confirms
 from bluegreen.core.decide.traffic import all_followed, followed, is_reconfirming
 from bluegreen.core.history import without_forgotten
-from bluegreen.core.outages import unserved_routers
+from bluegreen.core.outages import unknown_live_revision
 from bluegreen.core.record import Healthy, Promoting, Retained, is_frozen
 from bluegreen.core.snapshot import Everything, RevisionState, Target
 from bluegreen.core.spec import RevisionId
@@ -43,9 +43,6 @@ def retire_expired(plan: Plan) -> None:
     A timer starts when every router has converged on the stable revision. It keeps running while connections drain and
     while other revisions are released. It is reset whenever its revision may have traffic.
     """
-    if last_resort := _last_resort(plan):
-        report_held(plan, last_resort, f"revision {plan.record.stable} was deleted")
-        _keep(plan, [Retained(last_resort, None)])
     entries = _retained_entries(plan)
     if not entries:
         if plan.record.retained or (plan.record.previous and plan.workloads is not None):
@@ -54,13 +51,17 @@ def retire_expired(plan: Plan) -> None:
     window_open = _window_open(plan)
     running = [_update_timer(plan, entry, window_open) for entry in entries]
     remaining = [entry for entry in running if plan.workloads is None or not _is_gone(plan, entry.revision)]
+    for entry in remaining:
+        if _is_last_resort(plan, entry.revision):
+            report_held(plan, entry.revision, f"revision {plan.record.stable} has no replicas")
+            _keep(plan, [entry])
     if window_open:
         plan.expired = frozenset(_expired(plan, running))
         _scale_down_or_hold(plan, remaining)
         _keep(plan, [entry for entry in remaining if entry.delay_s is None or entry.since is None])
     elif is_frozen(plan.record) and plan.workloads is not None:
         _keep(plan, remaining)
-    elif _is_routed_to_nothing(plan):
+    elif _awaits_only_replicas(plan):
         unserved = [entry for entry in remaining if is_unserved(plan, entry.revision)]
         plan.expired = frozenset(_expired(plan, running)) & {entry.revision for entry in unserved}
         _scale_down_or_hold(plan, unserved)
@@ -109,17 +110,18 @@ def _window_open(plan: Plan) -> bool:
     return all_followed(plan, record.stable)
 
 
-def _is_routed_to_nothing(plan: Plan) -> bool:
-    """Return True if every router routes to the stable revision, and that has no available replica.
+def _awaits_only_replicas(plan: Plan) -> bool:
+    """Return True if the routers would confirm their routes to the stable revision, but for its lack of replicas.
 
-    A router may be unable to confirm such a route. A revision that never served must not wait for that, because it may
-    hold the capacity that would end the outage.
+    A revision that never served must not wait for that confirmation: it may hold the capacity that those replicas need.
     """
     stable = plan.record.stable
-    if stable is None or plan.workloads is None or plan.available(stable):
+    if stable is None or plan.workloads is None or isinstance(plan.record.phase, Promoting) or plan.pending_layers():
         return False
-    is_switching = isinstance(plan.record.phase, Promoting) or plan.pending_layers()
-    return not is_switching and all(state is not None and state.active == stable for _, state in plan.layers)
+    return not plan.available(stable) and all(
+        state is not None and state.active == stable and (state.converged or state._reaches_nothing)
+        for _, state in plan.layers
+    )
 
 
 def _retained_entries(plan: Plan) -> list[Retained]:
@@ -129,7 +131,7 @@ def _retained_entries(plan: Plan) -> list[Retained]:
     """
     record = plan.record
     strategy = plan.rollout.strategy
-    needed = {record.stable, _last_resort(plan) if plan.given_up else record.current}
+    needed = {record.stable} if plan.given_up else {record.stable, record.current}
     if record.stable is None:  # no revision can take over, so keep every revision that has traffic
         needed |= _with_traffic(plan)
         needed |= {revision for revision in plan.revisions if _is_referenced(plan, revision)}
@@ -145,19 +147,18 @@ def _retained_entries(plan: Plan) -> list[Retained]:
     return entries
 
 
-def _last_resort(plan: Plan) -> RevisionId | None:
-    """Return the aborted revision that never served, if it still runs while the live revision is deleted.
+def _is_last_resort(plan: Plan, revision: RevisionId) -> bool:
+    """Return True for an aborted revision that never served, while the stable revision is deleted or has no replicas.
 
-    Only promote-full may end that outage. A live revision that exists does not count, however it fails: the aborted one
-    may be the cause, for example by holding its capacity or its database connections.
+    Only promote-full may end that outage. Replicas that exist and fail are different: the aborted revision may be the
+    cause, for example by holding their capacity or their database connections.
     """
     record = plan.record
-    if not plan.given_up or record.stable is None or record.stable in plan.revisions:
-        return None
-    aborted = plan.revisions.get(record.current) if record.current else None
-    if aborted is None or not aborted.replicas or not is_unserved(plan, aborted.id):
-        return None
-    return aborted.id if unserved_routers(plan.rollout, plan.snapshot) else None
+    if revision != record.current or revision not in plan.revisions or not is_unserved(plan, revision):
+        return False
+    if record.stable is None or not plan.rollout.replicas or unknown_live_revision(plan.snapshot):
+        return False
+    return record.stable not in plan.revisions or not plan.revisions[record.stable].replicas
 
 
 def _is_referenced(plan: Plan, revision: RevisionId) -> bool:
@@ -179,6 +180,8 @@ def _update_timer(plan: Plan, entry: Retained, window_open: bool) -> Retained:
     revisions, it starts only if `window_open` is true, which means that every router routes to the stable revision.
     That revision must also have enough replicas available, or lack the capacity for them.
     """
+    if _is_last_resort(plan, entry.revision):
+        return evolve(entry, since=None)
     runs = window_open or is_unserved(plan, entry.revision)
     may_start = is_spare(plan, entry.revision) or rejected(plan)
     if entry.since is None and runs and may_start:

@@ -129,13 +129,13 @@ def _needed_by_layers(turn: Turn, stable: RevisionId | None, revision: RevisionI
 
     For example, a router may still route to the revision, or have open connections to it.
     """
-    needs_no_confirmation = is_marked_unserved(turn, revision) and not available(turn, stable)
+    is_unserved = is_marked_unserved(turn, revision)
     for name, state in turn.layers.items():
         if stable is None:  # the first deployment was aborted
             reached = isinstance(state.active, Everything) and available(turn, revision)
             if state.active == revision or reached:
                 yield f"while its snapshot showed router {name} routing to {state.active}, and no revision was stable"
-        elif state.active != stable or not (state.converged or needs_no_confirmation):
+        elif state.active != stable or not (state.converged or (is_unserved and state._reaches_nothing)):
             yield f"while its snapshot showed router {name} routing to {state.active}, not fully switched to {stable}"
         if state.busy(revision) and turn.look.rollout.policy.drain_max_seconds is None:
             yield f"while router {name} still had open connections to that revision"

@@ -75,7 +75,7 @@ async def test_an_aborted_revision_frees_its_quota_for_the_way_out(api, namespac
     """A controller that starts during the outage finds no ready endpoint, so it cannot confirm the Service's route."""
     world = World(api, namespace, namespace)
     with controller(access, namespace):
-        shop, live = await paused(world, abortScaleDownDelaySeconds=1, scaleDownDelaySeconds=1)
+        shop, live = await paused(world, abortScaleDownDelaySeconds=1, scaleDownDelaySeconds=600)
     await api.delete(REPLICA_SET, namespace, live["metadata"]["name"])
     await world.until(POD, lambda found: len(found) == 2, "the live pods are gone")
     await world.make(QUOTA, "two", spec={"hard": {"pods": "2"}})

@@ -1,14 +1,13 @@
 """A Rollout is Healthy or Available only while every active route has a ready replica."""
 
 import pytest
-from attrs import evolve
 
 from bluegreen.controller.status.record_condition import needs_write
 from bluegreen.core.snapshot import NOTHING
 from bluegreen.views.rollout import summary, view_of
 from tests.controller.objects import condition, status_now
 from tests.support.analyses import after
-from tests.support.worlds import V1, healthy
+from tests.support.worlds import V1, healthy, with_router
 
 
 def test_the_replicas_of_the_preview_do_not_count_for_a_deleted_live_revision() -> None:
@@ -43,15 +42,6 @@ def test_a_release_that_cannot_read_a_router_gives_the_error() -> None:
     play.apply("v2")
     play.go(5)
     assert status_now(play)["message"].endswith("so promotion is on hold; certificate has expired")
-
-
-def with_router(play, **fields) -> None:
-    def alter(snapshot):
-        (layer,) = snapshot.layers
-        seen = evolve(layer.seen, value=evolve(layer.seen.value, **fields))
-        return evolve(snapshot, layers=(evolve(layer, seen=seen),))
-
-    play.alter = alter
 
 
 @pytest.mark.parametrize("converged", [False, True])

@@ -5,17 +5,17 @@ from attrs import evolve
 
 from bluegreen import Degraded, Healthy, Paused
 from bluegreen.core import commands
-from bluegreen.core.actions import Retire
-from bluegreen.core.record import Findings
+from bluegreen.core.actions import Ensure, Retire
+from bluegreen.core.record import Findings, Retained
 from bluegreen.core.snapshot import EVERYTHING, NOTHING, Foreign, Shown, Snapshot
 from bluegreen.views.rollout import RolloutView, view_of
-from tests.support.worlds import V1, V2, Play, healthy, released
+from tests.support.worlds import V1, V2, Play, healthy, released, with_router
 
 LOST = (
     f"live revision {V1} was deleted and cannot be recreated, so it has nothing available. "
     f"Apply its pod template again, or use promote --full to send traffic to revision {V2}"
 )
-HELD = f"the scale-down of revision {V2} is on hold: revision {V1} was deleted"
+HELD = f"the scale-down of revision {V2} is on hold: revision {V1} has no replicas"
 
 
 def paused() -> Play:
@@ -79,7 +79,7 @@ def aborted_without_live_revision(aborted_for_s: float = 0) -> Play:
 def test_an_aborted_revision_keeps_running_while_the_live_one_is_deleted(aborted_for_s: float) -> None:
     play = aborted_without_live_revision(aborted_for_s)
     assert (play.wanted(), play.live()) == ({V2: 2}, {"edge": V1})
-    assert play.record.retained == (), "a job that waits for the scale-down would never end"
+    assert play.record.retained == (Retained(V2, 30),)
 
 
 def test_the_delay_of_an_aborted_revision_starts_again_when_the_live_one_is_recreated() -> None:
@@ -96,13 +96,16 @@ def test_the_delay_of_an_aborted_revision_starts_again_when_the_live_one_is_recr
     assert play.wanted() == {V1: 2}
 
 
-def test_a_pending_scale_down_is_invalidated_when_the_live_revision_is_deleted() -> None:
+@pytest.mark.parametrize("is_router_observed", [True, False])
+def test_a_pending_scale_down_is_invalidated_when_the_live_revision_is_deleted(is_router_observed: bool) -> None:
     play = paused()
     play.command(commands.abort)
     play.go(29)
     play.seconds += 5
     (late,) = play.step(act=False).actions
     play.world.delete_elsewhere(V1)
+    if not is_router_observed:
+        play.world.blind("edge")
     play.go(1)
     assert (type(late), play.wanted(), play.record.outstanding) == (Retire, {V2: 2}, ())
     assert late.if_version != play.look().workloads.value.revisions[0].version
@@ -129,33 +132,55 @@ def test_an_aborted_revision_is_not_kept_for_a_live_one_that_it_may_have_brought
     assert play.wanted() == {V1: 2}
 
 
-def unconfirm(play: Play) -> None:
-    play.world.layers["edge"].converged_at = play.seconds + 10_000
+def test_a_live_revision_that_is_still_being_deleted_holds_the_aborted_one_too() -> None:
+    play = paused()
+    play.command(commands.abort)
+    play.go(20)
+
+    def being_deleted(snapshot: Snapshot) -> Snapshot:
+        seen = snapshot.workloads
+        live, aborted = seen.value.revisions
+        revisions = (evolve(live, replicas=0, available=0), aborted)
+        return evolve(snapshot, workloads=evolve(seen, value=evolve(seen.value, revisions=revisions)))
+
+    play.alter = being_deleted
+    play.seconds += 600
+    assert [type(action) for action in play.step(act=False).actions] == [Ensure]
+    assert play.record.retained == (Retained(V2, 30),)
 
 
 @pytest.mark.parametrize("way_out", ["v1", "v3"])
-def test_an_aborted_revision_frees_its_capacity_although_no_router_confirms_the_dead_route(way_out: str) -> None:
-    play = aborted_without_live_revision()
-    unconfirm(play)
+def test_an_aborted_revision_frees_its_capacity_after_its_own_delay_although_no_endpoint_is_ready(way_out) -> None:
+    play = paused()
+    play.apply(scale_down_delay_seconds=3600)
+    play.world.delete_elsewhere(V1)
     play.world.set_capacity(2)
+    with_router(play, converged=False, _reaches_nothing=True)
+    play.command(commands.abort)
+    play.go(600)
     play.apply(way_out)
-    play.go(60)
+    play.go(25)
+    assert play.wanted()[V2] == 2
+    play.go(15)
     assert V2 not in play.wanted()
 
 
-def test_an_aborted_revision_waits_for_a_router_that_can_confirm_its_route() -> None:
+@pytest.mark.parametrize("is_down", [False, True])
+def test_an_aborted_revision_waits_for_a_router_that_may_still_reach_it(is_down: bool) -> None:
     play = paused()
-    unconfirm(play)
+    if is_down:
+        play.world.fail(V1)
+    with_router(play, converged=False)
     play.command(commands.abort)
     play.go(600)
     assert play.wanted() == {V1: 2, V2: 2}
 
 
-def test_a_revision_that_served_is_kept_while_no_router_confirms_the_dead_route() -> None:
+def test_a_revision_that_served_is_kept_while_no_endpoint_is_ready() -> None:
     play = released()
     play.world.fail(V1)
     play.world.fail(V2)
-    unconfirm(play)
+    with_router(play, converged=False, _reaches_nothing=True)
     play.go(600)
     assert play.wanted() == {V1: 2, V2: 2}
 

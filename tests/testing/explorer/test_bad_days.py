@@ -53,8 +53,8 @@ BUGS: dict[str, tuple[str, str, Callable[..., Any], str]] = {
     ),
     "an abort stops the only running revision": (
         "a deleted revision",
-        "replicas._last_resort",
-        _always(None),
+        "replicas._is_last_resort",
+        _always(False),
         "was deleted",
     ),
     "the preview waits for a ready replica": (

@@ -106,13 +106,21 @@ class ServiceRouter:
         key = (self._rollout.namespace, self._services[Slot.ACTIVE])
         in_force = self._caches.in_force
         known, last_selected = in_force.get(key, ("", selected))
-        problem = "" if version == known else await self._convergence_problem(selected)
+        problem, is_empty = ("", False) if version == known else await self._convergence_problem(selected)
         # Trust the cache only if it showed another revision before. Otherwise its endpoints may predate the switch.
         if not problem and (self._api.live or last_selected != selected):
             in_force[key] = version, selected
         mismatch = f"Service {key[1]} selects {selected.what}" if isinstance(selected, Foreign) else ""
         note = "; ".join(filter(None, (problem, mismatch, preview[2])))
-        return RouterState(selected, version, *preview[:2], converged=not problem, note=note, _warning=preview[2])
+        return RouterState(
+            selected,
+            version,
+            *preview[:2],
+            converged=not problem,
+            note=note,
+            _warning=preview[2],
+            _reaches_nothing=is_empty,
+        )
 
     async def _selected(self, service: Object) -> Shown:
         self._marker.check(self._rollout.name, service)
@@ -196,11 +204,14 @@ class ServiceRouter:
         self._bodies[name] = service
         return service
 
-    async def _convergence_problem(self, selected: Shown) -> str:
-        """Return why the active Service's endpoints do not match its selector yet, or an empty string if they do."""
+    async def _convergence_problem(self, selected: Shown) -> tuple[str, bool]:
+        """Return why the active Service's endpoints do not match its selector yet, or an empty string if they do.
+
+        The second value is True if the only problem is that no endpoint is ready.
+        """
         self._slices = ""
         if not isinstance(selected, str):
-            return ""
+            return "", False
         namespace = self._rollout.namespace
         name = self._services[Slot.ACTIVE]
         slices, version = await self._caches.lists.labelled(self._api, ENDPOINT_SLICE, namespace, SERVICE_LABEL, name)
@@ -209,12 +220,12 @@ class ServiceRouter:
         known = self._caches.synced(POD, namespace) if self._api.live else None
         # The pods only map an address to a revision, which never changes. The cache may lack a pod, but is not wrong.
         if known and not endpoint_problem(slices, list(known.select(namespace, parse_selector(labels))), wanted=wanted):
-            return ""
+            return "", False
         pods, _ = await self._api.list(POD, namespace, labels=labels)
         if why := endpoint_problem(slices, pods, wanted=wanted):
             self._slices = version
-            return f"Service {name}: {why}"
-        return ""
+            return f"Service {name}: {why}", not endpoint_problem(slices, pods, wanted=False)
+        return "", False
 
     async def _preview(self) -> tuple[Shown | None, str | None, str]:
         """Return what the preview Service selects, its resourceVersion, and a message if it is missing or unusable."""

@@ -117,7 +117,7 @@ async def test_a_revision_has_the_traffic_only_once_its_pods_are_behind_the_serv
 ) -> None:
     state = await pointed.observe()
     assert (state.active, state.converged) == (A, False)
-    assert state.note == "Service shop: no endpoint is ready yet"
+    assert (state.note, state._reaches_nothing) == ("Service shop: no endpoint is ready yet", True)
     noticed = asyncio.create_task(pointed.changed())
     async with shop.answering(api, namespace, A):
         await asyncio.wait_for(noticed, 60)
@@ -137,6 +137,20 @@ async def test_addresses_that_a_mesh_of_clusters_adds_to_the_service_hold_nothin
     await until(pointed.observe, holds=lambda state: state.note.startswith("Service shop: no endpoint is ready yet ("))
     async with shop.answering(api, namespace, A):
         await until(lambda: converged(pointed))
+
+
+async def test_a_service_with_a_stale_endpoint_does_not_count_as_reaching_nothing(
+    api: Api, namespace: str, pointed: ServiceRouter
+) -> None:
+    uid = (await api.get(SERVICE, namespace, "shop"))["metadata"]["uid"]
+    owners = [{"apiVersion": "v1", "kind": "Service", "name": "shop", "uid": uid}]
+    # Without a manager's label, the slice counts as the Service's own, but Kubernetes does not correct it.
+    metadata = {"name": "stale", "labels": {SERVICE_LABEL: "shop"}, "ownerReferences": owners}
+    endpoints = [{"addresses": ["10.9.0.1"]}]
+    await api.create(ENDPOINT_SLICE, namespace, {"metadata": metadata, "addressType": "IPv4", "endpoints": endpoints})
+    await until(pointed.observe, holds=lambda state: "1 of 1 ready" in state.note)
+    state = await pointed.observe()
+    assert (state.converged, state._reaches_nothing) == (False, False)
 
 
 async def test_a_preview_that_shows_nothing_has_no_pod_behind_it(
