@@ -96,7 +96,7 @@ class RouterState:
     _warning: str = field(default="", kw_only=True, repr=False, eq=False, alias="_warning")
     """The part of `note` that an operator must fix. The rest changes too often to be stored in a status."""
     _reaches_nothing: bool = field(default=False, kw_only=True, repr=False, alias="_reaches_nothing")
-    """Whether `converged` is False only because the active route reaches no replica of any revision."""
+    """Whether `converged` is False only because the active route has no ready endpoint, of any revision."""
 
     def token(self, slot: Slot) -> str:
         """Return the concurrency token (like resourceVersion) for updating the active or preview route (`slot`)."""

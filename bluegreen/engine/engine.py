@@ -257,7 +257,7 @@ class Engine:
         Revisions that are retained indefinitely are not waited for. The wait lasts as long as old revisions are kept
         (`scaleDownDelaySeconds`). After a restart, it may last up to 30 s longer if the backend's clock cannot
         confirm that the delay has expired. `afterRetirement` hooks are waited for too, whether they succeed or fail.
-        Raises `WaitTimedOut` after `timeout_s` seconds.
+        So is a scale-down that is on hold, as in an outage. Raises `WaitTimedOut` after `timeout_s` seconds.
         """
 
         def reached(record: Record) -> Phase | None:

@@ -190,6 +190,18 @@ def test_open_connections_to_an_old_revision_hold_nobody(machine: Machine, until
     assert ". To scale it down on time: bluegreen serve shop" in said.text
 
 
+def test_an_abort_promises_no_scale_down_while_the_live_revision_is_deleted(machine: Machine) -> None:
+    async def main() -> tuple[Said, Said]:
+        await machine("run", "-f", machine.write(**MANUAL))
+        await machine("run", "-f", machine.write(image="shop:v2", **MANUAL))
+        machine.worlds["shop"].delete_elsewhere(machine.live().id)
+        return await machine("abort", "--timeout", "300"), await machine("get")
+
+    aborted, shown = play(main(), machine)
+    assert (aborted.code, "30s after the outage" in aborted.text) == (Exit.DEGRADED, True)
+    assert ("1 of 1 available" in shown.text, "for a rollback" in shown.text) == (True, False)
+
+
 def test_after_promote_the_old_revision_is_named_with_who_sees_to_it(machine: Machine) -> None:
     async def main() -> tuple[Said, float]:
         await machine("run", "-f", machine.write(**MANUAL))

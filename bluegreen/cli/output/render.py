@@ -177,5 +177,6 @@ def _revision(revision: RevisionView, view: RolloutView, now: datetime) -> Text:
     if revision.retires_at:
         line.append(f"  scales down {countdown(revision.retires_at, now)}", style="not bold dim")
     elif revision.retained:
-        line.append("  retained for a rollback", style="not bold dim")
+        why = "kept running" if revision.id == view.current else "retained for a rollback"
+        line.append(f"  {why}", style="not bold dim")
     return line

@@ -134,7 +134,9 @@ def _remaining_time(revision: RevisionView, view: RolloutView) -> str | None:
         return f" until {format_time(revision.retires_at, view.at)}"
     if any(layer.busy(revision.id) for layer in view.layers):
         return " because it has open connections"
-    return "" if revision.retires_at else f" for {format_duration(revision.delay_s)}"
+    if revision.retires_at:
+        return ""
+    return f" for {format_duration(revision.delay_s)}{' after the outage' if outage(view) else ''}"
 
 
 def _print_how_to_retry(common: CommonOptions, screen: Screen, name: str, view: RolloutView, ending: Ending) -> None:

@@ -31,10 +31,12 @@ def with_edited_deadlines(record: Record, rollout: Rollout, revisions: Iterable[
 
     def extended(entry: Retained) -> Retained:
         deadline = edits.get(entry.revision)
-        if deadline is None or entry.since is None or entry.delay_s is None:
+        if deadline is None or entry.delay_s is None:
             return entry
         is_aborted = entry.revision == record.current
         declared_s = strategy.abort_scale_down_delay_seconds if is_aborted else strategy.scale_down_delay_seconds
+        if entry.since is None:  # a delay that was extended before a hold would count again from the hold's end
+            return evolve(entry, delay_s=declared_s or entry.delay_s)
         edited_s = min(math.ceil((deadline - entry.since).total_seconds()), DELAY_MAX_S)
         return evolve(entry, delay_s=max(declared_s, edited_s))
 

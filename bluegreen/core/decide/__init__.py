@@ -17,7 +17,7 @@ Safety rules
        replicas are retried indefinitely. If there is no revision to roll back to, an aborted revision is scaled down,
        unless it has traffic.
        - A revision that never served is scaled down when its delay expires. The delay of an aborted one does not run
-         while the stable revision is deleted or has no replicas. A router that reaches no replica at all need not
+         while the stable revision is deleted or has no replicas. A router without any ready endpoint need not
          confirm its route for such a scale-down.
        - A revision that served is scaled down after its delay, once the stable revision has 75% of the desired replicas
          available. After any moment with fewer, the previous revision is held until it has had 75% for 60 s.

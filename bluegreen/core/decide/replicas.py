@@ -183,7 +183,7 @@ def _update_timer(plan: Plan, entry: Retained, window_open: bool) -> Retained:
     if _is_last_resort(plan, entry.revision):
         return evolve(entry, since=None)
     runs = window_open or is_unserved(plan, entry.revision)
-    may_start = is_spare(plan, entry.revision) or rejected(plan)
+    may_start = plan.workloads is not None and (is_spare(plan, entry.revision) or rejected(plan))
     if entry.since is None and runs and may_start:
         return evolve(entry, since=plan.now)
     if _only_probes_are_pending(plan):

@@ -9,11 +9,16 @@ from random import Random
 from typing import Any
 
 import pytest
+from attrs import evolve
 
 from bluegreen.backends.kubernetes.client.kinds import DEPLOYMENT, REPLICA_SET, ROLLOUT
+from bluegreen.backends.kubernetes.workloads.revisions import ReplicaSetRevision
+from bluegreen.controller.argo.scale_down_deadline import with_edited_deadlines
+from bluegreen.core.record import Retained
 from bluegreen.testing import virtual_time
 from tests.controller.simulated.life import Process, Team
 from tests.controller.simulated.server import Refusal, Server
+from tests.support.worlds import V1, released
 
 NAME = "shop-0"
 
@@ -80,6 +85,14 @@ def test_a_deadline_that_is_edited_counts_only_if_it_is_later(edit_s: int | str,
         assert server.get(REPLICA_SET, NAME, old)["spec"]["replicas"] == 0
 
     play(scene)
+
+
+def test_an_edited_deadline_is_not_added_to_the_end_of_a_hold() -> None:
+    held = released(scale_down_delay_seconds=30)
+    record = evolve(held.memory, retained=(Retained(V1, 3600),))
+    body = {"metadata": {"annotations": {"scale-down-deadline": (held.now + timedelta(minutes=10)).isoformat()}}}
+    edited = with_edited_deadlines(record, held.rollout, [ReplicaSetRevision(V1, 1, "", body)])
+    assert edited.retained == (Retained(V1, 30),)
 
 
 def test_the_stable_mark_follows_a_promotion_and_an_abort() -> None:

@@ -82,6 +82,12 @@ def test_an_aborted_revision_keeps_running_while_the_live_one_is_deleted(aborted
     assert play.record.retained == (Retained(V2, 30),)
 
 
+def test_the_delay_of_a_held_revision_does_not_start_while_the_workloads_are_unobserved() -> None:
+    play = aborted_without_live_revision()
+    play.world.blind("workloads")
+    assert play.go(60).record.retained == (Retained(V2, 30),)
+
+
 def test_the_delay_of_an_aborted_revision_starts_again_when_the_live_one_is_recreated() -> None:
     play = paused()
     play.command(commands.abort)
