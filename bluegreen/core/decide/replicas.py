@@ -116,7 +116,8 @@ def _awaits_only_replicas(plan: Plan) -> bool:
     A revision that never served must not wait for that confirmation: it may hold the capacity that those replicas need.
     """
     stable = plan.record.stable
-    if stable is None or plan.workloads is None or isinstance(plan.record.phase, Promoting) or plan.pending_layers():
+    is_moving = isinstance(plan.record.phase, Promoting) or plan.pending_layers()
+    if stable is None or plan.workloads is None or is_moving:
         return False
     return not plan.available(stable) and all(
         state is not None and state.active == stable and (state.converged or state._reaches_nothing)

@@ -131,11 +131,12 @@ def _needed_by_layers(turn: Turn, stable: RevisionId | None, revision: RevisionI
     """
     is_unserved = is_marked_unserved(turn, revision)
     for name, state in turn.layers.items():
+        is_confirmed = state.converged or (is_unserved and state._reaches_nothing)
         if stable is None:  # the first deployment was aborted
             reached = isinstance(state.active, Everything) and available(turn, revision)
             if state.active == revision or reached:
                 yield f"while its snapshot showed router {name} routing to {state.active}, and no revision was stable"
-        elif state.active != stable or not (state.converged or (is_unserved and state._reaches_nothing)):
+        elif state.active != stable or not is_confirmed:
             yield f"while its snapshot showed router {name} routing to {state.active}, not fully switched to {stable}"
         if state.busy(revision) and turn.look.rollout.policy.drain_max_seconds is None:
             yield f"while router {name} still had open connections to that revision"
