@@ -285,3 +285,19 @@ def test_a_wait_for_the_preview_shows_the_routers_warning_that_the_supervisor_ha
     assert state_of(shop).view().activity
     shop.alter = with_router(_warning=shop.memory.phase.message)
     assert state_of(shop).view().activity == ""
+
+
+@pytest.mark.parametrize("is_lost", [False, True], ids=["stopped", "deleted"])
+def test_status_says_when_a_supervisor_cannot_end_the_outage(tmp_path, is_lost):
+    machine = Machine(tmp_path)
+
+    async def main():
+        await preview_and_then(machine, [])
+        if is_lost:
+            machine.worlds["shop"].delete_elsewhere(machine.live().id)
+        else:
+            machine.reboot()
+        hint = (await machine("status")).text
+        assert ("bluegreen serve shop" in hint, "cannot recreate" in hint) == (True, is_lost)
+
+    play(main(), machine)

@@ -23,6 +23,7 @@ from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.next_steps import print_how_to_continue
 from bluegreen.cli.release.retirement_notices import hook_notices
 from bluegreen.core.gate_names import APPROVAL_GATE_PREFIX, WINDOW_GATE
+from bluegreen.core.outages import lost_revision_text
 from bluegreen.core.spec import JSON, Rollout
 from bluegreen.deployment.lookup import all_rollouts, find, find_any
 from bluegreen.deployment.stores.base import NoSuchRollout, RolloutHandle
@@ -299,10 +300,16 @@ async def status(common: CommonOptions, screen: Screen, name: str | None, timeou
         for notice in hook_notices(common, handle.name, state.observation.rollout, record, driver):
             screen.echo(notice)
     if driver is None and (code is Exit.TIMED_OUT or outage(view)):
-        serve = serve_command(handle.name, common.flags)
-        notice = f"No supervisor process is running, so the rollout cannot make progress. Start one with {serve}"
-        screen.echo(copy_notice(common, handle) or notice)
+        screen.echo(copy_notice(common, handle) or _supervisor_hint(state, serve_command(handle.name, common.flags)))
     return code
+
+
+def _supervisor_hint(state: RolloutState, serve: str) -> str:
+    """Say that no supervisor is running. Do not present one as the remedy for a revision that it cannot recreate."""
+    seen = state.observation
+    if seen.stored.record and lost_revision_text(seen.rollout, seen.stored.record, seen.snapshot):
+        return f"A supervisor cannot recreate the deleted revision. It can only continue a release: {serve}"
+    return f"No supervisor process is running, so the rollout cannot make progress. Start one with {serve}"
 
 
 async def _wait_for_result(
