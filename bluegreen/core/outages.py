@@ -19,6 +19,10 @@ PROXY_STOPPED_ERROR: Final = "the proxy in {folder} is not running"
 """The error of the local backend's router while its proxy is stopped."""
 MISSING_SERVICE_ERROR: Final = "the {slot} Service {name} does not exist"
 """Part of the `service` router's error if its active Service is missing, and of its `note` for the preview Service."""
+_LOST_TEXT: Final = (
+    "live revision {stable} was deleted and cannot be recreated, so it has nothing available. "
+    "Apply its pod template again, or use {resume}promote --full to send traffic to revision {current}"
+)
 
 
 def missing_services(text: str) -> list[str]:
@@ -113,11 +117,13 @@ def lost_revision_text(rollout: Rollout, record: Record, snapshot: Snapshot) -> 
         return ""
     if not is_lost(stable, snapshot):
         return ""
-    resume = "resume and " if rollout.paused else ""
-    return (
-        f"live revision {stable} was deleted and cannot be recreated, so it has nothing available. "
-        f"Apply its pod template again, or use {resume}promote --full to send traffic to revision {record.current}"
-    )
+    return _LOST_TEXT.format(stable=stable, resume="resume and " if rollout.paused else "", current=record.current)
+
+
+def saved_lost_text(message: str) -> str:
+    """Return the part of a saved message that came from `lost_revision_text`, or "". It may be out of date."""
+    found = re.search(_LOST_TEXT.format(stable=r"\S+", resume="(?:resume and )?", current=r"[^\s;]+"), message)
+    return found[0] if found else ""
 
 
 def reports_outage(record: Record) -> bool:

@@ -39,7 +39,7 @@ from bluegreen.reports.html import add_message, add_sections, page_text
 from bluegreen.reports.latest import latest_attempt
 from bluegreen.reports.markup import add
 from bluegreen.reports.outline import history_grid, outline_of
-from bluegreen.views.rollout import RevisionView, RolloutView, available_text, images_of, unstarted_notice
+from bluegreen.views.rollout import RevisionView, RolloutView, available_text, images_of, lost_notice, unstarted_notice
 from bluegreen.views.text import PENDING_PROMOTION, serve_command
 
 
@@ -99,6 +99,8 @@ class RolloutPage:
         notices = hold_notices(self._source.holds(handle.namespace))
         if view.driver is None:
             notices.append(self._no_supervisor(handle, record))
+        if lost := lost_notice(view):
+            notices.append(notice("lost", "warn", f"{lost}."))
         if unstarted := unstarted_notice(view):
             notices.append(notice("unstarted", "warn", f"{unstarted}. The gates below belong to that release."))
         if view.workloads_error:

@@ -164,7 +164,7 @@ def _failure_text(record: Record) -> str:
     if record.findings.rollback is None:
         return record.phase.why
     if record.findings.rollback is Rollback.DONE:
-        return f"{record.phase.why}; all traffic is on revision {record.stable}"
+        return f"{record.phase.why}; traffic is routed to revision {record.stable}"
     return f"{record.phase.why}; the rollback has not finished"
 
 

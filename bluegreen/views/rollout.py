@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from datetime import datetime, timedelta
 
 import attrs
-from attrs import evolve, field, frozen
+from attrs import field, frozen
 
 from bluegreen.core.actions import failure_text
 from bluegreen.core.added_fields import opens_old_pickles
@@ -20,6 +20,7 @@ from bluegreen.core.outages import (
     lost_revision_text,
     missing_services,
     reason_text,
+    saved_lost_text,
     unknown_live_revision,
     unknown_replicas_text,
     unserved_routers,
@@ -166,6 +167,8 @@ class RolloutView:
     """Why the rollout is Degraded, without the advice that follows it in `message`. Used for text output only."""
     not_responding: str = ""
     is_return: bool = False
+    _is_lost: bool = field(default=False, kw_only=True, repr=False, eq=False, alias="_is_lost")
+    """Whether live traffic is routed to a deleted revision that cannot be recreated."""
 
     @property
     def revision_numbers(self) -> dict[str, int]:
@@ -211,7 +214,7 @@ class RolloutView:
     def data(self) -> dict[str, JSON]:
         """Return the view as JSON values, with times in ISO 8601. `down` says if live traffic reaches no replica."""
         fields = attrs.fields(RolloutView)
-        included = attrs.filters.exclude(fields.gates, fields.activity, fields.cause)
+        included = attrs.filters.exclude(fields.gates, fields.activity, fields.cause, fields._is_lost)
         data: dict[str, JSON] = attrs.asdict(self, filter=included, value_serializer=json_value)
         return {**data, "down": bool(outage(self)), "gates": [gate.data() for gate in self.gates]}
 
@@ -233,7 +236,8 @@ def view_of(
     phase = record.phase if record else None
     workloads = snapshot.workloads
     state = workloads.value if isinstance(workloads, Observed) else None
-    name, message = _observed_phase(rollout, record, as_supervisor_sees(snapshot, record, driver))
+    supervised = as_supervisor_sees(snapshot, record, driver)
+    name, message = _observed_phase(rollout, record, supervised)
     older = older_dependencies(rollout, record, snapshot) if record else {}
     unsaved = (warning for need, warning in older.items() if record and need not in record.findings.unmet_needs)
     warnings = (*unsaved, *midnight_warnings(rollout.policy.windows, now))
@@ -272,6 +276,7 @@ def view_of(
         policy=policy_values(rollout),
         activity=activity_of(rollout, record, snapshot, now) if record and routine else "",
         cause=phase.why if isinstance(phase, Degraded) else "",
+        _is_lost=record is not None and bool(lost_revision_text(rollout, record, supervised)),
     )
 
 
@@ -294,10 +299,13 @@ def _observed_phase(rollout: Rollout, record: Record | None, snapshot: Snapshot)
         shortfall = unserved_text(routers)
     is_known = record.findings.outage and not unknown_live_revision(snapshot)
     stored = phase.message
+    saved = saved_lost_text(stored)
     if lost:  # it has a remedy of its own, which an earlier report of the outage lacks
-        before_pause_or_resume = lost_revision_text(evolve(rollout, paused=not rollout.paused), record, snapshot)
-        stored = stored.replace(before_pause_or_resume, lost)
-        is_known = lost in stored
+        stored = stored.replace(saved, lost) if saved else stored
+        is_known = bool(saved)
+    elif saved and not _errors(snapshot):  # an operator has acted on it since
+        stored = "; ".join(part for part in stored.split("; ") if part != saved)
+        is_known = False
     if lost and record.findings.recreating:  # the supervisor has exited, so its errors and advice no longer apply
         stored = phase.why if isinstance(phase, Degraded) else ""
     message = "; ".join(filter(None, (stored, "" if is_known else shortfall)))
@@ -508,6 +516,13 @@ def outage_notice(view: RolloutView) -> str:
     """Return `Down: CAUSE`, with a remark if no supervisor can end the outage. Return "" if there is no outage."""
     cause = outage(view)
     return cause and f"Down: {cause}{'' if view.driver else '; no supervisor is running'}"
+
+
+def lost_notice(view: RolloutView) -> str:
+    """Return a warning if no supervisor is running, and starting one would not restore the live revision, or ""."""
+    if view.driver is not None or not view._is_lost:
+        return ""
+    return "A supervisor can continue a release, but cannot recreate the deleted revision"
 
 
 def unstarted_notice(view: RolloutView) -> str:

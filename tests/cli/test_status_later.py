@@ -288,7 +288,7 @@ def test_a_wait_for_the_preview_shows_the_routers_warning_that_the_supervisor_ha
 
 
 @pytest.mark.parametrize("is_lost", [False, True], ids=["stopped", "deleted"])
-def test_status_says_when_a_supervisor_cannot_end_the_outage(tmp_path, is_lost):
+def test_each_view_says_when_a_supervisor_cannot_end_the_outage(tmp_path, capsys, is_lost):
     machine = Machine(tmp_path)
 
     async def main():
@@ -297,7 +297,13 @@ def test_status_says_when_a_supervisor_cannot_end_the_outage(tmp_path, is_lost):
             machine.worlds["shop"].delete_elsewhere(machine.live().id)
         else:
             machine.reboot()
-        hint = (await machine("status")).text
-        assert ("bluegreen serve shop" in hint, "cannot recreate" in hint) == (True, is_lost)
+        for command in ("status", "get", "list"):
+            capsys.readouterr()
+            text = (await machine(command)).text + capsys.readouterr().err
+            assert ("bluegreen serve" in text, "cannot recreate" in text) == (True, is_lost), command
+        page = await RolloutPage(LocalSource(machine, tmp_path), "default", "shop", "/", "").layout()
+        assert ("lost" in [fragment.id for fragment in page["content"]]) == is_lost
+        async with machine.served():
+            assert "cannot recreate" not in (await machine("get")).text
 
     play(main(), machine)

@@ -23,7 +23,6 @@ from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.next_steps import print_how_to_continue
 from bluegreen.cli.release.retirement_notices import hook_notices
 from bluegreen.core.gate_names import APPROVAL_GATE_PREFIX, WINDOW_GATE
-from bluegreen.core.outages import lost_revision_text
 from bluegreen.core.spec import JSON, Rollout
 from bluegreen.deployment.lookup import all_rollouts, find, find_any
 from bluegreen.deployment.stores.base import NoSuchRollout, RolloutHandle
@@ -39,6 +38,7 @@ from bluegreen.views.rollout import (
     RolloutView,
     has_unknown_replicas,
     live_revision,
+    lost_notice,
     outage,
     silence_notice,
     unstarted_notice,
@@ -193,7 +193,7 @@ def _print_row_notices(
         elif row["down"] and (notice := copy_notice(common, handle)):
             echo(notice, err=True)
         elif row["down"]:
-            echo(f"{row['name']} is down: {row['outage']}", err=True)
+            echo(". ".join(filter(None, (f"{row['name']} is down: {row['outage']}", lost_notice(view)))), err=True)
             needs_supervisor = needs_supervisor or row["driver"] is None
         else:
             is_blocked = view.current is None and any(router.error for router in view.layers)
@@ -300,16 +300,10 @@ async def status(common: CommonOptions, screen: Screen, name: str | None, timeou
         for notice in hook_notices(common, handle.name, state.observation.rollout, record, driver):
             screen.echo(notice)
     if driver is None and (code is Exit.TIMED_OUT or outage(view)):
-        screen.echo(copy_notice(common, handle) or _supervisor_hint(state, serve_command(handle.name, common.flags)))
+        serve = serve_command(handle.name, common.flags)
+        cause = lost_notice(view) or "No supervisor process is running, so the rollout cannot make progress"
+        screen.echo(copy_notice(common, handle) or f"{cause}. Start one with {serve}")
     return code
-
-
-def _supervisor_hint(state: RolloutState, serve: str) -> str:
-    """Say that no supervisor is running. Do not present one as the remedy for a revision that it cannot recreate."""
-    seen = state.observation
-    if seen.stored.record and lost_revision_text(seen.rollout, seen.stored.record, seen.snapshot):
-        return f"A supervisor cannot recreate the deleted revision. It can only continue a release: {serve}"
-    return f"No supervisor process is running, so the rollout cannot make progress. Start one with {serve}"
 
 
 async def _wait_for_result(

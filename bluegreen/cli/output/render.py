@@ -23,6 +23,7 @@ from bluegreen.views.rollout import (
     RolloutView,
     available_text,
     images_text,
+    lost_notice,
     outage,
     silence_notice,
 )
@@ -120,7 +121,7 @@ def _notices(view: RolloutView, no_supervisor: str) -> list[Text]:
     if view.driver != CONTROLLER:
         supervisor = f"Supervised by {driver_words(view.driver)}" if view.driver else no_supervisor
         notices.append(Text(supervisor, style="dim" if view.driver else "yellow"))
-    notices += [Text(notice, style="yellow") for notice in pending_notices(view)]
+    notices += [Text(notice, style="yellow") for notice in (lost_notice(view), *pending_notices(view)) if notice]
     if view.workloads_error:
         notices.append(Text(f"Cannot observe the workloads: {view.workloads_error}", style="red"))
     return notices + [Text(f"error: {view.numbered(failure)}", style="red") for failure in view.troubles]

@@ -91,6 +91,8 @@ def _whereabouts(plan: Plan, stable: RevisionId) -> tuple[Rollback, bool, str]:
 
 def _switched_back(plan: Plan, stable: RevisionId) -> str:
     """Say where the traffic is once every router routes to `stable`. A probe may still show otherwise."""
+    if not plan.rollout.replicas:
+        return f"traffic is routed to revision {stable}, but spec.replicas is 0"
     if names := unconfirmed_probes(plan.rollout, plan.record):
         return f"traffic was switched to revision {stable}, which the probe of {router_names(names)} has not confirmed"
     return f"all traffic is on revision {stable}"

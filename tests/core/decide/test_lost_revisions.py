@@ -6,8 +6,8 @@ from attrs import evolve
 from bluegreen import Degraded, Healthy, Paused
 from bluegreen.core import commands
 from bluegreen.core.actions import Ensure, Retire
-from bluegreen.core.record import Findings, Retained
-from bluegreen.core.snapshot import EVERYTHING, NOTHING, Foreign, Shown, Snapshot
+from bluegreen.core.record import Findings, Retained, Rollback
+from bluegreen.core.snapshot import EVERYTHING, NOTHING, Foreign, Shown, Snapshot, Unobserved
 from bluegreen.views.rollout import RolloutView, view_of
 from tests.support.worlds import V1, V2, Play, healthy, released, with_router
 
@@ -297,6 +297,43 @@ def test_the_progress_deadline_is_not_shown_as_the_end_of_the_outage() -> None:
     assert view(play).until is not None
     play.world.delete_elsewhere(V1)
     assert (view(play).phase, view(play).until) == ("Degraded", None)
+
+
+@pytest.mark.parametrize("aborted", [False, True])
+@pytest.mark.parametrize(("template", "replicas", "is_down"), [("v1", 2, True), ("v2", 0, False)])
+def test_the_remedy_is_not_shown_once_it_was_applied_although_no_engine_has_seen_that(
+    aborted, template, replicas, is_down
+) -> None:
+    play = paused()
+    play.world.delete_elsewhere(V1)
+    if aborted:
+        play.command(commands.abort)
+    play.go(5)
+    assert LOST in view(play).message
+    play.apply(template, replicas=replicas)
+    message = view(play).message
+    assert message.startswith("aborted by ann" if aborted else "waiting for an operator to promote")
+    assert ("cannot be recreated" in message, "0 of 2 replicas" in message) == (False, is_down)
+
+
+def test_the_remedy_is_still_shown_while_the_workloads_cannot_be_observed() -> None:
+    play = paused()
+    play.world.delete_elsewhere(V1)
+    play.go(5)
+    snapshot = evolve(play.look(), workloads=Unobserved(play.now, "timed out"))
+    assert LOST in view_of(play.rollout, play.record, snapshot, play.now, None).message
+
+
+@pytest.mark.parametrize("is_deleted", [False, True])
+def test_an_abort_at_zero_replicas_does_not_claim_that_clients_are_served(is_deleted: bool) -> None:
+    play = paused()
+    play.apply(replicas=0)
+    if is_deleted:
+        play.world.delete_elsewhere(V1)
+    play.command(commands.abort)
+    message = play.go(5).record.phase.message
+    assert ("all traffic is on" in message, "spec.replicas is 0" in message) == (False, True)
+    assert play.record.findings.rollback is Rollback.DONE
 
 
 def test_the_remedy_follows_a_pause_before_an_engine_has_seen_it() -> None:
