@@ -112,12 +112,23 @@ def lost_revision_text(rollout: Rollout, record: Record, snapshot: Snapshot) -> 
 
     In such an outage, live traffic is routed to the stable revision, which was deleted and cannot be created again.
     """
+    if not rollout.replicas or not _is_live_revision_lost(record, snapshot):
+        return ""
+    resume = "resume and " if rollout.paused else ""
+    return _LOST_TEXT.format(stable=record.stable, resume=resume, current=record.current)
+
+
+def with_deletion_warning(message: str, rollout: Rollout, record: Record | None, snapshot: Snapshot) -> str:
+    """Return `message`, followed by a warning if the rollout is scaled to zero, and scaling it up would not serve."""
+    if rollout.replicas or record is None or not _is_live_revision_lost(record, snapshot):
+        return message
+    warning = f"live revision {record.stable} was deleted, so apply its pod template again before you scale up"
+    return "; ".join(filter(None, (message, warning)))
+
+
+def _is_live_revision_lost(record: Record, snapshot: Snapshot) -> bool:
     stable = record.stable
-    if stable is None or not rollout.replicas or stable not in _active_routes(snapshot).values():
-        return ""
-    if not is_lost(stable, snapshot):
-        return ""
-    return _LOST_TEXT.format(stable=stable, resume="resume and " if rollout.paused else "", current=record.current)
+    return stable is not None and stable in _active_routes(snapshot).values() and is_lost(stable, snapshot)
 
 
 def saved_lost_text(message: str) -> str:

@@ -12,7 +12,7 @@ from bluegreen.core.python_gates import STAND_IN_NAMES
 from bluegreen.core.record import Paused, PauseReason, Promoting, Record
 from bluegreen.core.retirement import failed_hook
 from bluegreen.core.standing import COMPLETED, GIVEN_UP, Standing, standing_of
-from bluegreen.views.rollout import RolloutView
+from bluegreen.views.rollout import RolloutView, is_deleted
 
 
 @frozen
@@ -76,7 +76,7 @@ def _described(revision_id: str, view: RolloutView | None) -> str:
     for revision in view.revisions if view else ():
         if revision.id == revision_id:
             return ", ".join((f"revision {revision.ordinal} ({revision.id})", *revision.images))
-    return f"revision {revision_id}"
+    return f"revision {revision_id}{', which was deleted' if view and is_deleted(view, revision_id) else ''}"
 
 
 def _risk_of_skipping(gate: str) -> str:

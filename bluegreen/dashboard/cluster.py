@@ -30,12 +30,12 @@ from bluegreen.backends.kubernetes.client.kinds import (
     Object,
     labels_of,
 )
-from bluegreen.backends.kubernetes.configmap_records import RECORD_LABEL
+from bluegreen.backends.kubernetes.configmap_records import RECORD_LABEL, stored_in
 from bluegreen.backends.kubernetes.rollout_client import has_controller, is_written_by_argo
-from bluegreen.codec import load_record
 from bluegreen.controller.status.parser import status_in
 from bluegreen.controller.status.record_condition import record_in
 from bluegreen.core.gate_names import APPROVAL_GATE_PREFIX, WINDOW_GATE
+from bluegreen.core.outages import reports_outage
 from bluegreen.core.record import Promoting, Record, is_frozen
 from bluegreen.core.units import plural
 from bluegreen.dashboard.buttons import Button
@@ -44,7 +44,7 @@ from bluegreen.dashboard.source import READ_TIMEOUT_S, RolloutListing, RolloutSo
 from bluegreen.dashboard.watch import KindWatch
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.deployment.stores.cluster import ClusterRollout, ClusterRolloutStore, ControlledRollout
-from bluegreen.errors import BackendError, RecordDamaged, SpecError
+from bluegreen.errors import BackendError, SpecError
 from bluegreen.manifests.calendars import calendar_of, first_problem
 from bluegreen.manifests.kinds.windows import DeclaredCalendar
 from bluegreen.views.rollout import images_of
@@ -66,6 +66,8 @@ class _WatchedRollout:
     live: str = ""
     down_at: datetime | None = None
     """When the controller reported the current outage, if there is one."""
+    needs_replicas: bool = False
+    """Whether it is an outage if the live revision has no ReplicaSet with replicas."""
 
 
 @frozen
@@ -194,7 +196,10 @@ class ClusterSource(RolloutSource):
             for watch in reversed(self._rollouts)
             for item in watch.items.values()
         }
-        return tuple(_with_revisions(item, revisions[key]) for key, item in rollouts.items())
+        return tuple(
+            _with_revisions(item, revisions[key], is_complete=self._revisions.covers(item.row.namespace))
+            for key, item in rollouts.items()
+        )
 
 
 class Permissions:
@@ -237,13 +242,20 @@ class Permissions:
         return is_denied
 
 
-def _with_revisions(item: _WatchedRollout, revisions: Mapping[str, _WatchedRevision]) -> RolloutRow:
-    """Return the row with images in place of revision IDs, and with any shortage of the live revision's replicas."""
+def _with_revisions(
+    item: _WatchedRollout, revisions: Mapping[str, _WatchedRevision], *, is_complete: bool
+) -> RolloutRow:
+    """Return the row with images in place of revision IDs, and with any shortage of the live revision's replicas.
+
+    `is_complete` is False if the rollout may have ReplicaSets that `revisions` lacks.
+    """
     row = evolve(item.row, images=tuple(revisions[id_].images if id_ in revisions else id_ for id_ in item.row.images))
     live = revisions.get(item.live)
     is_gone = not (live and live.replicas)  # deleted, or scaled down from outside
     if item.live and item.down_at and is_gone:
         return row.down("", row.message, item.down_at)
+    if is_gone and is_complete and item.needs_replicas:
+        return row.down("the live revision has no replicas", row.message, None)
     if live is None or live.available >= live.replicas:
         return row
     shortage = f"the live revision has {live.available} of {plural(live.replicas, 'replica')} available"
@@ -271,7 +283,10 @@ def _of_rollout_object(body: Object) -> _WatchedRollout:
             row = row.observed_as(phase, with_request(message, record))
         elif is_healthy and str(status.get("observedGeneration")) != str(body["metadata"]["generation"]):
             row = row.observed_as("Progressing", "the controller has not processed the latest change yet")
-        return _WatchedRollout(row, _serving(record), outage_saved_at(record))
+        spec = body["spec"]
+        replicas = 0 if "deletionTimestamp" in body["metadata"] else spec.get("replicas", 1)
+        needs_replicas = _needs_replicas(record, replicas, has_workload_ref=bool(spec.get("workloadRef")))
+        return _WatchedRollout(row, _serving(record), outage_saved_at(record), needs_replicas)
     except Exception as error:  # one rollout must not hide the others
         return _WatchedRollout(unreadable_row(namespace, name, error))
 
@@ -280,11 +295,15 @@ def _of_configmap(body: Object) -> _WatchedRollout:
     namespace = body["metadata"]["namespace"]
     name = labels_of(body).get(RECORD_LABEL, "")
     try:
-        text = (body.get("data") or {}).get("record")
-        if text is None:
-            raise RecordDamaged(f"ConfigMap {body['metadata']['name']} lacks the data key `record`")
-        record = None if text == "null" else load_record(text)
-        return _WatchedRollout(row_of_record(namespace, name, record, {}), _serving(record) if record else "")
+        stored = stored_in(body)
+        record = stored.record
+        row = row_of_record(namespace, name, record, {})
+        if record is None:
+            return _WatchedRollout(row)
+        replicas = stored.rollout.replicas if stored.rollout else 0
+        has_workload_ref = bool(stored.rollout and stored.rollout.workload_ref)
+        needs_replicas = _needs_replicas(record, replicas, has_workload_ref=has_workload_ref)
+        return _WatchedRollout(row, _serving(record), needs_replicas=needs_replicas)
     except Exception as error:
         return _WatchedRollout(unreadable_row(namespace, name, error))
 
@@ -296,6 +315,13 @@ def _serving(record: Record) -> str:
     if len(record.may_show) == 1:  # a rollback can be blocked, so this is not always the stable revision
         return record.may_show[0]
     return (record.current if is_frozen(record) else record.stable) or ""
+
+
+def _needs_replicas(record: Record, replicas: int, *, has_workload_ref: bool) -> bool:
+    """Return True if live traffic depends on one of the rollout's own ReplicaSets."""
+    if not replicas or _serving(record) != record.stable:  # after a rename, another rollout's revision may serve
+        return False
+    return not has_workload_ref or reports_outage(record)  # the referenced workload may serve, and is not watched
 
 
 def _of_calendar(body: Object) -> DeclaredCalendar | str:

@@ -126,7 +126,8 @@ def row_of_view(view: RolloutView, record: Record | None, *, is_controlled: bool
     if view.driver is None and view.gate.startswith(AFTER_GATE_PREFIX):  # no process would notice that it passes
         row = evolve(row, group=RowGroup.ACTION)
     if notice := outage_notice(view):
-        return row.down(notice.removeprefix("Down: "), view.cause, outage_saved_at(record) if view.driver else None)
+        cause = message if view._is_lost else view.cause  # no button offers the remedies that this message names
+        return row.down(notice.removeprefix("Down: "), cause, outage_saved_at(record) if view.driver else None)
     if record is not None and view.phase != type(record.phase).__name__:
         return row.observed_as(view.phase, row.message)
     return row

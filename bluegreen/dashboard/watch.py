@@ -47,6 +47,10 @@ class KindWatch(Generic[T]):
         self._fallback = fallback
         self._labels = labels
 
+    def covers(self, namespace: str) -> bool:
+        """Return True if an object of that namespace that `items` lacks is known not to exist."""
+        return not self.problem and not self.is_forbidden and self.namespace in ("", namespace)
+
     async def run(self) -> None:
         """List and watch until cancelled."""
         while True:

@@ -39,7 +39,8 @@ async def current_revision(
     begin = Countdown(BEGIN_S)
 
     async def judge(stored: Stored) -> RevisionId | None:
-        template = (await engine.backend.workloads.observe(stored.rollout or engine.rollout)).template
+        workloads = await engine.backend.workloads.observe(stored.rollout or engine.rollout)
+        template = workloads.template
         record = stored.record
         if record is not None and record.current == template:
             return template
@@ -52,7 +53,7 @@ async def current_revision(
             must_not_be_queued(handle, record, flags)
         problem = f"the rollout's pod template is now revision {template}, but its release has not started"
         remedies = [f"To start it: {serve_command(handle.name, flags)}"]
-        if record is not None and record.stable not in (None, template):
+        if record is not None and record.stable in {revision.id for revision in workloads.revisions} - {template}:
             undo = f"bluegreen undo {shlex.quote(handle.name)}{flags} --to-revision {record.stable}"
             remedies.append(f"To declare the stable revision instead: {undo}")
         raise IllegalCommand(". ".join((problem, *remedies)))

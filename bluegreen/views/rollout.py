@@ -25,6 +25,7 @@ from bluegreen.core.outages import (
     unknown_replicas_text,
     unserved_routers,
     unserved_text,
+    with_deletion_warning,
     with_router_warnings,
     with_unready_reasons,
 )
@@ -256,7 +257,7 @@ def view_of(
         phase=name,
         reason=str(Reason.NOT_AVAILABLE if is_outage else reason or ""),
         gate=phase.gate if isinstance(phase, Paused | Promoting) else "",
-        message=with_router_warnings(message, snapshot),
+        message=with_deletion_warning(with_router_warnings(message, snapshot), rollout, record, snapshot),
         since=phase.since if phase else None,
         until=None if is_outage and isinstance(phase, Progressing) else _until(rollout, record),
         attempt=record.attempt if record else 0,
@@ -478,6 +479,11 @@ def live_revision(view: RolloutView) -> RevisionView | None:
     live = [revision for revision in view.revisions if revision.live_on]
     stable = [revision for revision in view.revisions if revision.id == view.stable and not has_unknown_replicas(view)]
     return min(live or stable, key=lambda revision: revision.available, default=None)
+
+
+def is_deleted(view: RolloutView, revision: str | None) -> bool:
+    """Return True if the revision is known not to exist."""
+    return not view.workloads_error and revision not in view.revision_numbers
 
 
 def has_unknown_replicas(view: RolloutView) -> bool:

@@ -22,18 +22,19 @@ from tests.support.analyses import analysis, metric
 from tests.support.worlds import V1, V2, Play, healthy, released
 
 
-def watched_row_of(play: Play, *, without: str = "") -> RolloutRow:
+def watched_row_of(play: Play, *, without: str = "", is_complete=True, has_workload_ref=False) -> RolloutRow:
     """Return the row that a cluster's overview builds from the controller's record and the ReplicaSets."""
     record = play.memory
+    needs_replicas = cluster._needs_replicas(record, play.rollout.replicas, has_workload_ref=has_workload_ref)
     item = cluster._WatchedRollout(
-        row_of_record("default", "shop", record, {}), cluster._serving(record), outage_saved_at(record)
+        row_of_record("default", "shop", record, {}), cluster._serving(record), outage_saved_at(record), needs_replicas
     )
     revisions = {
         state.id: cluster._WatchedRevision("shop", state.id, "", state.replicas, state.available)
         for state in view_in(play).revisions
         if state.id != without
     }
-    return cluster._with_revisions(item, revisions)
+    return cluster._with_revisions(item, revisions, is_complete=is_complete)
 
 
 def down(play: Play, revision: str = V1) -> Play:
@@ -77,9 +78,26 @@ def test_the_revision_that_has_the_traffic_decides_whether_it_is_an_outage(row_i
     assert row_in(blocked).group == "Degraded", "the stable revision is dead, but the aborted one still serves"
 
 
-def test_a_deleted_replicaset_is_an_outage_once_the_controller_reports_one() -> None:
-    assert watched_row_of(healthy(), without=V1).group == "Healthy"
-    assert watched_row_of(down(healthy()), without=V1).group == "Down"
+def test_a_deleted_replicaset_is_an_outage_unless_the_rollout_is_scaled_to_zero() -> None:
+    play = healthy()
+    assert watched_row_of(play, without=V1).group == "Down"
+    play.apply(replicas=0)
+    play.go(5)
+    assert watched_row_of(play, without=V1).group == "Healthy"
+
+
+@pytest.mark.parametrize("doubt", [{"is_complete": False}, {"has_workload_ref": True}], ids=str)
+def test_replicas_that_the_list_may_not_see_are_missing_once_the_controller_reports_an_outage(doubt) -> None:
+    assert watched_row_of(healthy(), without=V1, **doubt).group == "Healthy"
+    assert watched_row_of(down(healthy()), without=V1, **doubt).group == "Down"
+
+
+def test_the_page_of_a_lost_revision_names_the_remedy_and_warns_before_an_abort() -> None:
+    play = Release(auto_promotion_enabled=False).release("v2")
+    play.world.delete_elsewhere(V1)
+    row = row_of(play)
+    assert (row.group, "promote --full" in row.message) == ("Down", True)
+    assert "deleted" in next(button.question for button in row.buttons if button.name == "abort")
 
 
 def test_without_a_supervisor_an_outage_starts_when_the_dashboard_first_sees_it() -> None:

@@ -193,7 +193,7 @@ async def _conclude(
         screen.echo(notice)
     can_restart = standing_of(current.record) in GIVEN_UP and current.status.reason != INVALID_SPEC
     if ending.code is Exit.DEGRADED and can_restart and not ending.reason:
-        screen.echo(failure_hints(common, handle.name, current.record))
+        screen.echo(failure_hints(common, handle.name, await _observed_view(handle) or current.record))
     if current.record.is_return and isinstance(phase := current.record.phase, Healthy) and current.is_up_to_date:
         screen.echo(f"The rollback has completed: live traffic is on revision {phase.revision}.")
     await _print_data(screen, handle, current)
@@ -205,6 +205,9 @@ async def _print_hints(common: CommonOptions, screen: Screen, handle: RolloutHan
     if not isinstance(phase, Paused | Promoting) or phase.reason is None or current.record.asked:
         return
     if not current.is_template_recorded:  # the pause belongs to a release that is about to be replaced
+        return
+    if current.is_abort_pending:
+        screen.echo("An abort was requested, and the controller has not recorded it yet.")
         return
     if phase.until is None or phase.gate == WINDOW_GATE:
         pause = (phase.revision, type(phase).__name__, phase.reason, phase.gate)

@@ -22,7 +22,15 @@ from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.engine.job.end_condition import Ending
 from bluegreen.errors import BluegreenError, driver_words
 from bluegreen.ports import Stored
-from bluegreen.views.rollout import RevisionView, RolloutView, is_stopping, outage, summary, unstarted_notice
+from bluegreen.views.rollout import (
+    RevisionView,
+    RolloutView,
+    is_deleted,
+    is_stopping,
+    outage,
+    summary,
+    unstarted_notice,
+)
 from bluegreen.views.text import PENDING_PROMOTION, format_duration, format_time, serve_command
 
 READ_S = 3.0
@@ -153,7 +161,8 @@ def failure_hints(common: CommonOptions, name: str, state: Record | RolloutView)
     """Return the lines with the commands that end the Degraded phase of a failed release."""
     name = shlex.quote(name)
     retry = f"To retry: bluegreen retry {name} --revision {state.current}{common.flags}"
-    if state.is_return or state.stable in (None, state.current):
+    is_stable_deleted = isinstance(state, RolloutView) and is_deleted(state, state.stable)  # `undo` would refuse
+    if state.is_return or state.stable in (None, state.current) or is_stable_deleted:
         return retry
     return f"To declare the stable revision again: bluegreen undo {name}{common.flags}\n{retry}"
 

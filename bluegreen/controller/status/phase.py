@@ -10,7 +10,13 @@ from attrs import evolve, frozen
 from bluegreen.backends.kubernetes.rollout_client import ABORTED
 from bluegreen.controller.status.client_requests import RequestFields
 from bluegreen.controller.status.replica_counts import ReplicaCounts
-from bluegreen.core.outages import lost_revision_text, unserved_text, with_router_warnings, with_unready_reasons
+from bluegreen.core.outages import (
+    lost_revision_text,
+    unserved_text,
+    with_deletion_warning,
+    with_router_warnings,
+    with_unready_reasons,
+)
 from bluegreen.core.record import Degraded, Promoting, Reason, Record
 from bluegreen.core.snapshot import Snapshot, Unobserved
 from bluegreen.core.spec import Rollout
@@ -64,6 +70,8 @@ def phase_status(
     serving = Serving(counts.active, not rollout.replicas, lacks_replicas=bool(missing or counts.unserved))
     standing = standing_of(record, serving)
     detail = _detail(record, snapshot)
+    if snapshot is not None:
+        detail = with_deletion_warning(detail, rollout, record, snapshot)
     if standing in FAILED:
         reason = _degraded_reason(standing, record)
         return PhaseStatus(ArgoPhase.DEGRADED, f"{reason}: {detail}", reason, detail)

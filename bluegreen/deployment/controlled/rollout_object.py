@@ -103,8 +103,13 @@ class RolloutObject:
     @property
     def is_up_to_date(self) -> bool:
         """True if the controller has acted on the latest spec, and on any abort."""
+        return self.status.seen and not self.is_abort_pending
+
+    @property
+    def is_abort_pending(self) -> bool:
+        """True if a client has requested an abort that the controller has yet to record."""
         requested = apply_client_requests(self.body, self.record, datetime.now(UTC))
-        return self.status.seen and (is_given_up(self.record) or not is_given_up(requested))
+        return is_given_up(requested) and not is_given_up(self.record)
 
     @property
     def is_template_recorded(self) -> bool:

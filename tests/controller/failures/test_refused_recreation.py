@@ -10,6 +10,7 @@ from bluegreen import Engine, Healthy, Paused, release
 from bluegreen.backends import kubernetes
 from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, POD, REPLICA_SET
 from bluegreen.backends.kubernetes.rollout_client import RolloutStatus
+from bluegreen.dashboard.cluster import watch_cluster
 from tests.backends.kubernetes.embedding import declared
 from tests.backends.kubernetes.test_cli import bluegreen
 from tests.controller.failures.test_deleted_replicasets import paused
@@ -36,6 +37,30 @@ async def refusal_in(cli) -> dict:
 
     await until(names_quota)
     return json.loads(await cli("get", "shop", "-o", "json"))
+
+
+async def dashboard_group(cluster, namespace, monkeypatch) -> str:
+    monkeypatch.setenv("KUBECONFIG", str(cluster.kubeconfig))
+    async with watch_cluster(None, namespace, None) as source:
+        (row,) = (await source.listing()).rows
+    return row.group
+
+
+async def test_the_hints_for_a_lost_revision_at_zero_replicas(api, namespace, cluster, access, monkeypatch) -> None:
+    cli = partial(asyncio.to_thread, bluegreen, cluster.kubeconfig, namespace)
+    with controller(access, namespace):
+        shop, live = await paused(World(api, namespace, namespace))
+    assert await dashboard_group(cluster, namespace, monkeypatch) == "Needs action"
+    await api.delete(REPLICA_SET, namespace, live["metadata"]["name"])
+    assert await dashboard_group(cluster, namespace, monkeypatch) == "Down"
+    await shop.abort()
+    assert "bluegreen promote" not in await cli("status", "shop", "--timeout", "0", code=5)
+    await shop.scale(0)
+    with controller(access, namespace):
+        await shop.becomes("Degraded", "before you scale up")
+        status = await cli("status", "shop", code=3)
+    assert ("bluegreen retry" in status, "bluegreen undo" in status, "was deleted" in status) == (True, False, True)
+    assert await dashboard_group(cluster, namespace, monkeypatch) == "Degraded"
 
 
 async def test_get_agrees_with_the_controller_before_and_after_its_restart(api, namespace, cluster, access) -> None:
@@ -102,7 +127,9 @@ async def test_status_suggests_no_abort_in_an_outage_that_no_controller_has_seen
     assert ("bluegreen promote" in status, "bluegreen abort" in status) == (True, False)
 
 
-async def test_commands_and_engines_agree_with_a_supervisor_until_it_exits(api, namespace, cluster) -> None:
+async def test_commands_and_engines_agree_with_a_supervisor_until_it_exits(
+    api, namespace, cluster, monkeypatch
+) -> None:
     cli = partial(asyncio.to_thread, bluegreen, cluster.kubeconfig, namespace)
     first = declared(namespace)
     second = declared(namespace, "shop:v2", auto_promotion_enabled=False)
@@ -126,3 +153,4 @@ async def test_commands_and_engines_agree_with_a_supervisor_until_it_exits(api, 
                 assert (report.status.phase, LOST in str(report)) == ("Paused", False)
             assert (waiting.exit_code, timed_out.exit_code) == (4, 5)
     assert LOST in await cli("get", "shop")
+    assert await dashboard_group(cluster, namespace, monkeypatch) == "Down"

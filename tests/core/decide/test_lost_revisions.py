@@ -203,7 +203,10 @@ def test_a_deleted_revision_is_no_outage_while_the_rollout_is_scaled_to_zero() -
     play.apply(replicas=0)
     play.world.delete_elsewhere(V1)
     play.go(5)
-    assert view(play).phase == "Paused"
+    shown = view(play)
+    assert (shown.phase, shown.data()["down"], f"{V1} was deleted" in shown.message) == ("Paused", False, True)
+    play.apply("v1")
+    assert "deleted" not in view(play).message
 
 
 def test_an_abort_does_not_claim_that_a_revision_without_replicas_has_the_traffic() -> None:
