@@ -122,7 +122,10 @@ def with_deletion_warning(message: str, rollout: Rollout, record: Record | None,
     """Return `message`, followed by a warning if the rollout is scaled to zero, and scaling it up would not serve."""
     if rollout.replicas or record is None or not _is_live_revision_lost(record, snapshot):
         return message
-    warning = f"live revision {record.stable} was deleted, so apply its pod template again before you scale up"
+    warning = (
+        f"live revision {record.stable} was deleted, "
+        "and a scale-up will not restore it unless you apply its pod template again"
+    )
     return "; ".join(filter(None, (message, warning)))
 
 

@@ -200,6 +200,15 @@ async def test_the_suggested_command_is_one_that_would_continue_the_release(caps
     assert await suggested(with_new_template(seen(play))) == []
 
 
+def test_a_release_that_waits_at_a_gate_shows_what_the_controller_warns_of():
+    play = waiting()
+    play.apply(replicas=0)
+    play.world.delete_elsewhere(V1)
+    play.go(5)
+    (line,) = status_lines(seen(play))
+    assert ("Paused" in line, f"{V1} was deleted" in line) == (True, True)
+
+
 def test_a_release_that_waits_at_a_gate_also_shows_a_manual_pause():
     play = waiting()
     paused = seen(play, declared(play.rollout, status_now(play), paused=True))

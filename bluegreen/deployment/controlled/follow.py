@@ -7,6 +7,8 @@ from contextlib import suppress
 from functools import partial
 from typing import Final
 
+from attrs import evolve
+
 from bluegreen.backends.kubernetes.rollout_client import INVALID_SPEC
 from bluegreen.core.hook_runs import waits_for_hooks
 from bluegreen.core.record import (
@@ -181,7 +183,10 @@ def status_lines(current: RolloutObject) -> list[str]:
     phase = current.record.phase
     name = current.body["metadata"]["name"]
     if isinstance(phase, Paused | Promoting) and phase.reason and status.phase != Degraded.__name__:
-        lines = [hand_over.paused_line(name, phase)]
+        # This condition adds the warnings that the controller has observed, which the record does not store.
+        detail = next((item.get("message", "") for item in status.conditions if item["type"] == "Progressing"), "")
+        message = detail if detail.startswith(phase.message) else phase.message
+        lines = [hand_over.paused_line(name, evolve(phase, message=message))]
         if current.is_paused and phase.reason is not PauseReason.SPEC:
             lines.append(PAUSED_NOTICE)
     else:

@@ -57,7 +57,7 @@ async def test_the_hints_for_a_lost_revision_at_zero_replicas(api, namespace, cl
     assert "bluegreen promote" not in await cli("status", "shop", "--timeout", "0", code=5)
     await shop.scale(0)
     with controller(access, namespace):
-        await shop.becomes("Degraded", "before you scale up")
+        await shop.becomes("Degraded", "a scale-up will not restore it")
         status = await cli("status", "shop", code=3)
     assert ("bluegreen retry" in status, "bluegreen undo" in status, "was deleted" in status) == (True, False, True)
     assert await dashboard_group(cluster, namespace, monkeypatch) == "Degraded"
