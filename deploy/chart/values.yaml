@@ -1,5 +1,5 @@
 # The image that is built from deploy/Containerfile.
-image: bluegreen:0.2.0
+image: bluegreen:0.3.0
 # The Secrets for pulling a private image, such as [{name: registry}].
 imagePullSecrets: []
 # The container's environment variables, each with `name`, and `value` or `valueFrom`.

@@ -3,7 +3,7 @@
     route -> the aggregate cluster shop_active -> the cluster shop-REVISION -> the replicas
 
 Envoy's routes are never changed.
-See docs/reference/routers/envoy.md for the required Envoy configuration.
+See docs/reference/routers/proxies.md for the required Envoy configuration.
 """
 
 from __future__ import annotations

@@ -5,7 +5,7 @@
 Traefik's API is used to confirm that a write has been loaded. Each write sets the weighted service's weight to a new
 random number, and the API shows that number once the file is loaded. The weight does not affect traffic, because the
 service has only one member.
-See docs/reference/routers/traefik.md for the required Traefik configuration.
+See docs/reference/routers/proxies.md for the required Traefik configuration.
 """
 
 from __future__ import annotations

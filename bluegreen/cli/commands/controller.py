@@ -143,7 +143,7 @@ def controller(log_format: str, debug: bool, **options: Any) -> None:
 
     It reconciles Rollout objects. `bluegreen install` prints the manifests that the cluster needs. The controller stays
     idle while an Argo Rollouts controller is running. Use --dry-run to see what it would do. See
-    docs/reference/controller.md.
+    docs/reference/kubernetes.md.
 
     Example: bluegreen controller --context staging --dry-run
     """

@@ -16,7 +16,7 @@ def schema() -> None:
     The schema describes Rollouts, RolloutPolicies, analysis templates and Services, and accepts objects of all other
     kinds. It checks field names and types. Use `bluegreen lint` to check values and references too.
 
-    See docs/how-to/check-manifests.md for the editor settings.
+    See docs/reference/lint.md for the editor settings.
 
     Example: bluegreen schema | tee bluegreen.schema.json
     """

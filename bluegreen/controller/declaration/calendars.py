@@ -143,7 +143,7 @@ class CalendarCache:
         elif listed.forbidden:
             message = (
                 "release calendars and freezes do not apply: this controller manages one namespace, and may not list "
-                "releasecalendars.bluegreen.dev; see docs/how-to/release-windows.md"
+                "releasecalendars.bluegreen.dev; see docs/how-to/windows-and-approvals.md"
             )
         if message and message != self._logged:
             log.warning("%s", message)

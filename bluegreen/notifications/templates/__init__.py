@@ -2,7 +2,7 @@
 
 Templates are untrusted and run inside the controller. They see only JSON values, and `limits.py` bounds their time and
 memory. `tokens.py` and `parser.py` build the tree in `syntax.py`, and `rendering.py` evaluates it.
-docs/reference/notification-templates.md lists the differences from Go.
+docs/reference/notifications.md lists the differences from Go.
 """
 
 from __future__ import annotations

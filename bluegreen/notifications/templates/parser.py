@@ -254,7 +254,7 @@ class TemplateParser:
         if token.text in _CONSTANTS:
             return Constant(token.offset, _CONSTANTS[token.text])
         if token.text not in FUNCTIONS:
-            remedy = "a field starts with a dot; docs/reference/notification-templates.md lists the functions"
+            remedy = "a field starts with a dot; docs/reference/notifications.md lists the functions"
             cause = f"the function {excerpt(token.text)} is not supported"
             raise self._error(token.offset, cause, did_you_mean(token.text, FUNCTIONS, remedy))
         return FunctionName(token.offset, token.text)

@@ -1,4 +1,4 @@
-"""Reads recorded metrics from a CSV file. docs/reference/csv-files.md lists the forms that it accepts."""
+"""Reads recorded metrics from a CSV file. docs/reference/backtest.md lists the forms that it accepts."""
 
 from __future__ import annotations
 

@@ -56,7 +56,7 @@ def test_helm_installs_beside_argos_kinds_and_leaves_them_alone(kubectl: Kubectl
     kubectl.shell(f"{second} --set roles=false --set instanceId=staging", "helm")
     (container,) = kubectl.json("-nstaging", "deployment", CONTROLLER)["spec"]["template"]["spec"]["containers"]
     assert container["args"][-1] == "--instance-id=staging"
-    assert container["image"] == "registry.example/bluegreen:0.2.0"
+    assert container["image"] == "registry.example/bluegreen:0.3.0"
 
     assert kubectl.json("-nstaging", "service", ARGO_SERVICE)["spec"]["selector"] == {"app": ARGO_SERVICE}
 

@@ -14,7 +14,7 @@ from tests.notifications.templates.oracle import NOW, VALUES, ours, theirs
 
 # What Go 1.26 with Sprig 3.3 renders for `VALUES`, in UTC and with `now` fixed. `go` is null if Go reports an error.
 RECORDED = [json.loads(line) for line in Path(__file__).with_name("recorded.jsonl").read_text("utf-8").splitlines()]
-PAGE = (Path(__file__).parents[3] / "docs" / "reference" / "notification-templates.md").read_text()
+PAGE = (Path(__file__).parents[3] / "docs" / "reference" / "notifications.md").read_text()
 
 
 def test_each_recorded_template_renders_as_in_go():
@@ -66,7 +66,7 @@ def test_numbers_are_compatible_and_characters_stay_whole():
         ("a\n {{.items[0]}}", "2:10: unexpected character '['", "use index"),
         ("{{.labels.my-key}}", "1:13: unexpected character '-'", "use index"),
         ("{{uper .word}}", "1:3: the function uper is not supported", "did you mean upper?"),
-        ('{{env "HOME"}}', "1:3: the function env is not supported", "notification-templates.md"),
+        ('{{env "HOME"}}', "1:3: the function env is not supported", "notifications.md"),
         ("{{if .yes}}\n", "1:3: this if is not closed", "add {{end}}"),
         ("{{if .word == 1}}{{end}}", "1:12: unexpected =", "compare with eq"),
         ("{{range$.items}}{{end}}", "1:8: unexpected character '$'", "put a space"),

@@ -4,7 +4,7 @@ clients -> listener -> the rule for live traffic -> one of `targetGroups` -> the
 
 Each running revision has a target group, which AWS health-checks before any traffic moves. The user's own rule for the
 service is never changed. It comes after the router's rule, so deleting the router's rule restores the original routing.
-See docs/reference/routers/alb.md for the required AWS resources.
+See docs/reference/routers/experimental.md for the required AWS resources.
 
 See also the modules `rules` (safe concurrent updates of listener rules), `takeover` (what is copied from the user's
 rules, and what is refused), `overlap` and `patterns` (which requests a rule matches), `target_groups` (replicas and

@@ -124,7 +124,7 @@ class ElbClient:
             remedy = "check the AWS credentials, and that this machine's clock is correct, as AWS signatures require"
             return PermanentBackendError(message, remedy=remedy)
         if "AccessDenied" in name or "Unauthorized" in name:
-            remedy = "grant these credentials the permissions that docs/reference/routers/alb.md lists"
+            remedy = "grant these credentials the permissions that docs/reference/routers/experimental.md lists"
             return PermanentBackendError(message, remedy=remedy)
         if not name or name.isdecimal() or _TRANSIENT.search(name):
             return BackendError(message)

@@ -50,7 +50,7 @@ LOCK_S: Final = 4.0
 LATE_S: Final = 10.0
 """If the proxy has not loaded the file after this many seconds, it may have missed the write. The writer may have
 crashed, or failed to trigger a reload. This also limits the wait for `is_reloading`, which can be wrong."""
-_INITIAL_CONFIGURATION: Final = "the initial configuration on this router's page in docs/reference/routers/"
+_INITIAL_CONFIGURATION: Final = "the initial configuration for this router in docs/reference/routers/proxies.md"
 DirectRoutes: TypeAlias = Mapping[str, Sequence[str]]
 """For each upstream that the user's rules name directly, the descriptions of those rules."""
 log = logging.getLogger("bluegreen")

@@ -3,7 +3,7 @@
     clients -> host rule -> path matcher -> one of `backendServices` -> the replicas of one revision
 
 Each running revision has a backend service, which Google health-checks before any traffic moves.
-See docs/reference/routers/google-cloud.md for the required Google Cloud resources.
+See docs/reference/routers/experimental.md for the required Google Cloud resources.
 
 See also `url_map` and `routes` (what is written), `services` (replicas and their health), `route_checks` and
 `service_checks` (what is refused), `options`, `client` and `credentials`.

@@ -159,7 +159,7 @@ class ComputeClient:
         if status >= 500 or status == 408:
             raise BackendError(message, retry_after_s=retry_after_s)
         if status in (401, 403):
-            remedy = "grant these credentials the permissions that docs/reference/routers/google-cloud.md lists"
+            remedy = "grant these credentials the permissions that docs/reference/routers/experimental.md lists"
             if self._options.is_regional:
                 remedy += (
                     "; a regional URL map needs compute.regionUrlMaps.*, compute.regionBackendServices.* and "

@@ -3,7 +3,7 @@
     clients -> frontend -> use_backend, from the map -> one of `backends` -> the replicas of one revision
 
 All changes go through the stats socket, so HAProxy is never reloaded.
-See docs/reference/routers/haproxy.md for the required HAProxy configuration.
+See docs/reference/routers/proxies.md for the required HAProxy configuration.
 """
 
 from __future__ import annotations

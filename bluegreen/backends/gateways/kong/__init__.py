@@ -3,7 +3,7 @@
 Each running revision has a Kong upstream that is named after it and lists its replicas. Clients reach the active or
 preview Kong service through its routes, and the service's `host` names an upstream. A switch changes only that `host`,
 not the routes, plugins or other settings.
-See docs/reference/routers/kong.md for the required Kong configuration.
+See docs/reference/routers/experimental.md for the required Kong configuration.
 
 Kong has no conditional writes, so the router builds a lock from the fact that Kong rejects duplicate names:
 

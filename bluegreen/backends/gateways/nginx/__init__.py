@@ -4,7 +4,7 @@
 
 nginx reports a failed reload only in its own log, so the router tests the configuration before and after each edit.
 `included_file` has the file's format, and `processes` finds nginx's master and workers.
-See docs/reference/routers/nginx.md for the required nginx configuration.
+See docs/reference/routers/proxies.md for the required nginx configuration.
 """
 
 from __future__ import annotations
