@@ -9,7 +9,7 @@ import shlex
 import shutil
 import subprocess
 import sys
-from collections.abc import Generator, Sequence
+from collections.abc import Generator, Sequence, Set
 from contextlib import ExitStack, contextmanager
 from itertools import zip_longest
 from pathlib import Path
@@ -26,6 +26,7 @@ from tests.manual.shell import Shell, shell
 GIVEN: Final = Path(__file__).with_name("given")
 SYSTEM_PATH: Final = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 EXIT_CODE: Final = "echo $?"
+NEEDS: Final = {"clone", "cluster", "pods", "servers"}
 
 
 def given_file(page: Path) -> Path:
@@ -40,10 +41,12 @@ def given(page: Path) -> str:
     return given_file(page).read_text() if given_file(page).exists() else ""
 
 
-def needs(page: Path) -> str | None:
-    """Return what the page's prerequisites ask for: `cluster`, `servers`, `clone` or None."""
-    match = re.match(r"needs: (cluster|servers|clone)\n", given(page))
-    return match[1] if match else None
+def needs(page: Path) -> set[str]:
+    """Return the names of the environments that the first line of the page's prerequisites asks for."""
+    match = re.match(r"needs: (.+)\n", given(page))
+    names = set(match[1].split(", ")) if match else set()
+    assert names <= NEEDS, f"{given_file(page)}: choose from {sorted(NEEDS)}"
+    return names
 
 
 def is_runnable(page: Path) -> bool:
@@ -74,7 +77,7 @@ def _by_heading(given_blocks: Sequence[Block]) -> dict[str, list[Block]]:
 
 
 @contextmanager
-def _session(need: str | None, directory: Path) -> Generator[Shell]:
+def _session(needed: Set[str], directory: Path) -> Generator[Shell]:
     """Start a shell in an empty directory with the wheel installed, or in a clone with nothing installed."""
     if not (wheel.BIN / "bluegreen").exists():
         raise Missing(f"the wheel is not installed: run {sys.executable} -m tests.manual.wheel")
@@ -90,21 +93,23 @@ def _session(need: str | None, directory: Path) -> Generator[Shell]:
         "CLONE": str(ROOT),
         "PROJECT_PYTHON": sys.executable,
     }
-    if need == "clone":
+    if "clone" in needed:
         _copy_repository(work)
         path = [str(Path(sys.base_prefix) / "bin"), SYSTEM_PATH]
     else:
         path = [str(wheel.overlay(directory / "env")), SYSTEM_PATH]
-    if need == "servers":
+    if "servers" in needed:
         path.insert(1, str(conda.find("nginx").parent))  # Debian's is too old to keep connections open
     with ExitStack() as stack:
-        if need == "cluster":
+        on_kubernetes = bool(needed & {"cluster", "pods"})
+        if on_kubernetes:
             from tests.manual.cluster import cluster
+            from tests.manual.pods import real_pods
 
-            environment |= stack.enter_context(cluster())
+            environment |= stack.enter_context(real_pods() if "pods" in needed else cluster())
             path.insert(0, environment["PATH"])
         environment["PATH"] = ":".join(path)
-        yield stack.enter_context(shell(work, scratch, environment, own_network=need != "cluster"))
+        yield stack.enter_context(shell(work, scratch, environment, own_network=not on_kubernetes))
 
 
 def _copy_repository(target: Path) -> None:

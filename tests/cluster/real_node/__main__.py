@@ -14,22 +14,13 @@ from typing import Final
 
 from tests.cluster import conda
 from tests.cluster.cache import Missing
-from tests.cluster.real_node import cgroups, subprocesses
-from tests.cluster.real_node.node import STOP_SIGNALS, VARIABLE, running_node
+from tests.cluster.real_node import subprocesses
+from tests.cluster.real_node.node import STOP_SIGNALS, VARIABLE, running_node, unsupported
 
 USAGE: Final = """\
 The node runs until you type Ctrl-C. Its logs are in {folder}/logs
   kubectl:       nsenter --net={folder}/network {kubectl} --kubeconfig {kubeconfig} get pods -A
   tests on it:   {variable}={folder} {python} -m pytest tests/pods"""
-
-
-def unsupported() -> str:
-    """Return the reason why this machine cannot run the node, or an empty string if it must be able to."""
-    if os.geteuid() != 0:
-        return "a kubelet needs root"
-    if not cgroups.is_v1():
-        return "the node needs cgroup v1, which this machine does not use"
-    return ""
 
 
 def lend(command: Sequence[str]) -> int:

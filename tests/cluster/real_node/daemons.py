@@ -43,7 +43,8 @@ def start(node: RealNode, processes: Processes) -> None:
 
     admin = f"--kubeconfig={node.kubeconfig}"
     # Real pods also need the API server's certificate in their namespace, and a node without the not-ready taint.
-    for_pods = ["--controllers=root-ca-cert-publisher,nodelifecycle", f"--root-ca-file={node.certificate}"]
+    # The API server's proxy to a Service reads the older Endpoints objects.
+    for_pods = ["--controllers=root-ca-cert-publisher,nodelifecycle,endpoint", f"--root-ca-file={node.certificate}"]
     processes.start("kube-controller-manager", [*commands.controllers(node), *for_pods])
     processes.start("kube-scheduler", [conda.find("kube-scheduler"), admin, "--secure-port=0", *LONG_LEASE])
     # The kubelet's garbage collector counts a container that is created but not yet started as dead. If it runs during

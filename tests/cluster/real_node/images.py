@@ -26,10 +26,15 @@ APP_SOURCE: Final = Path(__file__).parent / "app"
 
 def write_small_images(folder: Path) -> None:
     """Write the image of the pod sandbox, and the image of the test application."""
-    busybox = cached_layer("busybox", _add_busybox, tools.unpacked("busybox-static").parent.name)
+    busybox = busybox_layer()
     app = cached_layer("app", _add_app, APP_SOURCE)
     write_image(folder / "pause.tar", PAUSE, {"Cmd": ["/bin/sleep", "2147483647"]}, [busybox])
     write_image(folder / "app.tar", APP, {"Env": ["PATH=/bin"], "Cmd": ["app"]}, [busybox, app])
+
+
+def busybox_layer() -> Path:
+    """Return a layer with BusyBox's programs in `/bin`."""
+    return cached_layer("busybox", _add_busybox, tools.unpacked("busybox-static").parent.name)
 
 
 def cached_layer(name: str, fill: Callable[[Path], None], *sources: Path | str) -> Path:

@@ -58,6 +58,15 @@ class RealNode(Cluster):
         return self.run(program, "--address", self.folder / "containerd.sock", "--namespace", "k8s.io", *arguments)
 
 
+def unsupported() -> str:
+    """Return the reason why this machine cannot run the node, or an empty string if it must be able to."""
+    if os.geteuid() != 0:
+        return "a kubelet needs root"
+    if not cgroups.is_v1():
+        return "the node needs cgroup v1, which this machine does not use"
+    return ""
+
+
 @contextmanager
 def running_node() -> Generator[RealNode]:
     """Run a new node for the duration of the block. If it does not start, the error has the end of the relevant log."""
