@@ -1,6 +1,6 @@
 """Every rule and knob of an analysis: what Argo Rollouts makes of it, and what we do.
 
-A row whose two answers differ names the heading in docs/explanation/differences-from-argo.md that explains why.
+A row whose two answers differ names, as its `heading`, its case in docs/explanation/differences-from-argo.md.
 Measurements are written as one letter each: see `LETTERS`. Unless a row says otherwise, a metric has both conditions,
 succeeds from 0.9 up, fails from 0.1 down, and is measured every second.
 """

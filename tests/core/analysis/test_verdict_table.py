@@ -69,8 +69,9 @@ def test_so_many_measurements_are_kept_as_the_retention_says() -> None:
 
 
 def headings() -> set[str]:
-    """What the docs explain of analysis."""
-    return set(re.findall(r"^### (.+)$", DOCS.partition("\n## Analysis\n")[2].partition("\n## ")[0], re.MULTILINE))
+    """Return the row headings of the manual's table of differences in analysis."""
+    section = DOCS.partition("\n## Analysis\n")[2].partition("\n## ")[0]
+    return set(re.findall(r"^\| (.+?) \|", section.partition("|---|\n")[2], re.MULTILINE))
 
 
 ROWS = (*VERDICTS, *TOGETHER, *LOADED, *TIMED)
