@@ -3,8 +3,9 @@
 import pytest
 import yaml
 
-from bluegreen import Engine, Healthy, load
+from bluegreen import Engine, Healthy
 from bluegreen.backends import memory
+from bluegreen.manifests import load
 from tests.support.manual import DOCS, code_blocks
 
 METRICS = [yaml.safe_load(text) for text in code_blocks(DOCS / "reference" / "providers.md", "yaml")]
