@@ -1,4 +1,4 @@
-"""The table of all named lint rules. The table in docs/reference/lint.md must match it."""
+"""The table of all named lint rules. docs/reference/lint.md lists them in the same order."""
 
 from __future__ import annotations
 

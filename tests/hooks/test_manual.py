@@ -1,4 +1,4 @@
-"""The policies on the manual's page about hooks are valid. tests/manual runs the page's commands and its program."""
+"""The policies on the manual's page about hooks are valid. tests/manual runs the page's commands."""
 
 import re
 
@@ -22,4 +22,5 @@ def test_the_example_policies_declare_the_documented_gates(manifest: Manifest) -
         ("beforePreview/migrate", 900),
         ("afterRetirement/contract", 600),
         ("beforePromotion/change-ticket", 600),
+        ("beforePreview/migrate", 600),
     ]

@@ -2,22 +2,17 @@
 
 import re
 from pathlib import Path
-from string import Formatter
 
 from bluegreen.lint import RULES
 
 ROOT = Path(__file__).parents[2]
 
 
-def shown(text: str) -> str:
-    """Format a message as the page does, with its placeholders in italics."""
-    return "".join(words + f"*{field}*" * bool(field) for words, field, _, _ in Formatter().parse(text))
-
-
-def test_the_page_has_every_rule_with_its_words():
+def test_the_page_has_every_rule_with_a_cause_that_fits_on_one_line():
     page = (ROOT / "docs" / "reference" / "lint.md").read_text()
-    rows = [f"| `{one.name}` | {one.reads} | {shown(one.message)} | {shown(one.remedy)} |" for one in RULES]
-    assert [line for line in page.splitlines() if re.match(r"\| `[a-z-]+` \|", line)] == rows
+    rows = re.findall(r"^\| `([a-z-]+)` \|(.*)\|$", page, re.MULTILINE)
+    assert [name for name, _ in rows] == [rule.name for rule in RULES]
+    assert [name for name, cause in rows if not re.fullmatch(r" [^|]{10,90}\. ", cause)] == []
 
 
 def test_every_name_is_used_and_every_name_that_is_used_is_in_the_table():

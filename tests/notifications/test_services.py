@@ -8,6 +8,7 @@ import pytest
 
 from bluegreen.errors import BackendError, PermanentBackendError, SpecError
 from bluegreen.notifications.services import make_notifier, service_types
+from examples.notifier.file_service import FileService
 from tests.notifications.receiver import Receiver, receiving
 
 pytestmark = pytest.mark.real
@@ -148,3 +149,13 @@ def test_another_service_is_found_by_its_entry_point(tmp_path, monkeypatch) -> N
         make_notifier("pager", "night", {"level": "s3cr3t"})
     assert "s3cr3t" not in str(caught.value)
     del sys.modules["pager_service"]
+
+
+async def test_the_example_plugin_appends_each_message_and_requests_a_retry_if_it_cannot(tmp_path) -> None:
+    service = FileService("audit", {"path": tmp_path / "logs" / "releases.log"})
+    with pytest.raises(BackendError, match="cannot write the file"):
+        await service.send({"message": "lost"}, "ops")
+    service.path.parent.mkdir()
+    for message in ("paused", "live"):
+        await service.send({"message": message}, "ops")
+    assert service.path.read_text() == "ops: paused\nops: live\n"

@@ -1,0 +1,1 @@
+"""A plugin that adds a service for Argo's notifications."""
