@@ -15,7 +15,8 @@ PAGE = (ROOT / "docs" / "reference" / "hooks.md").read_text()
 
 
 def test_the_example_policies_declare_the_documented_gates(manifest: Manifest) -> None:
-    policies = re.findall(r"^```yaml[^\n]*\n(.*?)^```", PAGE, re.MULTILINE | re.DOTALL)
+    examples = re.findall(r"^```yaml[^\n]*\n(.*?)^```", PAGE, re.MULTILINE | re.DOTALL)
+    policies = [example for example in examples if "kind: AnalysisTemplate" not in example]
     rollouts = [load(manifest.write(policy=yaml.safe_load(policy)["spec"])) for policy in policies]
     gates = [HookGate(hook) for rollout in rollouts for hook in rollout.policy.hooks]
     assert [(gate.name, gate.deadline_seconds) for gate in gates] == [
