@@ -102,6 +102,8 @@ def explore(
     Extra keyword arguments set other fields of `Scope`. The search stops at the first invariant violation, which it
     reports with a shortest path. It also stops after `limit_states` states or after `seconds` seconds.
 
+    Each `undo` is tried in two forms: as the real command, and as a revert that declares the previous template.
+
     Each analysis is modelled as one measurement that passes, fails or is inconclusive. The rollout's delays are used
     unchanged, and fewer distinct delays make the search smaller.
 

@@ -77,7 +77,28 @@ def violations(trace: Trace, *numbers: int) -> Iterator[str]:
 
 
 def check(trace: Trace) -> None:
-    """Raise `Violation` if the trace violates any invariant. The message lists the first five violations."""
+    """Raise `Violation` if the trace violates any invariant. The message lists the first five violations.
+
+    Invariants 1 to 8 are the engine's safety rules. These are the others:
+
+    - 9: Losing the record never lets a revision skip a gate, as long as the engine can observe replicas of the revision
+      that was stable. Without them, a restore looks like a first deployment.
+    - 10: Once faults have ended and its scale-down delay has expired, no old revision starves the live one.
+    - 11: The status is Healthy only while the active route has a ready replica.
+    - 12: A rollout names the backend's reason for missing replicas, and an action that has failed for 10 seconds.
+    - 13: An `afterRetirement` hook starts only when no other revision can get traffic.
+    - 14: With `closePreview`, the preview reaches nothing between releases.
+    - 15: After a completed return to an earlier revision, the revision that it left gets live traffic again only if it
+      is declared, or if the live revision has nothing available. An `undo` without a revision never declares it, and
+      never reverses another such `undo`.
+    - 16: After a shortage, the previous revision is kept until the live one has had 75% of its replicas available for
+      60 seconds. An automatic rollback needs two observations with nothing available, 30 seconds apart, and a previous
+      revision that was fully available in between. Only what an engine observed and stored counts.
+    - 17: No hook starts while another runs or is being stopped. Only the `onAbort` hooks of one attempt run together.
+    - 18: Only an abort, a return, an approval or its deadline cuts a hook short.
+    - 19: A promotion needs a result of each `beforePreview` hook, except in a return. A completed release has run each
+      hook with `always`.
+    """
     failures = list(_violations_with_moments(trace))
     if not failures:
         return

@@ -28,7 +28,8 @@ class Build:
     - `ready_after_s`: seconds until a replica is ready. With `NEVER`, it never becomes ready.
     - `dies_after_s`: seconds for which a replica stays ready before it fails, permanently unless it `restarts`.
     - `restarts`: True if a replica that died is started again, and then dies again. As with the kubelet, the first
-      restart is immediate. The second waits 10 seconds, and the wait doubles up to 5 minutes.
+      restart is immediate. The second waits 10 seconds, and the wait doubles up to 5 minutes. A run of over 10 minutes
+      resets the wait.
     - `gives_up_after_s`: seconds without a ready replica until the revision reports that it cannot start.
     - `values`: a map from metric name to simulated result, in the metric's own units, such as `{"errors": 0.05}`. A
       value is a constant, `Noise`, `Errors`, `StepChange` or `Recorded`, or a map of those for a result with several

@@ -141,7 +141,7 @@ def test_names_cannot_add_lines_or_control_the_terminal(output: tuple[str]) -> N
 
 def test_the_manual_has_every_rule_with_its_effects() -> None:
     page = (ROOT / "docs/reference/migrations.md").read_text().partition("\n## Rules\n")[2].partition("\n## ")[0]
-    rows = re.findall(r"(?m)^\| `([a-z-]+)` \| (.*?) \| (.*?) \| .+ \|$", page)
+    rows = re.findall(r"(?m)^\| `([a-z-]+)` \| (.*?) \| (.*?) \|$", page)
     assert rows == [(rule.name, ", ".join(rule.effects), rule.summary) for rule in RULES.values()]
 
 

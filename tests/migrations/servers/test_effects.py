@@ -5,7 +5,7 @@ import pytest
 from bluegreen.migrations import Dialect, Effect
 from bluegreen.migrations.rules import RULES
 from tests.migrations.servers.cases import NOT_UNDERSTOOD, RIGHT, Case, findings_of, read_cases
-from tests.migrations.servers.effects_page import PAGE, render, result_of
+from tests.migrations.servers.effects_page import render, result_of
 from tests.migrations.servers.labs import Labs
 
 pytestmark = [pytest.mark.real, pytest.mark.servers, pytest.mark.xdist_group("databases")]
@@ -26,5 +26,6 @@ def test_every_rule_about_sql_is_compared_with_a_database() -> None:
     assert set(RULES) - notes - reported == {"not-sql"}
 
 
-def test_the_page_shows_the_current_results(labs: Labs) -> None:
-    assert PAGE.read_text() == render(labs), "run: python -m tests.migrations.servers.effects_page"
+def test_the_page_and_the_results_file_are_current(labs: Labs) -> None:
+    for path, text in render(labs).items():
+        assert path.read_text() == text, "run: python -m tests.migrations.servers.effects_page"

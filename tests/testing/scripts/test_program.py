@@ -16,12 +16,12 @@ pytestmark = pytest.mark.property
 
 ROOT = Path(__file__).parents[3]
 TRACE = ROOT / "tests" / "traces" / "an_undo_inside_the_window_goes_back_without_asking_anybody.txt"
-PAGE = (ROOT / "docs" / "reference" / "trace-scripts.md").read_text()
+PAGE = (ROOT / "docs" / "reference" / "verify.md").read_text()
 
 
 def documented(heading: str) -> list[str]:
     """Return the code spans in the first column of the tables in one section of the page."""
-    section = PAGE.partition(f"\n## {heading}\n")[2].partition("\n## ")[0]
+    section = PAGE.partition(f"\n### {heading}\n")[2].partition("\n##")[0]
     cells = [row.split("|")[1] for row in section.splitlines() if row.startswith("| ")]
     return [span for cell in cells for span in re.findall(r"`([^`]+)`", cell)]
 
