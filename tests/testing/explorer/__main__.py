@@ -27,7 +27,7 @@ from tests.testing.explorer.pair_search import PairSearch
 from tests.testing.explorer.phase_diagram import update_diagram
 from tests.testing.explorer.scopes import bad_days, hooks_at_work, pairs
 
-PAGE = Path("docs/explanation/release-lifecycle.md")
+PAGE = Path("docs/explanation/lifecycle.md")
 CHECKS = (Check("before"), Check("after", Stage.POST_PROMOTION))
 
 

@@ -21,7 +21,7 @@ from tests.testing.explorer.phase_diagram import (
 
 pytestmark = [pytest.mark.property, pytest.mark.search]
 
-PAGE = Path(__file__).parents[3] / "docs" / "explanation" / "release-lifecycle.md"
+PAGE = Path(__file__).parents[3] / "docs" / "explanation" / "lifecycle.md"
 DIAGRAM = PAGE.parents[1] / "assets" / "phases.svg"
 
 
