@@ -8,6 +8,10 @@ The cache may be stale, so the use of such a decision is limited:
   moved.
 - Traffic moves only after an uncached read has led to the same decision.
 - Scale-downs, aborts, rollbacks, measurements and hooks are always decided again on an uncached read.
+
+A release without a preview Service or an analysis therefore needs two uncached reads: one before the switch, and one
+before the scale-down. Every step reads uncached if the rollout has `workloadRef`, `activeMetadata`, `previewMetadata`,
+a router probe, or a router outside the cluster.
 """
 
 from __future__ import annotations
