@@ -6,7 +6,7 @@
 Run it once per release, as root, before the package changes: it refuses to record code that differs from COMMIT. If the
 package has changed already, run it in a worktree of COMMIT and copy the folder. No existing file is overwritten.
 
-    names.json          public names and their parameters
+    names.json          the names in `public_names.txt`, the members of its classes, and their parameters
     commands.json       commands and their options
     records.json.gz     stored records, and the values that they load as
     manifests.json.gz   manifests, their stored rollouts, and the values that both load as
@@ -85,7 +85,7 @@ def _chart():
 
 
 def _names():
-    places = surface.names(CHECKOUT / "docs")
+    places = surface.names(CHECKOUT)
     return {name: how for place in places for name, how in surface.described(place).items()}
 
 

@@ -16,10 +16,17 @@ import click
 
 import bluegreen
 from bluegreen import cli
+from tests.compat import promised
 
 
-def names(manual):
-    """Yield each public `module:name`: those in an `__all__`, and those in a `:::` directive in the folder `manual`."""
+def names(checkout):
+    """Return each public `module:name` from the checkout's list. Releases up to 09603f7 have no list."""
+    listed = checkout / "tests" / "compat" / promised.FILE.name
+    return promised.module_level(listed) if listed.exists() else list(_exported_or_documented(checkout / "docs"))
+
+
+def _exported_or_documented(manual):
+    """Yield each `module:name`: those in an `__all__`, and those in a `:::` directive in the folder `manual`."""
     yield from (f"bluegreen:{name}" for name in bluegreen.__all__)
     for found in pkgutil.walk_packages(bluegreen.__path__, "bluegreen."):
         short = found.name.removeprefix("bluegreen.")

@@ -6,17 +6,23 @@ deprecated name.
 
 from __future__ import annotations
 
+import inspect
 import re
 from collections.abc import Iterator
+from importlib import import_module
 from itertools import groupby
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
+
+import attrs
+import yaml
 
 from bluegreen.deprecated_names import RENAMED
 from tests.manual.markdown import table
-from tests.manual.public_names import ROOT, Name, definition, public_names, renamed_members, summary
+from tests.manual.public_names import ROOT, Name, definition, members, public_names, renamed_members, summary
 
 FOLDER: Final = ROOT / "docs/reference/api"
+DIRECTIVE: Final = re.compile(r"^::: (\S+)\.(\w+)$((?:\n    .*)*)", re.MULTILINE)
 PAGE: Final = FOLDER / "low-level.md"
 INTRODUCTION: Final = """\
 # Low-level names
@@ -38,8 +44,28 @@ def documented() -> dict[Name, Path]:
     return {
         Name(module, name): page
         for page in sorted(FOLDER.glob("*.md"))
-        for module, name in re.findall(r"^::: (\S+)\.(\w+)$", page.read_text(), re.MULTILINE)
+        for module, name, _ in DIRECTIVE.findall(page.read_text())
     }
+
+
+def shown_members() -> set[str]:
+    """Return each `module:Class.member` that a directive shows, as an entry or as a field in the class's signature."""
+    shown = set()
+    for page in FOLDER.glob("*.md"):
+        for module, name, settings in DIRECTIVE.findall(page.read_text()):
+            value = getattr(import_module(module), name)
+            if inspect.isclass(value):
+                options = (yaml.safe_load(settings) or {}).get("options", {})
+                shown |= {f"{module}:{name}.{member}" for member in _shown(value, options)}
+    return shown
+
+
+def _shown(cls: type, options: dict[str, Any]) -> set[str]:
+    bases = cls.__mro__ if options.get("inherited_members") is True else (cls,)
+    names = set(options.get("members", [member for base in bases for member in members(base)]))
+    if attrs.has(cls) and options.get("merge_init_into_class", True):
+        names |= {field.name for field in attrs.fields(cls) if field.init and not field.name.startswith("_")}
+    return names
 
 
 def render() -> str:

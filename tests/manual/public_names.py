@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+import dis
 import inspect
 from collections.abc import Iterator
 from functools import cache
@@ -12,6 +13,7 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from bluegreen.deprecated_names import RENAMED
+from tests.compat import promised
 from tests.compat.releases import RELEASES, read_json
 
 ROOT: Final = Path(__file__).parents[2]
@@ -28,6 +30,11 @@ class Name(NamedTuple):
 
 
 def public_names() -> set[Name]:
+    """Return the module-level names in `tests/compat/public_names.txt` that are not deprecated."""
+    return {Name(*place.split(":")) for place in promised.current() if "." not in place.partition(":")[2]}
+
+
+def offered_names() -> set[Name]:
     """Return every released name at its current location, and every name in an `__all__`.
 
     A release may have exported what a module only imports. Such a name keeps working, but is not offered.
@@ -65,6 +72,16 @@ def summary(name: Name) -> str:
     is_defined_here = callable(value) and (inspect.isroutine(value) or getattr(value, "__module__", "") == module)
     docstring = _constant_docstring(module, defined) or (value.__doc__ if is_defined_here else "")
     return " ".join(inspect.cleandoc(docstring or "").partition("\n\n")[0].split())
+
+
+def members(cls: type) -> set[str]:
+    """Return the members without an underscore that the class itself defines, declares or assigns in `__init__`."""
+    constructor = inspect.unwrap(vars(cls).get("__init__", object.__init__))
+    assigned = []
+    if inspect.isfunction(constructor):
+        assigned = [step.argval for step in dis.get_instructions(constructor) if step.opname == "STORE_ATTR"]
+    defined = (*vars(cls), *inspect.get_annotations(cls), *getattr(cls, "__members__", ()), *assigned)
+    return {name for name in defined if not name.startswith("_")}
 
 
 def renamed_members() -> Iterator[tuple[str, str, str]]:
