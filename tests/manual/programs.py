@@ -5,18 +5,23 @@ from pathlib import Path
 from tests.manual.markdown import PAGES, ROOT, blocks
 
 GUIDES = [page for page in PAGES if page.parent.name in ("how-to", "tutorials") or page == ROOT / "README.md"]
+EXAMPLE_FOLDERS = ("backend", "conformance", "plugins")
+"""The folders in `examples/` that readers copy. Their modules import each other by their bare names."""
+EXAMPLES = [path for folder in (".", *EXAMPLE_FOLDERS) for path in sorted((ROOT / "examples" / folder).glob("*.py"))]
 
 
 def shop_operator() -> str:
-    """Return the source of the operator that the manual teaches."""
-    page = ROOT / "docs" / "how-to" / "custom-controller.md"
-    return next(block.body for block in blocks(page.read_text()) if block.title == "shop_operator.py")
+    """Return the source of the shortest operator that the manual names."""
+    return (ROOT / "examples" / "shop_operator.py").read_text()
 
 
 def write_programs(folder: Path) -> list[Path]:
     """Write each program of the guides and the examples that uses bluegreen, with a package for each page."""
-    sources = {f"example/{path.name}": path.read_text() for path in (ROOT / "examples").glob("*.py")}
-    for page in (*GUIDES, ROOT / "docs" / "reference" / "custom-loops.md"):
+    sources = {}
+    for path in EXAMPLES:
+        package = path.parent.name if path.parent.name in EXAMPLE_FOLDERS else "example"
+        sources[f"{package}/{path.name}"] = path.read_text().replace("\nfrom shop_", f"\nfrom {package}.shop_")
+    for page in GUIDES:
         package = page.stem.replace("-", "_")
         programs = [block for block in blocks(page.read_text()) if block.language == "python"]
         for block in programs:

@@ -1,38 +1,40 @@
-"""The API reference lists every public name, and makes no other name public by accident."""
+"""Public names are documented, and the manual uses no others. `tests/compat/test_promised_names.py` checks the list."""
 
 import re
 from importlib import import_module
 
-import pytest
-
 from bluegreen.deprecated_names import RENAMED
+from tests.compat import promised
 from tests.manual import api_reference
-from tests.manual.markdown import PAGES, blocks
+from tests.manual.markdown import PAGES, ROOT, blocks
+from tests.manual.programs import EXAMPLES
 from tests.manual.public_names import Name, current, public_names, summary
 
 
-def listed():
-    """Return the names that the committed pages describe or list."""
-    sections = re.findall(r"^## `(\S+)`\n\n((?:\|.*\n)+)", api_reference.PAGE.read_text(), re.MULTILINE)
-    rows = {Name(module, name) for module, table in sections for name in re.findall(r"^\| `(\w+)`", table, re.M)}
-    return rows | set(api_reference.documented())
+def test_the_reference_has_only_public_names():
+    assert api_reference.documented().keys() <= public_names()
 
 
-@pytest.mark.search
-def test_the_page_of_low_level_names_is_current():
-    assert api_reference.PAGE.read_text() == api_reference.render(), "run python -m tests.manual.api_reference"
+def test_the_reference_says_where_the_full_list_is():
+    assert f"`{promised.FILE.relative_to(ROOT)}`" in (api_reference.FOLDER / "README.md").read_text()
 
 
-def test_the_reference_has_exactly_the_public_names():
-    assert listed() == public_names() | set(api_reference.documented())
+def test_the_table_of_errors_has_every_exception_of_the_errors_module():
+    page = (api_reference.FOLDER / "engine.md").read_text()
+    values = {
+        name: getattr(import_module(module), name) for module, name in public_names() if module == "bluegreen.errors"
+    }
+    errors = [name for name, value in values.items() if isinstance(value, type) and issubclass(value, Exception)]
+    assert "SpecError" in errors
+    assert [name for name in errors if f"`{name}`" not in page] == []
 
 
 def test_every_name_can_be_imported_without_a_deprecation_warning():
-    assert [name for name in listed() if not hasattr(import_module(name.module), name.name)] == []
+    assert [name for name in public_names() if not hasattr(import_module(name.module), name.name)] == []
 
 
 def test_every_name_has_a_docstring():
-    assert sorted(str(name) for name in listed() if not summary(name)) == []
+    assert sorted(str(name) for name in public_names() if not summary(name)) == []
 
 
 def test_every_page_starts_with_a_table_of_its_names():
@@ -44,13 +46,14 @@ def test_every_page_starts_with_a_table_of_its_names():
 def test_a_deprecated_name_is_listed_at_its_current_location():
     assert current("bluegreen.analysis:About") == Name("bluegreen.core.analysis", "RunContext")
     assert current("bluegreen.controller.queue:K") == Name("bluegreen.controller.runtime.workqueue", "K")
-    assert all(f"| `{old.replace(':', '.')}` |" in api_reference.PAGE.read_text() for old in RENAMED)
+    assert RENAMED.items() <= promised.deprecated().items()
 
 
-def test_the_programs_of_the_manual_import_only_public_names():
-    public = listed()
+def test_the_programs_of_the_manual_and_the_examples_import_only_public_names():
+    public = public_names()
     modules = {name.module for name in public}
     code = "".join(block.body for page in PAGES for block in blocks(page.read_text()))
+    code += "".join(path.read_text() for path in EXAMPLES)
     imports = re.findall(r"^from (bluegreen\S*) import (\([^)]*\)|.*)", code, re.MULTILINE)
     used = {Name(module, name) for module, names in imports for name in re.findall(r"(?<!as )\b(?!as\b)\w+", names)}
     assert Name("bluegreen", "Engine") in used

@@ -9,7 +9,7 @@ import pytest
 from tests.manual.markdown import ROOT
 from tests.manual.programs import shop_operator, write_programs
 
-STRICT = ("custom_controller", "kopf_operator", "release_from_ci", "dependent_services", "example")
+STRICT = ("use_the_library", "release_from_ci", "schema_changes", "example")
 """The pages whose programs pass `mypy --strict`. Elsewhere, such as in tests, annotations are optional."""
 ANNOTATIONS = ("[no-untyped-def]", "[no-untyped-call]", "[type-arg]", "[no-any-return]")
 COMMAND = """\
@@ -27,7 +27,8 @@ def programs(tmp_path):
 
 
 def test_the_operator_has_at_most_30_lines():
-    assert len(shop_operator().splitlines()) <= 30
+    code = shop_operator().partition("\n\n")[2].replace("\n\n\n", "\n\n")  # no docstring, and single blank lines
+    assert len(code.splitlines()) <= 30
 
 
 @pytest.mark.search

@@ -2,7 +2,6 @@
 
 import json
 import os
-import re
 import shutil
 import subprocess
 import sys
@@ -19,6 +18,7 @@ import bluegreen
 pytestmark = pytest.mark.real
 
 PLUGIN = Path(__file__).with_name("plugin")
+EXAMPLE = Path(__file__).parents[2] / "examples" / "plugins"
 KEY, WRONG_KEY = "correct-horse-battery", "staple-of-yesterday"
 USE = """
 import asyncio, json
@@ -109,13 +109,6 @@ except NoSuchPlugin as error:
     assert "prometheus" in words
 
 
-def fenced(kind: str) -> str:
-    """Return the only code block in this language from the guide to custom providers."""
-    page = (Path(bluegreen.__file__).parents[1] / "docs" / "how-to" / "custom-provider.md").read_text()
-    (found,) = re.findall(rf"^```{kind} [^\n]*\n(.*?)^```", page, re.MULTILINE | re.DOTALL)
-    return str(found)
-
-
 @pytest.fixture
 def stock_server() -> Iterator[str]:
     """A server that wants a key, and says which one it was given instead."""
@@ -145,12 +138,10 @@ def stock_server() -> Iterator[str]:
 @pytest.mark.timeout(240)
 def test_the_provider_in_the_manual_reads_its_key_and_nobody_sees_it(stock_server: str, tmp_path: Path) -> None:
     source, key = tmp_path / "source", tmp_path / "secrets" / "stock" / "token"
-    for folder in (source, key.parent):
-        folder.mkdir(parents=True)
-    (source / "shop_stock.py").write_text(fenced("python"))
-    (source / "pyproject.toml").write_text(fenced("toml"))
+    key.parent.mkdir(parents=True)
+    shutil.copytree(EXAMPLE, source)
     template = tmp_path / "stock.yaml"
-    declared = fenced("yaml").replace("http://127.0.0.1:8000/items", stock_server)
+    declared = (EXAMPLE / "stock.yaml").read_text().replace("http://127.0.0.1:8000/items", stock_server)
     template.write_text(declared.replace("- name: shirts", "- name: shirts\n    consecutiveErrorLimit: 0"))
     target = install(source, tmp_path / "target")
 

@@ -11,8 +11,6 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.manual import DOCS, code_blocks
-
 pytestmark = pytest.mark.property
 
 ROOT = Path(__file__).parents[2]
@@ -160,7 +158,8 @@ def test_all():
 @pytest.mark.parametrize("workers", ["0", "2"])
 def test_the_rules_that_tested_nothing_are_listed_for_every_suite(tmp_path: Path, workers: str) -> None:
     files = [f"test_{suite}.py" for suite in ("router", "workloads", "records", "hooks", "metrics")]
-    for file, code in zip(files, code_blocks(DOCS / "reference/conformance.md", "python"), strict=True):
+    for file in files:
+        code = (Path(__file__).parents[2] / "examples" / "conformance" / file).read_text()
         (tmp_path / file).write_text(code.replace('empty={"item": "socks"},', ""))
     rules = "test_all or BackendErrors or crash or later or NoData or wins"
     done = ran(tmp_path, ALL_RULES, "-n", workers, "-W", "error", "-p", "no:logging", "-k", rules, *files)

@@ -8,8 +8,9 @@ import pytest
 import yaml
 
 from bluegreen.backends.kubernetes.client.api import Api
-from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, SERVICE
-from examples import ci_release, custom_controller
+from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, SERVICE, Kind
+from bluegreen.controller.install import argo_crds, bluegreen_crds
+from examples import ci_release, custom_controller, embedded_controller
 from tests.backends.kubernetes import shop
 from tests.backends.kubernetes.replicasets import replica_sets
 from tests.cluster.cluster import Cluster
@@ -83,6 +84,34 @@ async def test_a_controller_of_ones_own_minds_objects_of_its_own_kind(
     finally:
         minding.cancel()
         await asyncio.gather(minding, return_exceptions=True)
+
+
+async def test_an_embedded_controller_releases_a_rollout_object(
+    cluster: Cluster, api: Api, namespace: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    cluster.define(argo_crds() + bluegreen_crds())
+    monkeypatch.setenv("KUBECONFIG", str(cluster.kubeconfig))
+    await shop.expose(api, namespace, "books", selector={"app": "books"})
+    labels = {"app": "books"}
+    template = {"metadata": {"labels": labels}, "spec": {"containers": [{"name": "books", "image": "books:v1"}]}}
+    spec = {
+        "selector": {"matchLabels": labels},
+        "template": template,
+        "strategy": {"blueGreen": {"activeService": "books"}},
+    }
+    rollouts = Kind("argoproj.io/v1alpha1", "Rollout", "rollouts")
+    await api.create(rollouts, namespace, {"metadata": {"name": "books"}, "spec": spec})
+    controller = asyncio.create_task(embedded_controller.main(namespace))
+
+    async def healthy() -> bool:
+        assert not controller.done()
+        return "books Healthy" in capsys.readouterr().out
+
+    try:
+        await until(healthy, within_s=90)
+    finally:
+        controller.cancel()
+        await asyncio.gather(controller, return_exceptions=True)
 
 
 async def served(api: Api, namespace: str) -> bool:

@@ -25,11 +25,11 @@ OPERATOR = ROOT / "examples" / "kopf_operator.py"
 WEB_APP = Kind("example.com/v1", "WebApp", "webapps")
 
 
-def test_the_operator_is_short_and_is_the_one_in_the_manual() -> None:
-    page = (ROOT / "docs" / "how-to" / "kopf-operator.md").read_text()
+def test_the_operator_is_short_and_the_manual_names_it() -> None:
+    page = (ROOT / "docs" / "how-to" / "use-the-library.md").read_text()
     assert len(OPERATOR.read_text().splitlines()) < 59
-    assert OPERATOR.read_text() in page
-    assert OPERATOR.with_suffix(".yaml").read_text() in page
+    assert f"`{OPERATOR.name}`" in page
+    assert f"`{OPERATOR.stem}.yaml`" in page
 
 
 @pytest.fixture

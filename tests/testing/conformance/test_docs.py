@@ -6,13 +6,20 @@ from pathlib import Path
 
 from bluegreen.testing import conformance
 
-PAGE = Path(__file__).parents[3] / "docs/reference/conformance.md"
+ROOT = Path(__file__).parents[3]
+PAGE = ROOT / "docs/how-to/extend.md"
 
 
 def test_every_suite_has_an_example_that_runs_all_of_its_rules() -> None:
-    examples = re.findall(r'parametrize\("rule", (\w+)\.RULES\).*?^(\d+) passed', PAGE.read_text(), re.M | re.S)
-    modules = {name: importlib.import_module(f"{conformance.__name__}.{name}") for name in conformance.SUITES}
-    assert dict(examples) == {name: str(len(module.RULES)) for name, module in modules.items()}
+    for name in conformance.SUITES:
+        assert f'parametrize("rule", {name}.RULES)' in (ROOT / f"examples/conformance/test_{name}.py").read_text()
+
+
+def test_the_page_counts_the_rules_of_every_suite() -> None:
+    counts = {name: len(importlib.import_module(f"{conformance.__name__}.{name}").RULES) for name in conformance.SUITES}
+    rows = re.findall(r"^\| `(\w+)` \| (\d+) \|", PAGE.read_text(), re.MULTILINE)
+    assert {name: int(count) for name, count in rows} == counts
+    assert f"\n{sum(counts.values())} passed" in PAGE.read_text()
 
 
 def test_the_docstring_names_every_suite() -> None:

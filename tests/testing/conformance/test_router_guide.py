@@ -1,7 +1,8 @@
-"""The test in the router guide, as printed, passes the guide's router and finds the mistakes that readers may make."""
+"""The test in `examples/plugins` passes the example's router and finds the mistakes that readers may make."""
 
 import asyncio
 import sys
+from pathlib import Path
 from types import ModuleType
 
 import pytest
@@ -9,9 +10,10 @@ import pytest
 from bluegreen.testing.conformance import router
 from bluegreen.testing.conformance.untested import take_untested
 from bluegreen.testing.virtual_time import run
-from tests.support.manual import DOCS, code_blocks
 
-ROUTER, _, TEST = code_blocks(DOCS / "how-to/custom-router.md", "python")
+EXAMPLE = Path(__file__).parents[3] / "examples" / "plugins"
+ROUTER = (EXAMPLE / "shop_edge.py").read_text()
+TEST = (EXAMPLE / "test_shop_edge.py").read_text()
 READ = "route = await GATEWAY.get(self.host)\n"
 WRITE = 'accepted = await GATEWAY.put(self.host, {**route, "revision": revision}, int(if_version))'
 READ_ERROR = 'raise BackendError(f"cannot read the route for {self.host}: {error}") from error'
@@ -70,7 +72,7 @@ FAULTS = {
     "never drains": {STATE: "RouterState(drained=False, active="},
     "never prepares": {STATE: "RouterState(prepared=frozenset(), active="},
 }
-"""For each mistake, the replacements that plant it in the guide's router."""
+"""For each mistake, the replacements that plant it in the example's router."""
 
 
 def run_guide(monkeypatch, source):
