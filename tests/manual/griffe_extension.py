@@ -11,6 +11,7 @@ from typing import Any, Final
 
 import griffe
 
+KEYWORD_ONLY: Final = griffe.ParameterKind.keyword_only
 HYPOTHESIS_EXAMPLE: Final = re.compile(r"\n\n *@given\(.*(?:\n.+)*")
 """An example in a strategy's docstring. It has no imports, so the reference links to complete examples instead."""
 
@@ -46,7 +47,8 @@ class ApiReference(griffe.Extension):
         inherited = [parameter for parameter in cls.parameters if parameter.name != "self"]
         fields = [member for member in cls.members.values() if _is_field(member)]
         parameters = [parameter for field in fields if (parameter := _parameter(field))]
-        constructor = griffe.Parameters(griffe.Parameter("self"), *inherited, *parameters)
+        ordered = sorted([*inherited, *parameters], key=lambda parameter: parameter.kind is KEYWORD_ONLY)  # as in attrs
+        constructor = griffe.Parameters(griffe.Parameter("self"), *ordered)
         cls.set_member("__init__", griffe.Function("__init__", parameters=constructor, parent=cls))
         for field in fields:
             field.value = None
@@ -86,11 +88,13 @@ def _is_field(member: griffe.Object) -> bool:
 def _parameter(field: griffe.Attribute) -> griffe.Parameter | None:
     """Return the constructor parameter for a field, or None if the field has `init=False`."""
     default = field.value
+    kind = griffe.ParameterKind.positional_or_keyword
     if isinstance(default, griffe.ExprCall) and default.canonical_path == "attrs.field":
         options = {keyword.name: keyword.value for keyword in default.arguments}
         if options.get("init") == "False":
             return None
+        if options.get("kw_only") == "True":
+            kind = KEYWORD_ONLY
         factory = options.get("factory")
         default = f"{str(factory).partition('[')[0]}()" if factory else options.get("default")
-    kind = griffe.ParameterKind.positional_or_keyword
     return griffe.Parameter(field.name, annotation=field.annotation, kind=kind, default=default)
