@@ -1,4 +1,4 @@
 """Example servers for the `webhook` router.
 
-`edge` is the server from docs/reference/routers/webhook.md. `apigee` and `caddy` extend it.
+`edge` implements the protocol of docs/reference/routers/webhook.md. `apigee` and `caddy` extend it.
 """

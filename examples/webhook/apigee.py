@@ -5,6 +5,7 @@ LoadBalancer and `<MaxFailures>`. Changing a target server needs no new deployme
 has propagated, so configure a `probe` on the router.
 
 Apigee has no conditional writes, so run only one instance of this server. The preview has no target servers.
+The server changes only the host, port and description of each target server.
 
     pip install google-auth[requests]
     EDGE_SECRET=... python -m examples.webhook.apigee organizations/acme/environments/prod

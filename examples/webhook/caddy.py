@@ -10,6 +10,11 @@ preview.shop.example {
 Caddy reads these files on every request. `/run/shop/active` is a symlink to a revision's directory, so a switch is a
 single rename that needs no reload and drops no connection. Only the first three replicas get requests. If there are
 fewer than three, some are listed twice. New files get the owner, group and permissions of `/run/shop`.
+The server does not start if it cannot set them. It never reads or changes the Caddyfile, so it cannot see whether that
+file names a replica or a revision's directory directly. It refuses a new revision in these cases:
+
+- Another symlink in `/run/shop` leads to a revision or to the live directory.
+- `active` or `preview` is not a symlink, or its directory has files other than `1`, `2`, `3` and `addresses`.
 
 The Caddyfile sets the port, so this server is for pods, and not for the local backend.
 

@@ -1,3 +1,5 @@
+"""A `webhook` router server that keeps its state in memory. docs/reference/routers/webhook.md has the protocol."""
+
 import asyncio
 import hashlib
 import hmac

@@ -7,7 +7,7 @@
 which traffic: `active` or `preview`. For `preview` only, REVISION may be null, which means no revision. VERSION is the
 concurrency token that the last GET returned.
 
-Every request is signed. docs/reference/routers/webhook.md describes the protocol and has an example server.
+Every request is signed. docs/reference/routers/webhook.md describes the protocol and names an example server.
 """
 
 from __future__ import annotations

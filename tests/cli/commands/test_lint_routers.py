@@ -10,10 +10,8 @@ from click.testing import CliRunner
 
 from bluegreen.backends.router_plugins import EXPERIMENTAL
 from bluegreen.cli.program import program
-from tests.cli.support import ROOT
+from tests.support.manual import ROUTER_PAGES, router_blocks
 
-ROUTERS = ROOT / "docs/reference/routers"
-PAGES = {"googleCloud": "google-cloud", "gatewayApi": "gateway-api"}
 PORTS = {"shop": "8080", "shop-preview": "8081"}
 ROLLOUT = """
 apiVersion: argoproj.io/v1alpha1
@@ -38,13 +36,10 @@ spec: {selector: {app: shop}, ports: [{port: PORT, targetPort: 8000}]}
 
 
 def manifest(folder: Path, *kinds: str) -> str:
-    """Write a rollout with the first example of each router's page, and return the path of the file."""
+    """Write a rollout with the first example of each router's section, and return the path of the file."""
     routers = []
     for kind in kinds:
-        page = (ROUTERS / f"{PAGES.get(kind, kind)}.md").read_text()
-        documents = [
-            doc for text in re.findall(r"```yaml.*?\n(.*?)```", page, re.S) for doc in yaml.safe_load_all(text)
-        ]
+        documents = [doc for text in router_blocks(kind, "yaml") for doc in yaml.safe_load_all(text)]
         policy = next(doc for doc in documents if doc.get("kind") == "RolloutPolicy")
         routers += [router for router in policy["spec"]["routers"] if kind in router]
     policy["spec"]["routers"] = routers
@@ -97,5 +92,5 @@ def test_several_experimental_routers_share_one_note(tmp_path: Path) -> None:
 
 
 def test_the_first_table_of_the_manual_marks_the_same_routers() -> None:
-    table = re.search(r"^\| Your setup.*?\n\n", (ROUTERS / "README.md").read_text(), re.S | re.M)[0]
+    table = re.search(r"^\| Your setup.*?\n\n", (ROUTER_PAGES / "README.md").read_text(), re.S | re.M)[0]
     assert set(re.findall(r"\[`(\w+)`\]\S*, \*\*experimental", table)) == EXPERIMENTAL

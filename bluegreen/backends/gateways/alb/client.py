@@ -1,4 +1,8 @@
-"""A client for the AWS Elastic Load Balancing API that converts AWS errors to bluegreen's."""
+"""A client for the AWS Elastic Load Balancing API that converts AWS errors to bluegreen's.
+
+botocore's debug log of the router's requests and responses is suppressed, because it would contain the OIDC client
+secret and the values of header conditions.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Compares the host and path patterns of ALB rules. `*` matches any text, and `?` matches one character."""
+"""Compares the host and path patterns of ALB rules. `*` matches any text, and `?` matches one character.
+
+A regular expression is proven not to match a host or path only if that has no wildcard, or if the expression starts
+with a different literal prefix, such as `^/admin/` for `/api/*`.
+"""
 
 from __future__ import annotations
 

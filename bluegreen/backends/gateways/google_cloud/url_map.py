@@ -5,6 +5,10 @@ fingerprint from ever repeating, each write puts a random nonce into the active 
 description also stores the revision of each backend service, in the order in which the revisions were added:
 
     Shop, for everybody [bluegreen 1f0c9a52 shop-1=9d8f7c shop-2=64b7d9]
+
+The `headerAction` of the weighted entry that had the traffic replaces that of the router's other entries. A switch
+between existing revisions is never refused. It keeps the share of another backend service in a split route, and
+updates the `service` of tests that would make Google reject the write.
 """
 
 from __future__ import annotations

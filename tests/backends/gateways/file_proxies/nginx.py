@@ -106,5 +106,5 @@ class DebianNginxProxy(NginxProxy):
 
     def configure(self) -> Server:
         server, main = super().configure(), self.folder / "nginx.conf"
-        main.write_text(self.here(main.read_text(), **{"keepalive_min_timeout 10s;": ""}))
+        main.write_text(self.here(main.read_text(), **{"keepalive_min_timeout 75s;": ""}))
         return server

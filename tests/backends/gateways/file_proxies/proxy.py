@@ -15,7 +15,7 @@ from bluegreen.backends.router_context import RouterContext
 from bluegreen.core.snapshot import Slot, Target
 from bluegreen.core.spec import BlueGreen, RevisionId, Rollout
 from tests.metrics.servers.running import Server, free_port
-from tests.support.manual import code_blocks, router_page
+from tests.support.manual import router_blocks
 from tests.support.waiting import until
 
 SHOP = Rollout(name="shop", strategy=BlueGreen("shop", preview_service="shop-preview"))
@@ -44,8 +44,8 @@ async def application(revision: str, count: int = 1) -> AsyncGenerator[Target]:
 
 
 def takeover_file(kind: str, language: str) -> str:
-    """Return the initial file for a takeover from a router's page."""
-    return next(text for text in code_blocks(router_page(kind), language) if "legacy" in text)
+    """Return the initial file for a takeover from a router's section of the manual."""
+    return next(text for text in router_blocks(kind, language) if "legacy" in text)
 
 
 async def converge(router: FileRouter) -> None:

@@ -72,7 +72,7 @@ async def test_new_addresses_take_effect_at_once_for_a_routed_revision_and_other
 async def test_an_idle_connection_keeps_the_old_revision_in_use_until_keepalive_min_timeout_is_over(tmp_path) -> None:
     async with application("aaa") as a, application("bbb") as b, NginxProxy(tmp_path).running() as proxy:
         main = tmp_path / "nginx.conf"
-        main.write_text(main.read_text().replace("keepalive_min_timeout 10s", "keepalive_min_timeout 4s"))
+        main.write_text(main.read_text().replace("keepalive_min_timeout 75s", "keepalive_min_timeout 4s"))
         router = proxy.router(settleSeconds=0)
         await router.prepare([a, b])
         await switch(router, a)

@@ -1,4 +1,4 @@
-"""The server of the manual, as printed there, on loopback."""
+"""The example server that the manual names, on loopback."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from aiohttp import web
 from bluegreen.backends.gateways.webhook import Webhook
 from bluegreen.backends.router_context import RouterContext
 from bluegreen.core.spec import BlueGreen, Rollout
-from tests.support.manual import documented_file
+from examples.webhook.edge import Edge
 
 SECRET = "sesame-opens-the-mountain"
 SHOP = Rollout(name="shop", strategy=BlueGreen("shop", preview_service="shop-preview"))
@@ -27,10 +27,8 @@ class Secrets:
 
 
 def edge() -> Any:
-    """An `Edge` of the manual."""
-    names: dict[str, Any] = {"__name__": "edge"}
-    exec(compile(documented_file("webhook", "edge.py"), "edge.py", "exec"), names)
-    return names["Edge"](SECRET)
+    """Return a new example server."""
+    return Edge(SECRET)
 
 
 def webhook(port: int, **options: object) -> Webhook:

@@ -26,7 +26,7 @@ from tests.backends.gateways.webhook.server import SECRET, served, webhook
 from tests.metrics.servers.running import Server, free_port
 from tests.support.discovery import discovery
 from tests.support.load import load
-from tests.support.manual import documented_file
+from tests.support.manual import DOCS, router_section
 from tests.support.waiting import until
 
 pytestmark = pytest.mark.real
@@ -34,8 +34,11 @@ OLD = Target(RevisionId("old"), ("10.0.0.1:8080",))
 NEW = Target(RevisionId("new"), ("10.0.0.2:8080",))
 
 
-def test_the_manual_prints_the_server() -> None:
-    assert documented_file("webhook", "edge.py") == Path(edge.__file__).read_text()
+def test_the_manual_names_the_server_and_its_methods() -> None:
+    section = router_section("webhook")
+    assert f"`{Path(edge.__file__).relative_to(DOCS.parent)}`" in section
+    for method in (edge.Edge.fill, edge.Edge.move, edge.Edge.obstacle):
+        assert f"`{method.__name__}`" in section
 
 
 @asynccontextmanager

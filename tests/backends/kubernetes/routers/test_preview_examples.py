@@ -12,12 +12,14 @@ from bluegreen.backends.kubernetes.client.kinds import SECRET, Kind
 from bluegreen.core.spec import RevisionId
 from tests.backends.kubernetes import shop
 from tests.cluster.traefik import Traefik
-from tests.support.manual import DOCS, code_blocks
+from tests.manual.markdown import blocks
+from tests.support.manual import DOCS
 from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster]
-PAGE = DOCS / "how-to" / "restrict-preview.md"
-EXAMPLES = [text for text in code_blocks(PAGE, "yaml") if "kind: RolloutPolicy" not in text]
+PAGE = DOCS / "how-to" / "previews.md"
+FILES = ("preview-ingress.yaml", "preview-traefik.yaml", "route.yaml")
+EXAMPLES = [block.body for block in blocks(PAGE.read_text()) if block.title in FILES]
 OLD, NEW = (RevisionId(letter * 10) for letter in "ab")
 TESTER, STRANGER = ({"Authorization": encode_basic_auth("tester", word)} for word in ("secret", "guess"))
 ASKED: dict[str, list[tuple[dict[str, str], tuple[int, str]]]] = {
