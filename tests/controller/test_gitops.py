@@ -22,10 +22,10 @@ from tests.controller.world import beside
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster]
 ROOT: Final = Path(__file__).parents[2]
-PAGE: Final = (ROOT / "docs" / "how-to" / "gitops.md").read_text()
+PAGE: Final = (ROOT / "docs" / "how-to" / "install-controller.md").read_text()
 CHART: Final = str(ROOT / "examples" / "chart")
 V2: Final = ("shop", CHART, "--set", "image=shop:v2")
-BLOCKS: Final = re.findall(r"```yaml\n(.+?)```", PAGE, re.DOTALL)
+BLOCKS: Final = re.findall(r"```yaml\n(.+?)```", PAGE.partition("### If you cannot change the chart")[2], re.DOTALL)
 (SERVER_SIDE,) = re.findall(r"`(--server-side=\w+)`", PAGE)
 
 
@@ -48,14 +48,14 @@ def chart(tmp_path: Path) -> Path:
 
 def patched(service: Any) -> Any:
     """A Service as Flux applies it, with the page's patch."""
-    (patch,) = yaml.safe_load(BLOCKS[1])["patches"]
+    (patch,) = yaml.safe_load(BLOCKS[0])["patches"]
     assert yaml.safe_load(patch["patch"]) == [{"op": "remove", "path": "/spec/selector"}]
     return {**service, "spec": {key: one for key, one in service["spec"].items() if key != "selector"}}
 
 
 def respecting(selector: Any) -> Callable[[Any], Any]:
     """Services as Argo CD applies them where it ignores what the page says: with what is there already."""
-    (ignored,) = yaml.safe_load(BLOCKS[2])["ignoreDifferences"]
+    (ignored,) = yaml.safe_load(BLOCKS[1])["ignoreDifferences"]
     assert ignored["jsonPointers"] == ["/spec/selector"]
     return lambda service: {**service, "spec": {**service["spec"], "selector": selector}}
 

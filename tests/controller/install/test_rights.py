@@ -1,4 +1,4 @@
-"""Each right of the controller has a reason, which the manual tells, and goes with the feature that needs it."""
+"""Each right of the controller has a reason, is in the manual, and goes with the feature that needs it."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from tests.controller.installed import CONTROLLER as NAME
 from tests.controller.installed import RBAC_PAGE, printed
 
 
-def test_the_page_names_each_right_with_its_reason() -> None:
+def test_each_right_has_a_reason_and_is_on_the_page() -> None:
     assert all(right.partition(": ")[2] for rights in CONTROLLER.values() for right in rights.values())
     assert FEATURES.keys() - {"calendar-readers"} == CONTROLLER.keys() - {""}
     stale = "docs/reference/rbac.md is stale: run python -m tests.controller.install.rights_table"

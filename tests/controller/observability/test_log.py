@@ -25,7 +25,7 @@ from tests.controller.stories import Heard, Telling, story
 from tests.support.engines import driving, virtual
 from tests.support.worlds import rollout
 
-PAGE = Path(__file__).parents[3] / "docs" / "reference" / "metrics.md"
+PAGE = Path(__file__).parents[3] / "docs" / "reference" / "monitoring.md"
 
 
 @pytest.fixture

@@ -33,8 +33,7 @@ from tests.support.waiting import until
 from tests.support.worlds import rollout
 
 DOCS = Path(__file__).parents[3] / "docs"
-PAGE = (DOCS / "reference" / "metrics.md").read_text()
-GUIDE = (DOCS / "how-to" / "monitor-controller.md").read_text()
+PAGE = (DOCS / "reference" / "monitoring.md").read_text()
 SCRAPING = """\
 global: {{scrape_interval: 200ms, evaluation_interval: 200ms}}
 rule_files: [{rules}]
@@ -151,7 +150,7 @@ def test_no_secret_is_in_an_event_a_metric_or_the_log(how: str, caplog: pytest.L
 @pytest.mark.real
 @pytest.mark.servers
 async def test_the_pages_alerts_fire_for_what_is_wrong_and_for_nothing_else(tmp_path: Path) -> None:
-    block = re.findall("```yaml\n(groups:.+?)```", GUIDE, re.DOTALL)[0]
+    block = re.findall("```yaml\n(groups:.+?)```", PAGE, re.DOTALL)[0]
     rules = yaml.safe_load(block)
     names = {rule["alert"] for rule in rules["groups"][0]["rules"]}
     for rule in rules["groups"][0]["rules"]:

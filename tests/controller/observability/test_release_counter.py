@@ -23,7 +23,7 @@ from tests.metrics.servers.backfill import backfilled_prometheus
 from tests.support.engines import driving, engine_on, virtual
 from tests.support.worlds import START, changed, rev, rollout
 
-PAGE = (Path(__file__).parents[3] / "docs" / "reference" / "metrics.md").read_text()
+PAGE = (Path(__file__).parents[3] / "docs" / "reference" / "monitoring.md").read_text()
 ZEROS = dict.fromkeys(("completed", "aborted", "rolledBack", "undone", "superseded"), 0)
 
 

@@ -41,7 +41,7 @@ def lua(value):
 
 def check(body):
     """Return the health and the message that the page's script gives a Rollout object."""
-    (block,) = (text for text in code_blocks(DOCS / "how-to/gitops.md", "yaml") if KEY in text)
+    (block,) = (text for text in code_blocks(DOCS / "how-to/install-controller.md", "yaml") if KEY in text)
     program = f"local script, obj = {lua(yaml.safe_load(block)[KEY])}, {lua(body)}{SANDBOX}"
     with skipping():
         output = subprocess.check_output([on_path("lua5.1", "lua5.1"), "-"], input=program, text=True, timeout=60)
