@@ -62,124 +62,64 @@ nav:
       - install.md
       - concepts.md
   - Tutorials:
-      - tutorials/web-app.md
-      - tutorials/django.md
-      - tutorials/controller.md
+      - tutorials/kubernetes.md
+      - tutorials/one-machine.md
       - tutorials/automatic-rollback.md
       - tutorials/policy-test.md
-      - tutorials/tune-a-policy.md
   - How-to:
-      - Release:
-          - how-to/release-from-ci.md
-          - how-to/github-and-gitlab.md
-          - how-to/dependent-services.md
-          - how-to/check-manifests.md
-          - how-to/schema-changes.md
-          - how-to/nginx-and-tls.md
-          - how-to/systemd.md
-          - how-to/kubernetes-without-controller.md
-          - how-to/restrict-preview.md
-          - how-to/previews-calling-previews.md
-          - how-to/workers-and-sessions.md
-      - Run the controller:
-          - how-to/install-controller.md
-          - how-to/migrate-from-argo.md
-          - how-to/migrate-from-deployment.md
-          - how-to/gitops.md
-          - how-to/require-approvals.md
-          - how-to/monitor-controller.md
-          - how-to/argo-notifications.md
       - Operate:
-          - how-to/dashboard.md
           - how-to/runbook.md
-          - how-to/release-windows.md
+          - how-to/troubleshooting.md
           - how-to/backup-and-restore.md
           - how-to/upgrade.md
-          - how-to/troubleshooting.md
+      - Release:
+          - how-to/release-from-ci.md
+          - how-to/schema-changes.md
+          - how-to/previews.md
+          - how-to/windows-and-approvals.md
+      - Set up:
+          - how-to/install-controller.md
+          - how-to/migrate.md
+          - how-to/run-on-a-server.md
       - Program:
           - how-to/use-the-library.md
           - how-to/test-a-policy.md
-          - how-to/kopf-operator.md
-          - how-to/custom-controller.md
-          - how-to/custom-gate.md
-          - how-to/custom-router.md
-          - how-to/custom-provider.md
-          - how-to/custom-backend.md
+          - how-to/extend.md
   - Reference:
       - Command line:
           - reference/cli.md
           - reference/exit-codes.md
-          - reference/reports.md
+          - reference/lint.md
           - reference/verify.md
           - reference/backtest.md
-          - reference/csv-files.md
           - reference/migrations.md
-      - Python API:
-          - reference/api/README.md
-          - reference/api/engine.md
-          - reference/api/rollout.md
-          - reference/api/state-machine.md
-          - reference/api/backends.md
-          - reference/api/adapters.md
-          - reference/api/controller.md
-          - reference/api/testing.md
-          - reference/api/backtest.md
-          - reference/api/migrations.md
-          - reference/api/errors.md
-          - reference/api/low-level.md
       - Manifests:
           - reference/manifests.md
           - reference/analysis.md
           - reference/conditions.md
-          - reference/notification-templates.md
+          - reference/providers.md
           - reference/hooks.md
           - reference/notifications.md
-          - reference/jobs.md
-          - reference/lint.md
       - Backends:
-          - reference/local-backend.md
-          - reference/local-secrets.md
-          - reference/kubernetes-backend.md
-      - Controller:
-          - reference/controller.md
+          - reference/kubernetes.md
           - reference/rbac.md
-          - reference/metrics.md
+          - reference/monitoring.md
+          - reference/local-backend.md
       - Routers:
           - reference/routers/README.md
-          - reference/routers/service.md
-          - reference/routers/istio.md
-          - reference/routers/gateway-api.md
-          - reference/routers/ingress-weights.md
-          - reference/routers/haproxy.md
-          - reference/routers/nginx.md
-          - reference/routers/envoy.md
-          - reference/routers/traefik.md
-          - reference/routers/kong.md
-          - reference/routers/alb.md
-          - reference/routers/google-cloud.md
+          - reference/routers/kubernetes.md
+          - reference/routers/proxies.md
           - reference/routers/webhook.md
-      - Metric providers:
-          - reference/providers/README.md
-          - reference/providers/prometheus.md
-          - reference/providers/web.md
-          - reference/providers/scrape.md
-          - reference/providers/load.md
-          - reference/providers/graphite.md
-          - reference/providers/influxdb.md
-          - reference/providers/cloudwatch.md
-          - reference/providers/datadog.md
-          - reference/providers/job.md
-          - reference/providers/command.md
-          - reference/providers/function.md
-      - Testing:
-          - reference/trace-scripts.md
-          - reference/conformance.md
-      - reference/custom-loops.md
+          - reference/routers/experimental.md
+      - Python API:
+          - reference/api/README.md
+          - reference/api/engine.md
+          - reference/api/state-machine.md
+          - reference/api/adapters.md
+          - reference/api/testing.md
+      - reference/known-limits.md
       - reference/limits.md
-      - reference/support-matrix.md
   - Explanation:
-      - explanation/guarantees.md
-      - explanation/release-lifecycle.md
+      - explanation/lifecycle.md
       - explanation/differences-from-argo.md
-      - explanation/migration-effects.md
       - explanation/benchmarks.md

@@ -30,7 +30,7 @@ pytestmark = [
 
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
 EXTRAS = PROJECT["optional-dependencies"]
-TUTORIAL_PACKAGES = ("flask", "gunicorn", "pytest")
+TUTORIAL_PACKAGES = ("django", "gunicorn", "pytest", "pytest-asyncio")
 
 
 def lower_bounds():
@@ -78,9 +78,11 @@ def test_every_import_from_a_dependency_works_also_in_functions_that_no_tutorial
     subprocess.run([python, "-I", "-"], input="\n".join(sorted(statements)), text=True, check=True)
 
 
-@pytest.mark.parametrize("tutorial", ["web-app", "controller", "policy-test"])
-def test_the_tutorial_works(python, tutorial, monkeypatch, tmp_path):
+@pytest.mark.parametrize(
+    "page", ["tutorials/one-machine", "tutorials/policy-test", "how-to/install-controller", "how-to/test-a-policy"]
+)
+def test_the_page_works(python, page, monkeypatch, tmp_path):
     monkeypatch.setattr(wheel, "BIN", python.parent)
     monkeypatch.setattr(wheel, "WHEELS", tmp_path)  # it is empty, so a page's `pip install` cannot upgrade anything
     with skipping(), tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as directory:
-        run_page(ROOT / "docs" / "tutorials" / f"{tutorial}.md", Path(directory))
+        run_page(ROOT / "docs" / f"{page}.md", Path(directory))
