@@ -181,7 +181,7 @@ def test_the_rollback_steps_of_the_guide_pass_a_manual_pause(runner: Runner, man
     revision = runner.run(files=files, image="shop:v2", until="paused").outputs["revision"]
     runner.run(command="promote", name="shop", revision=revision, until="retired")
 
-    guide = code_blocks(DOCS / "how-to/github-and-gitlab.md", "yaml")
+    guide = code_blocks(DOCS / "how-to/release-from-ci.md", "yaml")
     steps = yaml.safe_load(next(block for block in guide if "command: undo" in block))
     undo, promote = ({name: step["with"][name] for name in ("command", "name", "until")} for step in steps)
     undone = runner.run(**undo)
@@ -218,7 +218,7 @@ def test_every_input_reaches_a_script_as_a_variable_and_is_documented() -> None:
         f"INPUT_{name.upper().replace('-', '_')}": f"${{{{ inputs.{name} }}}}" for name in ACTION["inputs"]
     }
     assert [step["id"] for step in STEPS.values() if "${{" in step["run"]] == []
-    page = (ROOT / "docs/how-to/github-and-gitlab.md").read_text()
+    page = (ROOT / "docs/how-to/release-from-ci.md").read_text()
     assert [name for name in (*ACTION["inputs"], *ACTION["outputs"]) if f"`{name}`" not in page] == []
 
 

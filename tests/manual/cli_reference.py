@@ -2,54 +2,38 @@
 
 import inspect
 import re
-import textwrap
 from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 
 import click
 
-from bluegreen.cli.program import HELP_SECTIONS, program
+from bluegreen.cli.program import COMMANDS, HELP_SECTIONS, program
 from tests.manual.markdown import table
 
 PAGE = Path(__file__).parents[2] / "docs" / "reference" / "cli.md"
-WIDTH = 120
 RUN_UNTIL_STOPPED = ("serve", "controller", "dashboard")
 """The commands that never exit by themselves. The page starts their examples in the background."""
+
+SHARED_OPTIONS = {"rbac": ("--file",), "promote": ("--revision", "--until", "--timeout", "--verbose", "--secrets")}
+"""The options that the page describes once, under the name of a command that has them in their usual form."""
 
 INTRODUCTION = """\
 # Commands
 
-This page lists every `bluegreen` command with its options and an example. It is generated from the texts that
-`bluegreen --help` and each command's `--help` print. The commands need the `cli` [extra](../install.md#extras).
+This page lists every `bluegreen` command with its options and an example. `bluegreen COMMAND --help` explains a command
+in full. See also [Exit codes and output](exit-codes.md) and the [runbook](../how-to/runbook.md).
 
-See also [Exit codes and output](exit-codes.md), and the [runbook](../how-to/runbook.md) for urgent tasks.
-"""
-ARGUMENTS = """\
-## Common arguments
+`NAME` is a rollout's name. You can omit it if there is only one rollout, and that is not a Rollout object.
+`NAMESPACE/NAME` works too. For a Rollout object it overrides `--namespace`, and otherwise the two must agree.
 
-- `NAME` is the name of a rollout. You can omit it if there is only one rollout, and that is not a Rollout object. A
-  rollout outside the namespace `default` is shown as `NAMESPACE/NAME`, and that form works as `NAME` too,
-  without `--namespace`. If your current namespace is not `default`, use `default/NAME` for a rollout in `default`.
-  For a Rollout object, that namespace takes precedence over `--namespace`. For other rollouts, the two must agree.
-- `-f` accepts a file, a directory, or `-` for standard input. All [manifests](manifests.md) of one command are read
-  together, so a Rollout and its Services can be in different files.
-- `--revision` accepts a revision's number (`2`) or its ID (`3f2a91c0de`). With `promote`, `approve`, `abort` and
-  `retry`, it is a safeguard. If another revision is being released by then, the command changes nothing and exits with
-  code 2.
-- `--secrets` names a directory with the [secrets](hooks.md#secrets) of hooks and metrics. On Kubernetes, the default is
-  to read the Secrets of the rollout's namespace.
-
-If a controller manages the rollout as a Rollout object, `get`, `status`, `history` and `logs` can inspect it.
-`promote`, `approve`, `abort` and `retry` send [requests](exit-codes.md#requests-to-the-controller), and `run` has
-[limitations](exit-codes.md#rollout-objects-and-the-controller). The [runbook](../how-to/runbook.md) has the
-`kubectl argo rollouts` commands that replace the other commands.
-"""
-COMMON_OPTIONS = """\
 ## Common options
 
-Every command except `install` and `controller` accepts these options. Write them after the command's name. To work on a
-cluster, pass `--backend kubernetes`, or set `BLUEGREEN_BACKEND=kubernetes`. A command's `--help` omits the options that
-it has no use for.
+Every command except `install` and `controller` accepts the first six options, after its name. A command's usage line
+shows which of the others it accepts.
+"""
+REMARKS = """\
+`--revision` is a safeguard: if another revision is being released by then, the command changes nothing and exits with
+code 2. Without `--secrets`, [secrets](hooks.md#secrets) on Kubernetes come from the rollout's namespace.
 """
 
 
@@ -69,19 +53,14 @@ def options_of(command: click.Command) -> list[click.Option]:
 
 
 def markdown(text: str) -> str:
-    """Convert help text to one line of Markdown. Options, paths and commands become code, and pages become links."""
+    """Convert help text to one line of Markdown. Options, paths and commands become code."""
     code = (
-        r"kubectl apply -f -|kubectl create|bluegreen (?:run|serve)\b|-o json|--timeout 0|DIRECTORY/NAME/KEY"
+        r"kubectl apply -f -|NAME/KEY|NAME\.(?:env|yaml)"
         r"|(?<![\w-])--?[a-z][a-z-]*|(?<!\S)[$~/][\w./]*\w|\b(?:NAME|CONTAINER|HOOK|KUBECONFIG)\b|(?<= )-(?= )"
     )
     pieces = " ".join(text.split()).split("`")
     pieces[::2] = [re.sub(code, r"`\g<0>`", piece) for piece in pieces[::2]]
-    return re.sub(r"docs/reference/([\w-]+)\.md", r"[the reference](\1.md)", "`".join(pieces))
-
-
-def paragraph(text: str) -> str:
-    """Convert a paragraph of help text to wrapped Markdown."""
-    return textwrap.fill(markdown(text), WIDTH, break_long_words=False, break_on_hyphens=False) + "\n"
+    return "`".join(pieces)
 
 
 def is_required(option: click.Option) -> bool:
@@ -96,68 +75,71 @@ def metavar(option: click.Option) -> str:
     return option.metavar or "VALUE"
 
 
-def option_row(option: click.Option) -> tuple[str, str, str]:
-    """Return the names, the default and the description of an option."""
-    description, _, default = (option.help or "").partition(" Default: ")
-    default, _, remark = default.removesuffix(".").partition(". ")
-    description = markdown(f"{description} {remark}." if remark else description)
+def option_row(option: click.Option) -> tuple[str, str]:
+    """Return the names of an option, and its description with any choices and default."""
+    description, has_default, default = markdown(option.help or "").partition(" Default: ")
     names = [*option.opts, *option.secondary_opts]
     if not option.is_flag:
         names[-1] += f" {metavar(option)}"
     if isinstance(option.type, click.Choice):
         description += " Choices: " + ", ".join(f"`{choice}`" for choice in option.type.choices) + "."
-    if is_required(option):
-        default = "required"
-    elif option.is_flag:
-        default = "on" if option.default is True else "off"
-    elif option.show_default:
-        default = f"`{option.default}`"
-    else:
-        default = markdown(default) or "none"
-    return ", ".join(f"`{name}`" for name in names), default, description
+    if option.is_flag and option.default is True:
+        description += " Default: on."
+    elif option.show_default and not option.is_flag:
+        description += f" Default: `{option.default}`."
+    elif has_default:
+        description += has_default + default
+    return ", ".join(f"`{name}`" for name in names), description
 
 
 def options_table(options: Iterable[click.Option]) -> str:
     """Return the table of these options."""
-    return table(("Option", "Default", "Description"), map(option_row, options))
+    return table(("Option", "Description"), map(option_row, options))
 
 
-def command_section(name: str, command: click.Command, common: Sequence[click.Option]) -> Iterator[str]:
-    """Yield the blocks that describe one command. The `common` options are left out if the command has all of them."""
+def command_section(
+    name: str, command: click.Command, common: Sequence[click.Option], shared: Sequence[click.Option]
+) -> Iterator[str]:
+    """Yield the blocks that describe one command.
+
+    The `common` options are left out if the command has all of them. A `shared` option is named only in the usage line.
+    """
     options = options_of(command)
     common_names = {option.name for option in common}
     if common_names <= {option.name for option in options}:
         options = [option for option in options if option.name not in common_names]
-    required = [f"{option.opts[0]} {metavar(option)}" for option in options if is_required(option)]
+    shared_rows = set(map(option_row, shared))
+    own = [option for option in options if option_row(option) not in shared_rows]
     arguments = filter(None, command.collect_usage_pieces(click.Context(command))[1:])
-    *description, example = inspect.cleandoc(command.help or "").split("\n\n")
-    label, _, example = " ".join(example.split()).partition(": ")
+    required = [f"{option.opts[0]} {metavar(option)}" for option in options if is_required(option)]
+    optional = [f"[{option.opts[0]}]" for option in options if option not in own and not is_required(option)]
+    usage = [*arguments, *required, *optional]
+    summary, *_, example = inspect.cleandoc(command.help or "").split("\n\n")
+    example = " ".join(example.split()).partition(": ")[2]
     if name in RUN_UNTIL_STOPPED:
-        label += ", in the background"
         example += f" > {name}.log 2>&1 &"
-    yield f"### {name}\n"
-    yield f"```text\n{' '.join(['bluegreen', name, *arguments, *required, '[OPTIONS]'])}\n```\n"
-    yield from map(paragraph, description)
-    if options:
-        yield options_table(options)
-    yield paragraph(command.epilog or "")
-    yield f"{label}:\n"
+    yield f"### bluegreen {name}\n"
+    yield markdown(summary) + (f"\nUsage: `{' '.join([name, *usage])}`\n" if usage else "\n")
     yield f"```sh\n{example}\n```\n"
+    if own:
+        yield options_table(own)
 
 
 def page() -> str:
     """Return the text of the reference page."""
-    common = options_of(program.commands["version"])  # This command has no options of its own.
-    overview = [
-        (f"[`{name}`](#{name.replace(' ', '-')})", markdown(command.get_short_help_str(limit=WIDTH)))
-        for names in HELP_SECTIONS.values()
-        for name, command in commands_named(names)
+    commands = dict(commands_named(COMMANDS))
+    common = options_of(commands["version"])  # This command has no options of its own.
+    shared = [
+        option
+        for name, names in SHARED_OPTIONS.items()
+        for option in options_of(commands[name])
+        if option.opts[-1] in names
     ]
-    blocks = [INTRODUCTION, table(("Command", "Purpose"), overview), ARGUMENTS, COMMON_OPTIONS, options_table(common)]
+    blocks = [INTRODUCTION, options_table([*common, *shared]), REMARKS]
     for heading, names in HELP_SECTIONS.items():
         blocks.append(f"## {heading}\n")
         for name, command in commands_named(names):
-            blocks.extend(command_section(name, command, common))
+            blocks.extend(command_section(name, command, common, shared))
     return "\n".join(blocks)
 
 

@@ -18,7 +18,7 @@ def test_the_committed_command_reference_is_up_to_date() -> None:
 
 
 def test_the_command_reference_names_every_option_of_every_command() -> None:
-    introduction, *sections = cli_reference.page().split("\n### ")
+    introduction, *sections = cli_reference.page().split("\n### bluegreen ")
     by_name = {section.partition("\n")[0]: section for section in sections}
     for name, command in cli_reference.commands_named(COMMANDS):
         rows = "\n".join(re.findall(r"(?m)^\| `-[^|]*", introduction + by_name[name]))
