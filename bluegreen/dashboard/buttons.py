@@ -1,4 +1,9 @@
-"""Selects the commands that the dashboard offers for a release."""
+"""Selects the commands that the dashboard offers for a release.
+
+Promote, Retry and Measure again act with one click, so the page ignores a click for one second after an update has
+moved them. The other buttons open a confirmation. If another release starts while a page is open, its buttons stay
+hidden until the user acknowledges that.
+"""
 
 from __future__ import annotations
 

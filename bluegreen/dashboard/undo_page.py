@@ -1,4 +1,8 @@
-"""The page that confirms a rollback to an earlier revision. The plan needs several reads, so it has its own page."""
+"""The page that confirms a rollback to an earlier revision. The plan needs several reads, so it has its own page.
+
+The confirmation is valid until another revision is declared or another attempt starts. If two users confirm the same
+rollback, it happens once.
+"""
 
 from __future__ import annotations
 

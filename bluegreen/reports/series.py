@@ -1,4 +1,13 @@
-"""Finds the numbers to chart in a metric's measurements, and their thresholds in its conditions."""
+"""Finds the numbers to chart in a metric's measurements, and their thresholds in its conditions.
+
+- `result[0] >= 0.95`, `result.p95 < 300` and `all(result, {# < 5})` give the value and its threshold.
+- `result > 1 && result < 9` gives one chart with both thresholds.
+- `result.p95 < 300 && result.errors < 5` gives a chart for each value, up to four.
+- `result.preview < result.active * 1.2` gives the values of both revisions, without a threshold.
+- Any other condition, such as `result[0] * 100 > 95`, gives the values without a threshold.
+
+Errors, empty results, text, NaN and infinity appear in a row below the plot.
+"""
 
 from __future__ import annotations
 

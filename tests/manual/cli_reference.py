@@ -24,7 +24,8 @@ This page lists every `bluegreen` command with its options and an example. `blue
 in full. See also [Exit codes and output](exit-codes.md) and the [runbook](../how-to/runbook.md).
 
 `NAME` is a rollout's name. You can omit it if there is only one rollout, and that is not a Rollout object.
-`NAMESPACE/NAME` works too. For a Rollout object it overrides `--namespace`, and otherwise the two must agree.
+`NAMESPACE/NAME` works too, such as `default/shop` from another namespace. For a Rollout object it overrides
+`--namespace`, and otherwise the two must agree.
 
 ## Common options
 
