@@ -25,7 +25,7 @@ in full. See also [Exit codes and output](exit-codes.md) and the [runbook](../ho
 
 `NAME` is a rollout's name. You can omit it if there is only one rollout, and that is not a Rollout object.
 `NAMESPACE/NAME` works too, such as `default/shop` from another namespace. For a Rollout object it overrides
-`--namespace`, and otherwise the two must agree.
+`--namespace`, and otherwise the two must agree. Output uses this form outside the namespace `default`.
 
 ## Common options
 
