@@ -83,20 +83,26 @@ jobs:
     timeout-minutes: 15
     permissions:
       contents: write
+    env:
+      GH_TOKEN: ${{ github.token }}
     steps:
       - uses: actions/download-artifact@v4
         with:
           name: release
+      - name: Refuse to replace a published version
+        run: |
+          if gh release view "$GITHUB_REF_NAME" --repo "$GITHUB_REPOSITORY" >/dev/null 2>&1; then
+            echo "::error::The release $GITHUB_REF_NAME exists. Publish a change under a new version."
+            exit 1
+          fi
       - name: Push the image # first, because the chart refers to it
         env:
           IMAGE: ${{ needs.build.outputs.image }}
-          USERNAME: ${{ secrets.REGISTRY_USERNAME }}
+          USERNAME: ${{ vars.REGISTRY_USERNAME }} # GitHub would drop the output `image` if it contained a secret
           PASSWORD: ${{ secrets.REGISTRY_PASSWORD }}
         run: |
           docker load --input image.tar
           docker login "${IMAGE%%/*}" --username "$USERNAME" --password-stdin <<<"$PASSWORD"
           docker push "$IMAGE"
       - name: Create the release
-        env:
-          GH_TOKEN: ${{ github.token }}
         run: gh release create "$GITHUB_REF_NAME" assets/* --repo "$GITHUB_REPOSITORY" --verify-tag --notes-file notes.md

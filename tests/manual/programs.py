@@ -11,7 +11,7 @@ EXAMPLES = [path for folder in (".", *EXAMPLE_FOLDERS) for path in sorted((ROOT 
 
 
 def shop_operator() -> str:
-    """Return the source of the shortest operator that the manual names."""
+    """Return the source of the shortest operator that the manual teaches."""
     return (ROOT / "examples" / "shop_operator.py").read_text()
 
 

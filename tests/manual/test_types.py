@@ -31,6 +31,10 @@ def test_the_operator_has_at_most_30_lines():
     assert len(code.splitlines()) <= 30
 
 
+def test_the_manual_prints_the_operator():
+    assert shop_operator() in (ROOT / "docs" / "how-to" / "use-the-library.md").read_text()
+
+
 @pytest.mark.search
 @pytest.mark.timeout(400)
 def test_the_programs_pass_mypy(programs, tmp_path, monkeypatch):
