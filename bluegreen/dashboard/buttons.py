@@ -3,6 +3,10 @@
 Promote, Retry and Measure again act with one click, so the page ignores a click for one second after an update has
 moved them. The other buttons open a confirmation. If another release starts while a page is open, its buttons stay
 hidden until the user acknowledges that.
+
+On the page of a rollout that the controller manages, a button that the user may not use is disabled. The refusal comes
+after the click for Promote in the list, for a rollout that has no controller or cannot be observed, and for Override
+window if the user is a promoter but the policy requires an approver, or the reverse.
 """
 
 from __future__ import annotations

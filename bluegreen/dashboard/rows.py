@@ -1,4 +1,14 @@
-"""Summarizes a rollout as one row of the overview, and decides how urgent it is."""
+"""Summarizes a rollout as one row of the overview, and decides how urgent it is.
+
+- Down: live traffic reaches no replica. The row has the earliest time at which the outage is known to have existed.
+- Needs action: the release waits for a promotion, an approval, a decision on an inconclusive analysis, `resume`, or a
+  freeze or window that has no end. Also a failed `afterRetirement` hook, and a wait for a dependency without a
+  supervisor.
+- Degraded: the release failed.
+- Unknown: the state cannot be read.
+- In progress: the release is starting, running a gate, switching traffic, or waiting for a timer, dependency or window.
+- Healthy: all others.
+"""
 
 from __future__ import annotations
 

@@ -84,7 +84,8 @@ def check(trace: Trace) -> None:
     - 9: Losing the record never lets a revision skip a gate, as long as the engine can observe replicas of the revision
       that was stable. Without them, a restore looks like a first deployment.
     - 10: Once faults have ended and its scale-down delay has expired, no old revision starves the live one.
-    - 11: The status is Healthy only while the active route has a ready replica.
+    - 11: The status is Healthy only while the active route has a ready replica. This is checked once the engine has
+      read the routers and the workloads.
     - 12: A rollout names the backend's reason for missing replicas, and an action that has failed for 10 seconds.
     - 13: An `afterRetirement` hook starts only when no other revision can get traffic.
     - 14: With `closePreview`, the preview reaches nothing between releases.
