@@ -1,4 +1,7 @@
-"""The dashboard's first page: all rollouts, with those that are down or need action at the top."""
+"""The dashboard's first page: all rollouts, with those that are down or need action at the top.
+
+The tab's title counts those rollouts.
+"""
 
 from __future__ import annotations
 

@@ -24,7 +24,7 @@ SERVE: Final = "trap exit TERM; httpd -f -p 80 -h /www & wait"
 
 @contextmanager
 def real_pods() -> Generator[dict[str, str]]:
-    """Start an empty cluster, move this thread into its network, and yield environment variables for the page's shell."""
+    """Start an empty cluster, move this thread into its network, and yield the variables for the page's shell."""
     if reason := unsupported():
         raise Missing(reason)
     with running_node() as node:

@@ -30,7 +30,8 @@ class RouterStage:
       without credentials, and to other applications. It maps each request's name to a pair. The first item is the
       revision that answered, any other text for the application's backend from before the takeover, or None if the
       request did not reach the application. The second item is everything that a release must not change, such as the
-      status, the login, and the path and headers that the backend received.
+      status, the login, and the path and headers that the backend received. Add an entry for other state that must
+      stay, such as a file's owner.
     - `unsupported` is a context manager inside which the gateway has a setting that the router cannot preserve. It
       yields the text that the router's refusal must contain, such as the name of a rule. It needs `requests`.
     """
