@@ -198,7 +198,7 @@ class ServiceRouter:
             services, self._versions[name] = await self._api.list(SERVICE, namespace, fields=f"metadata.name={name}")
             if not services:
                 message = MISSING_SERVICE_ERROR.format(slot=slot, name=f"{namespace}/{name}")
-                raise Missing(f"{message}: create it; bluegreen will set its selector") from error
+                raise Missing(f"{message}: create it without a selector, which a running engine then sets") from error
             service = services[0]
         self._versions[name] = service["metadata"]["resourceVersion"]
         self._bodies[name] = service

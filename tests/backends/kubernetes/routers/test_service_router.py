@@ -217,7 +217,7 @@ async def test_a_preview_service_that_is_deleted_holds_nothing_up(
     assert "the preview Service" in state._warning
     await pointed.point(Slot.ACTIVE, B, if_version=state.version)
     assert (await pointed.observe()).active == B
-    with pytest.raises(BackendError, match="shop-preview does not exist: create it") as told:
+    with pytest.raises(BackendError, match="shop-preview does not exist: create it without a selector") as told:
         await pointed.point(Slot.PREVIEW, B, if_version=state.token(Slot.PREVIEW))
     assert not told.value.permanent
     noticed = asyncio.create_task(pointed.changed())
