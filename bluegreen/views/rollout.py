@@ -61,9 +61,10 @@ CONTROLLER = "its controller"
 """The value of `RolloutView.driver` for a Rollout object. It does not imply that a controller is running."""
 NO_TARGET = "nothing"
 """The value of `LayerView.active` if a router sends traffic to no revision. It is part of the JSON output."""
-# With `NO_TARGET`, the values of `LayerView.active` and `preview` that are not revision IDs. JSON output has them.
+ALL_REVISIONS = "every revision at once"
+"""The value of `LayerView.active` if a router selects no particular revision. It is part of the JSON output."""
+# The start of `LayerView.active` and `preview` for an unmanaged target. JSON output has it.
 _FOREIGN_PREFIX = "something foreign: "
-_ALL_REVISIONS = "every revision at once"
 
 
 @frozen
@@ -124,7 +125,8 @@ class RolloutView:
 
     - `name` and `namespace` identify the rollout, and `at` is the time of the observation.
     - `phase` is `Progressing`, `Paused`, `Promoting`, `Healthy`, `Degraded` or `Unknown`. It is not Healthy while
-      replicas are missing or a router cannot be read. `reason` and `message` explain it, and `since` is when it began.
+      replicas are missing, or a router cannot be read or routes to another revision. `reason` and `message` explain
+      it, and `since` is when it began.
     - `stable` is the revision that was last promoted, and `previous` is the one that an abort would return to.
     - `wanted` is the desired number of replicas. `troubles` lists the actions that this process is retrying.
     - `until` is the latest time at which the phase ends automatically, if known.
@@ -285,9 +287,9 @@ def _observed_phase(rollout: Rollout, record: Record | None, snapshot: Snapshot)
     """Return the name and message of the phase to display.
 
     This is normally the phase in the record. If the record says Healthy, but the snapshot shows too few available
-    replicas or a failed observation, the phase is shown as Progressing or Unknown instead. It is shown as Degraded
-    while live traffic is routed to a deleted revision that cannot be recreated, and instead of Healthy while an active
-    Service does not exist.
+    replicas, a wrong route or a failed observation, the phase is shown as Progressing or Unknown instead. It is shown
+    as Degraded while live traffic is routed to a deleted revision that cannot be recreated, and instead of Healthy
+    while an active Service does not exist.
     """
     if record is None:
         if isinstance(snapshot.workloads, Unobserved):  # for example, a controller runs the rollout and has its record
@@ -324,12 +326,23 @@ def _observed_phase(rollout: Rollout, record: Record | None, snapshot: Snapshot)
             return Healthy.__name__, message
         case Standing.UNAVAILABLE:
             return Progressing.__name__, message
+        case Standing.UNCONFIRMED if rollout.replicas and (wrong := _wrong_routes(record, snapshot)):
+            return Progressing.__name__, "; ".join(filter(None, (message, *wrong)))
         case Standing.RUNNING if record.findings.awaits_policy:
             return Progressing.__name__, message
         case Standing.UNOBSERVED:
             return "Unknown", message or f"cannot read the state of the replicas or a router: {_errors(snapshot)[0]}"
         case _:
             return type(phase).__name__, message
+
+
+def _wrong_routes(record: Record, snapshot: Snapshot) -> list[str]:
+    """Describe each router that is seen to send live traffic elsewhere than to the stable revision."""
+    return [
+        f"router {layer.name} should route to revision {record.stable} only"
+        for layer in snapshot.layers
+        if isinstance(layer.seen, Observed) and layer.seen.value.active != record.stable
+    ]
 
 
 def serving_in(rollout: Rollout, record: Record, snapshot: Snapshot) -> Serving:
@@ -384,7 +397,7 @@ def _target_text(shown: Shown) -> str:
         return shown
     if isinstance(shown, Nothing):
         return NO_TARGET
-    return _ALL_REVISIONS if isinstance(shown, Everything) else _FOREIGN_PREFIX + shown.what
+    return ALL_REVISIONS if isinstance(shown, Everything) else _FOREIGN_PREFIX + shown.what
 
 
 def _revisions(

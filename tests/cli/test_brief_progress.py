@@ -10,6 +10,7 @@ from attrs import evolve
 
 from bluegreen.cli.output.progress import UnreadyReasons, changes
 from bluegreen.cli.output.screen import Screen
+from bluegreen.core.snapshot import EVERYTHING
 from bluegreen.testing import virtual_time
 from tests.cli.in_memory import Machine, play
 from tests.views.test_rollout_view import NEW, OLD, look, state, view
@@ -86,6 +87,12 @@ def test_one_of_several_routers_is_named() -> None:
     (edge,) = STARTING.layers
     (line,) = changes(None, evolve(STARTING, layers=(edge, evolve(edge, name="mesh", active=NEW))), brief=True)
     assert "mesh" in line
+
+
+@pytest.mark.parametrize(("stable", "lines"), [(None, 0), (OLD, 1)])
+def test_a_route_to_every_revision_is_expected_only_before_the_first_promotion(stable, lines) -> None:
+    shown = evolve(STARTING, stable=stable, layers=view(snapshot=look(EVERYTHING)).layers)
+    assert len(changes(None, shown, brief=True)) == lines
 
 
 @pytest.mark.parametrize("converged", [False, True])

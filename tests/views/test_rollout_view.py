@@ -108,6 +108,17 @@ def test_a_slot_that_shows_no_revision_of_ours_is_put_in_words() -> None:
     assert "live traffic on an unmanaged target: 10.0.0.9" in drawn(view(snapshot=look(Foreign("10.0.0.9"))))
 
 
+@pytest.mark.parametrize(
+    ("route", "replicas", "phase"),
+    [(NEW, 2, "Healthy"), (OLD, 2, "Progressing"), (EVERYTHING, 2, "Progressing"), (OLD, 0, "Healthy")],
+)
+def test_a_rollout_is_healthy_only_if_its_stable_revision_has_all_the_traffic(route, replicas, phase) -> None:
+    record = Record(Healthy(NEW, NOW), stable=NEW, current=NEW, previous=OLD)
+    shown = view_of(evolve(ROLLOUT, replicas=replicas), record, look(route, state(OLD, 1), state(NEW, 2)), NOW, None)
+    assert shown.phase == phase
+    assert ("router edge" in shown.message, NEW in shown.message) == (phase != "Healthy",) * 2
+
+
 def test_nobody_drives_and_not_begun_are_said() -> None:
     text = drawn(view(evolve(PAUSED, current=OLD), driver=None))
     assert "No supervisor is running: crashed replicas will not be restarted. Start one with bluegreen serve" in text

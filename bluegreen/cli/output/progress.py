@@ -9,6 +9,7 @@ from bluegreen.core.gate_names import WINDOW_GATE
 from bluegreen.core.record import Healthy, Progressing, Promoting
 from bluegreen.views.analysis import new_measurements
 from bluegreen.views.rollout import (
+    ALL_REVISIONS,
     NO_TARGET,
     RevisionView,
     RolloutView,
@@ -142,10 +143,12 @@ def _layer_changes(before: RolloutView | None, after: RolloutView, brief: bool) 
     for layer in after.layers:
         old = known.get(layer.name)
         starts_as_expected = before is None and layer.active == (after.stable or NO_TARGET)
+        # A manifest's Service names no revision until the first one is promoted.
+        awaits_first_revision = after.stable is None and layer.active == ALL_REVISIONS
         if layer.error:
             if old is None or old.error != layer.error:
                 yield f"Cannot observe router {layer.name}: {layer.error}"
-        elif brief and starts_as_expected:
+        elif brief and (starts_as_expected or awaits_first_revision):
             continue
         elif old is None or old.active != layer.active or old.error:
             if layer.active == NO_TARGET:

@@ -441,6 +441,12 @@ async def test_the_service_of_another_client_is_reported_and_not_created(opened,
     shown = json.loads(bluegreen(cluster.kubeconfig, namespace, "get", "shop", "-o", "json"))
     assert (shown["phase"], shown["message"]) == ("Degraded", status.message)
 
+    cluster.ask("POST", f"/api/v1/namespaces/{namespace}/services", json.dumps(manifest()))  # it names no revision
+    async with opened(version(namespace, 1)) as engine:
+        assert (await engine.status()).phase == "Progressing"
+        await engine.step()
+        assert (await engine.status()).phase == "Healthy"
+
 
 @pytest.mark.nightly
 async def test_a_job_and_serve_recreate_services(cluster, api, namespace, monkeypatch):
