@@ -28,6 +28,7 @@ from bluegreen.core.outages import (
     with_deletion_warning,
     with_router_warnings,
     with_unready_reasons,
+    wrong_routes,
 )
 from bluegreen.core.record import Degraded, Healthy, Paused, Progressing, Promoting, Reason, Record, scale_down_at
 from bluegreen.core.restrictions.dependencies import older_dependencies
@@ -326,23 +327,14 @@ def _observed_phase(rollout: Rollout, record: Record | None, snapshot: Snapshot)
             return Healthy.__name__, message
         case Standing.UNAVAILABLE:
             return Progressing.__name__, message
-        case Standing.UNCONFIRMED if rollout.replicas and (wrong := _wrong_routes(record, snapshot)):
-            return Progressing.__name__, "; ".join(filter(None, (message, *wrong)))
+        case Standing.UNCONFIRMED if rollout.replicas and (wrong := wrong_routes(record, snapshot)):
+            return Progressing.__name__, "; ".join(filter(None, (*wrong, message)))
         case Standing.RUNNING if record.findings.awaits_policy:
             return Progressing.__name__, message
         case Standing.UNOBSERVED:
             return "Unknown", message or f"cannot read the state of the replicas or a router: {_errors(snapshot)[0]}"
         case _:
             return type(phase).__name__, message
-
-
-def _wrong_routes(record: Record, snapshot: Snapshot) -> list[str]:
-    """Describe each router that is seen to send live traffic elsewhere than to the stable revision."""
-    return [
-        f"router {layer.name} should route to revision {record.stable} only"
-        for layer in snapshot.layers
-        if isinstance(layer.seen, Observed) and layer.seen.value.active != record.stable
-    ]
 
 
 def serving_in(rollout: Rollout, record: Record, snapshot: Snapshot) -> Serving:

@@ -197,7 +197,10 @@ def _print_row_notices(
             needs_supervisor = needs_supervisor or row["driver"] is None
         else:
             is_blocked = view.current is None and any(router.error for router in view.layers)
-            needs_message = view.phase in ("Healthy", "Degraded") or is_blocked
+            routes = {router.active for router in view.layers if not router.error}
+            is_misrouted = view.stable is not None and view.current == view.stable and bool(routes - {view.stable})
+            needs_supervisor = needs_supervisor or (is_misrouted and row["driver"] is None)
+            needs_message = view.phase in ("Healthy", "Degraded") or is_blocked or is_misrouted
             if view.message and needs_message:
                 echo(f"{row['name']}: {one_line(view.message)}", err=True)
             if notice := unstarted_notice(view):

@@ -444,6 +444,11 @@ async def test_the_service_of_another_client_is_reported_and_not_created(opened,
     cluster.ask("POST", f"/api/v1/namespaces/{namespace}/services", json.dumps(manifest()))  # it names no revision
     async with opened(version(namespace, 1)) as engine:
         assert (await engine.status()).phase == "Progressing"
+        command = [*BLUEGREEN, "list", "--backend", "kubernetes", "--namespace", namespace]
+        env = {**environment(), "KUBECONFIG": str(cluster.kubeconfig)}
+        listed = await asyncio.to_thread(subprocess.run, command, env=env, capture_output=True, text=True, check=True)
+        assert (await engine.status()).message in listed.stderr
+        assert "bluegreen serve" in listed.stderr
         await engine.step()
         assert (await engine.status()).phase == "Healthy"
 
