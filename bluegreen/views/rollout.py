@@ -496,6 +496,13 @@ def has_unknown_replicas(view: RolloutView) -> bool:
     return any(UNKNOWN_REPLICAS_NOTE in layer.note for layer in view.layers)
 
 
+def misrouted(view: RolloutView) -> list[str]:
+    """Return the routers that do not route to the stable revision, although no other revision is being released."""
+    if view.stable is None or view.current != view.stable:
+        return []
+    return [layer.name for layer in view.layers if not layer.error and layer.active != view.stable]
+
+
 def outage(view: RolloutView) -> str:
     """Return why live traffic is known to reach no replica, or "" if it does, or if that is unknown.
 
@@ -520,6 +527,7 @@ def outage(view: RolloutView) -> str:
     if is_certain and not has_replicas:
         replicas = plural(view.wanted, "replica")
         causes.append(f"live revision {live.ordinal} ({images_text(live)}) has 0 of {replicas} available")
+        causes += [f"router {name} has a wrong route" for name in misrouted(view) if name in live.live_on]
     return "; ".join(causes)
 
 

@@ -24,7 +24,7 @@ from bluegreen.core.snapshot import (
     WorkloadsState,
 )
 from bluegreen.core.spec import BlueGreen, PolicySource, RevisionId, RolloutPolicy
-from bluegreen.views.rollout import RolloutView, summary, view_of
+from bluegreen.views.rollout import RolloutView, outage, summary, view_of
 
 NOW = datetime(2030, 1, 1, 12, 0, tzinfo=UTC)
 OLD, NEW = RevisionId("aaa"), RevisionId("bbb")
@@ -117,6 +117,14 @@ def test_a_rollout_is_healthy_only_if_its_stable_revision_has_all_the_traffic(ro
     shown = view_of(evolve(ROLLOUT, replicas=replicas), record, look(route, state(OLD, 1), state(NEW, 2)), NOW, None)
     assert shown.phase == phase
     assert ("router edge" in shown.message, NEW in shown.message) == (phase != "Healthy",) * 2
+
+
+@pytest.mark.parametrize(("stable", "is_named"), [(NEW, True), (OLD, False)])
+def test_an_outage_names_a_router_that_routes_to_a_scaled_down_revision(stable, is_named) -> None:
+    record = Record(Healthy(stable, NOW), stable=stable, current=stable)
+    cause = outage(view(record, look(OLD, state(OLD, 1, available=0, replicas=0), state(NEW, 2))))
+    assert "revision 1" in cause
+    assert ("router edge" in cause) == is_named
 
 
 def test_nobody_drives_and_not_begun_are_said() -> None:

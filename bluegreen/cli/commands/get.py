@@ -39,6 +39,7 @@ from bluegreen.views.rollout import (
     has_unknown_replicas,
     live_revision,
     lost_notice,
+    misrouted,
     outage,
     silence_notice,
     unstarted_notice,
@@ -197,8 +198,7 @@ def _print_row_notices(
             needs_supervisor = needs_supervisor or row["driver"] is None
         else:
             is_blocked = view.current is None and any(router.error for router in view.layers)
-            routes = {router.active for router in view.layers if not router.error}
-            is_misrouted = view.stable is not None and view.current == view.stable and bool(routes - {view.stable})
+            is_misrouted = bool(misrouted(view))
             needs_supervisor = needs_supervisor or (is_misrouted and row["driver"] is None)
             needs_message = view.phase in ("Healthy", "Degraded") or is_blocked or is_misrouted
             if view.message and needs_message:
