@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import math
 from typing import TypeAlias
 
 from attrs import define, evolve, field
@@ -41,7 +42,7 @@ def simulate(
 
     The rollout's own template is deployed first and becomes Healthy. Each build is then applied, and each fault
     injected, at its scheduled time. After the last fault has ended, the rollout has `for_s` seconds to finish. The
-    default is the sum of its deadlines and delays, plus a few minutes.
+    default is the sum of its deadlines and delays, plus a few minutes, and is extended after a late approval.
 
     Metrics and hooks are simulated, and no external system is called. The same arguments produce the same trace.
 
@@ -157,7 +158,7 @@ class _Simulation:
             await self._play()
             await self.injector.stop()
             if for_s is None:
-                await self.harness.run_without_faults(long_enough_s(self.rollout), then=self._wait_for_window)
+                await self.harness.run_without_faults(long_enough_s(self.rollout), then=self._finish_waits)
             else:
                 await self.harness.run_without_faults(for_s)
             trace.turned_bad = self.providers.turned_bad()
@@ -165,6 +166,13 @@ class _Simulation:
         finally:
             trace.listeners.clear()
             await self.approver.stop()
+
+    async def _finish_waits(self) -> None:
+        """Give the release time to finish after a window or a late approval, which its deadlines do not include."""
+        await self._wait_for_window()
+        needs_s = long_enough_s(self.rollout) - PATIENCE_S
+        while (left_s := self.approver.acted_at_s + needs_s - asyncio.get_running_loop().time()) >= 1:
+            await asyncio.sleep(left_s)
 
     async def _wait_for_window(self) -> None:
         """If a release window holds the release, run until it has opened and the release has had time to finish."""
@@ -217,6 +225,8 @@ class _Approver:
 
     harness: Harness
     after_s: float | None
+    acted_at_s: float = -math.inf
+    """The event loop's time of the latest approval, not counting its retries."""
     _waiting: _WaitingGate | None = None
     _tasks: set[asyncio.Task[None]] = field(factory=set[asyncio.Task[None]])
 
@@ -237,6 +247,8 @@ class _Approver:
 
     async def _approve(self, waiting: _WaitingGate, after_s: float) -> None:
         await asyncio.sleep(after_s)
+        if self._waiting == waiting:
+            self.acted_at_s = asyncio.get_running_loop().time()
         while self._waiting == waiting and self.after_s is not None:
             if waiting[1] == PROMOTION:
                 await self.harness.command("promote")

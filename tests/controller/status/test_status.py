@@ -13,6 +13,7 @@ from bluegreen.backends.kubernetes.workloads.pods import REFUSED
 from bluegreen.controller.status import RECORD, invalid, status_of
 from bluegreen.controller.status.parser import format_time
 from bluegreen.core import commands
+from bluegreen.core.gate_names import UNFIT_GATE
 from bluegreen.core.record import Healthy
 from bluegreen.core.snapshot import EVERYTHING, Observed, RevisionState, Snapshot, Unobserved, WorkloadsState
 from bluegreen.core.spec import RevisionId
@@ -359,7 +360,9 @@ def test_argos_own_reckoning_comes_to_the_same_phase(life: Life) -> None:
         if condition(status, "Progressing")[1] == "RolloutFrozen":
             phase = "Degraded"  # which is a state that Argo has not
         assert (status["phase"], one) == (phase, one)
-        if phase == "Paused":
+        if phase == "Paused" and getattr(one.record.phase, "gate", "") == UNFIT_GATE and not one.rollout.paused:
+            assert status["message"].startswith(f"{message}: ")  # Argo has no such gate, so we explain it
+        elif phase == "Paused":
             assert status["message"] == message
 
 

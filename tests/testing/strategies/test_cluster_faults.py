@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import math
+
 import pytest
 from hypothesis import given
 
+from bluegreen import Degraded, Healthy
 from bluegreen.testing import invariants
-from bluegreen.testing.simulator import Faults, SimulatedWorld, simulate
+from bluegreen.testing.simulator import Build, Faults, SimulatedWorld, simulate
 from bluegreen.testing.strategies import fault_plans, worlds
 from tests.support.worlds import rollout
 
@@ -22,6 +25,15 @@ AUTOMATIC = rollout(auto_promotion_enabled=True, progress_deadline_seconds=60)
 )
 def test_the_invariants_hold_on_a_failing_cluster(world: SimulatedWorld, faults: Faults) -> None:
     invariants.check(simulate(SHOP, world, faults))
+
+
+@pytest.mark.parametrize(("dies_after_s", "phase"), [(5, Degraded), (math.inf, Healthy)])
+def test_a_release_has_time_to_finish_after_a_late_promotion(dies_after_s, phase) -> None:
+    for promotes_after_s in (600, 655):  # without a promotion, the simulation would end after 661 seconds
+        world = SimulatedWorld.of(SHOP, Build("next", dies_after_s=dies_after_s), promotes_after_s=promotes_after_s)
+        trace = simulate(SHOP, world)
+        invariants.check(trace)
+        assert isinstance(trace.phase, phase), trace
 
 
 @given(
