@@ -126,7 +126,7 @@ CLUSTER_BUGS: list[tuple[int, Scenario, Bug, str]] = [
     (
         11,
         route_emptied_for_good,
-        replaced("bluegreen.views.rollout.unserved_routers", lambda *_: []),
+        replaced("bluegreen.core.outages._active_routes", lambda *_: {}),
         "reports Healthy",
     ),
     (12, route_emptied_for_good, returns("advice.report_mistakes", value=None), "refused"),

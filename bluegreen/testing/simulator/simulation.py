@@ -42,7 +42,7 @@ def simulate(
 
     The rollout's own template is deployed first and becomes Healthy. Each build is then applied, and each fault
     injected, at its scheduled time. After the last fault has ended, the rollout has `for_s` seconds to finish. The
-    default is the sum of its deadlines and delays, plus a few minutes, and is extended after a late approval.
+    default is the sum of its deadlines and delays, plus a few minutes, plus up to a day for a late approval.
 
     Metrics and hooks are simulated, and no external system is called. The same arguments produce the same trace.
 
@@ -170,8 +170,11 @@ class _Simulation:
     async def _finish_waits(self) -> None:
         """Give the release time to finish after a window or a late approval, which its deadlines do not include."""
         await self._wait_for_window()
+        loop = asyncio.get_running_loop()
         needs_s = long_enough_s(self.rollout) - PATIENCE_S
-        while (left_s := self.approver.acted_at_s + needs_s - asyncio.get_running_loop().time()) >= 1:
+        limit_s = loop.time() + LONGEST_S
+        # A later gate can schedule another approval meanwhile.
+        while (left_s := min(self.approver.due_at_s + needs_s, limit_s) - loop.time()) >= 1:  # noqa: ASYNC110
             await asyncio.sleep(left_s)
 
     async def _wait_for_window(self) -> None:
@@ -225,8 +228,8 @@ class _Approver:
 
     harness: Harness
     after_s: float | None
-    acted_at_s: float = -math.inf
-    """The event loop's time of the latest approval, not counting its retries."""
+    due_at_s: float = -math.inf
+    """The event loop's time for which the latest approval is scheduled."""
     _waiting: _WaitingGate | None = None
     _tasks: set[asyncio.Task[None]] = field(factory=set[asyncio.Task[None]])
 
@@ -235,6 +238,7 @@ class _Approver:
         before = self._waiting
         self._waiting = _waiting_gate(record)
         if self._waiting is not None and self._waiting != before and self.after_s is not None:
+            self.due_at_s = asyncio.get_running_loop().time() + self.after_s
             task = asyncio.get_running_loop().create_task(self._approve(self._waiting, self.after_s))
             self._tasks.add(task)
             task.add_done_callback(self._tasks.discard)
@@ -247,8 +251,6 @@ class _Approver:
 
     async def _approve(self, waiting: _WaitingGate, after_s: float) -> None:
         await asyncio.sleep(after_s)
-        if self._waiting == waiting:
-            self.acted_at_s = asyncio.get_running_loop().time()
         while self._waiting == waiting and self.after_s is not None:
             if waiting[1] == PROMOTION:
                 await self.harness.command("promote")

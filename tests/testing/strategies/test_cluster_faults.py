@@ -29,7 +29,7 @@ def test_the_invariants_hold_on_a_failing_cluster(world: SimulatedWorld, faults:
 
 @pytest.mark.parametrize(("dies_after_s", "phase"), [(5, Degraded), (math.inf, Healthy)])
 def test_a_release_has_time_to_finish_after_a_late_promotion(dies_after_s, phase) -> None:
-    for promotes_after_s in (600, 655):  # without a promotion, the simulation would end after 661 seconds
+    for promotes_after_s in (600, 1000):  # just before and after the 660 seconds that its deadlines and delays take
         world = SimulatedWorld.of(SHOP, Build("next", dies_after_s=dies_after_s), promotes_after_s=promotes_after_s)
         trace = simulate(SHOP, world)
         invariants.check(trace)
