@@ -33,6 +33,13 @@ def test_a_simulated_release_waits_over_the_weekend_and_then_completes() -> None
     assert "time (UTC)" in str(trace)
 
 
+def test_a_release_waits_for_its_window_after_a_late_promotion() -> None:
+    rollout = evolve(rollout_with(MONDAYS), strategy=BlueGreen("shop", auto_promotion_enabled=False))
+    trace = simulate(rollout, evolve(SimulatedWorld.of(rollout), begins_at=SATURDAY, promotes_after_s=7200))
+    assert isinstance(trace.phase, Healthy), trace
+    assert timedelta(hours=47.9) < trace.promotions[-1].at < timedelta(hours=48.1)
+
+
 @pytest.mark.parametrize(
     ("windows", "fault"),
     [

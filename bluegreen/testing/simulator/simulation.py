@@ -42,7 +42,8 @@ def simulate(
 
     The rollout's own template is deployed first and becomes Healthy. Each build is then applied, and each fault
     injected, at its scheduled time. After the last fault has ended, the rollout has `for_s` seconds to finish. The
-    default is the sum of its deadlines and delays, plus a few minutes, plus up to a day for a late approval.
+    default is the sum of its deadlines and delays, plus a few minutes. It is extended by up to a day for a late
+    approval, and by up to 31 days for a closed window.
 
     Metrics and hooks are simulated, and no external system is called. The same arguments produce the same trace.
 
@@ -169,7 +170,12 @@ class _Simulation:
 
     async def _finish_waits(self) -> None:
         """Give the release time to finish after a window or a late approval, which its deadlines do not include."""
+        await self._wait_for_approval()  # a manual promotion comes before the window
         await self._wait_for_window()
+        await self._wait_for_approval()
+
+    async def _wait_for_approval(self) -> None:
+        """Run until the operator's scheduled approval is given, and the release has had time to finish."""
         loop = asyncio.get_running_loop()
         needs_s = long_enough_s(self.rollout) - PATIENCE_S
         limit_s = loop.time() + LONGEST_S

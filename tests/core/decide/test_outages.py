@@ -4,9 +4,9 @@ import pytest
 
 from bluegreen import Healthy, Paused, Progressing, Promoting
 from bluegreen.core import commands
-from bluegreen.core.outages import reports_outage
+from bluegreen.core.outages import reports_outage, wrong_routes
 from bluegreen.core.record import Reason
-from bluegreen.core.snapshot import NOTHING, Foreign, Shown
+from bluegreen.core.snapshot import EVERYTHING, NOTHING, Foreign, Shown
 from bluegreen.core.spec import OnFailure
 from tests.support.worlds import V1, V2, healthy
 
@@ -44,6 +44,14 @@ def test_a_revision_that_is_down_on_two_routers_is_named_once() -> None:
     play.world.fail(V1)
     play.go(5)
     assert play.phase(Healthy).message == f"revision {V1} (active on routers edge, mesh) has nothing available"
+
+
+def test_only_a_router_that_has_left_the_stable_revision_has_a_wrong_route() -> None:
+    play = healthy(layers=("edge", "mesh"))
+    assert wrong_routes(play.memory, play.look()) == []
+    play.world.point_elsewhere("mesh", EVERYTHING)
+    (text,) = wrong_routes(play.memory, play.look())
+    assert ("mesh" in text, V1 in text) == (True, True)
 
 
 def test_scaled_to_zero_on_purpose_is_no_outage() -> None:
