@@ -33,6 +33,12 @@ def test_a_simulated_release_waits_over_the_weekend_and_then_completes() -> None
     assert "time (UTC)" in str(trace)
 
 
+@pytest.mark.parametrize(("after_s", "phase"), [(86_400, Healthy), (86_401, Paused)])
+def test_a_simulation_waits_a_day_for_its_operator(after_s, phase) -> None:
+    rollout = evolve(rollout_with(), strategy=BlueGreen("shop", auto_promotion_enabled=False))
+    assert isinstance(simulate(rollout, SimulatedWorld.of(rollout, promotes_after_s=after_s)).phase, phase)
+
+
 def test_a_release_waits_for_its_window_after_a_late_promotion() -> None:
     rollout = evolve(rollout_with(MONDAYS), strategy=BlueGreen("shop", auto_promotion_enabled=False))
     trace = simulate(rollout, evolve(SimulatedWorld.of(rollout), begins_at=SATURDAY, promotes_after_s=7200))

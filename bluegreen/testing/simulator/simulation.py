@@ -176,9 +176,11 @@ class _Simulation:
 
     async def _wait_for_approval(self) -> None:
         """Run until the operator's scheduled approval is given, and the release has had time to finish."""
+        if (self.approver.after_s or 0.0) > LONGEST_S:
+            return
         loop = asyncio.get_running_loop()
         needs_s = long_enough_s(self.rollout) - PATIENCE_S
-        limit_s = loop.time() + LONGEST_S
+        limit_s = loop.time() + WINDOW_WAIT_MAX_S  # in case gates never stop asking
         # A later gate can schedule another approval meanwhile.
         while (left_s := min(self.approver.due_at_s + needs_s, limit_s) - loop.time()) >= 1:  # noqa: ASYNC110
             await asyncio.sleep(left_s)
