@@ -86,13 +86,15 @@ def unserved_text(routers: Iterable[str]) -> str:
     return f"live traffic on {router_names(routers)} reaches no replica of this rollout"
 
 
-def wrong_routes(record: Record, snapshot: Snapshot) -> list[str]:
-    """Describe each router that is seen to send live traffic elsewhere than to the stable revision."""
-    return [
-        f"router {name} has a wrong route, until a supervisor switches it back to revision {record.stable}"
+def wrong_routes(record: Record, snapshot: Snapshot) -> dict[str, str]:
+    """Describe, by name, each router that has left the stable revision although no other one is being released."""
+    if record.stable is None or record.current != record.stable:
+        return {}
+    return {
+        name: f"router {name} has a wrong route, until a supervisor switches it back to revision {record.stable}"
         for name, target in _active_routes(snapshot).items()
         if target != record.stable
-    ]
+    }
 
 
 def is_lost(revision: RevisionId, snapshot: Snapshot) -> bool:

@@ -14,6 +14,7 @@ from bluegreen.core import commands
 from bluegreen.core.decide import Waits, predict_waits
 from bluegreen.core.gate_names import APPROVAL_GATE_PREFIX
 from bluegreen.core.hook_runs import running_hooks
+from bluegreen.core.outages import wrong_routes
 from bluegreen.core.record import Record, has_ended, has_failed, is_given_up
 from bluegreen.core.retirement import unfit_reason
 from bluegreen.core.snapshot import WorkloadsState
@@ -33,7 +34,7 @@ from bluegreen.core.undo import (
 from bluegreen.deployment.commands import record_of, send_command
 from bluegreen.deployment.operator_command import user
 from bluegreen.deployment.stores.base import RolloutHandle
-from bluegreen.deployment.stores.observe import RolloutReader
+from bluegreen.deployment.stores.observe import RolloutReader, read_state
 from bluegreen.engine.clock import Clock
 from bluegreen.engine.engine import Engine
 from bluegreen.engine.observation import Observation
@@ -44,7 +45,7 @@ if TYPE_CHECKING:
     from bluegreen.deployment.controlled.undo import ObjectSource
 
 READ_S: Final = 3.0
-"""How long, in seconds, the search for a declared return may delay an abort."""
+"""How long, in seconds, a read that only improves a refusal may delay a command."""
 
 
 @frozen
@@ -83,7 +84,10 @@ async def plan_undo(
     """
     source = await _read(handle, flags, needs_latest_record=to_revision is None)
     record = source.record
-    choice = choose_undo(record, source.workloads, to_revision)
+    try:
+        choice = choose_undo(record, source.workloads, to_revision)
+    except IllegalCommand as error:
+        raise IllegalCommand("\n".join([str(error), *await _route_warnings(handle, record)])) from None
     target = choice.revision.id
     undone = rolled_back(source.rollout, choice.revision, record, source.workloads, force=force)
     if to_revision is not None and not is_exempt(record, evolve(source.workloads, template=target)):
@@ -107,6 +111,15 @@ async def plan_undo(
         warnings.insert(0, reason)
     headline = _headline(choice, waits, shlex.quote(handle.name), flags, is_stable=target == record.stable)
     return UndoPlan(choice, headline, tuple(warnings), undone, source, to_revision, is_retry)
+
+
+async def _route_warnings(handle: RolloutHandle, record: Record) -> list[str]:
+    """Name the wrong routes, because "nothing to undo" alone suggests that the stable revision has the traffic."""
+    with suppress(BluegreenError, TimeoutError):
+        async with asyncio.timeout(READ_S):
+            snapshot = (await read_state(handle)).observation.snapshot
+        return [f"warning: {text} (see docs/how-to/runbook.md)" for text in wrong_routes(record, snapshot).values()]
+    return []
 
 
 def _headline(choice: UndoChoice, waits: Waits, name: str, flags: str, *, is_stable: bool) -> str:

@@ -173,6 +173,10 @@ class RolloutView:
     is_return: bool = False
     _is_lost: bool = field(default=False, kw_only=True, repr=False, eq=False, alias="_is_lost")
     """Whether live traffic is routed to a deleted revision that cannot be recreated."""
+    _wrong_routes: Mapping[str, str] = field(
+        factory=dict[str, str], kw_only=True, repr=False, eq=False, alias="_wrong_routes"
+    )
+    """The result of `wrong_routes`."""
 
     @property
     def revision_numbers(self) -> dict[str, int]:
@@ -218,7 +222,9 @@ class RolloutView:
     def data(self) -> dict[str, JSON]:
         """Return the view as JSON values, with times in ISO 8601. `down` says if live traffic reaches no replica."""
         fields = attrs.fields(RolloutView)
-        included = attrs.filters.exclude(fields.gates, fields.activity, fields.cause, fields._is_lost)
+        included = attrs.filters.exclude(
+            fields.gates, fields.activity, fields.cause, fields._is_lost, fields._wrong_routes
+        )
         data: dict[str, JSON] = attrs.asdict(self, filter=included, value_serializer=json_value)
         return {**data, "down": bool(outage(self)), "gates": [gate.data() for gate in self.gates]}
 
@@ -281,6 +287,7 @@ def view_of(
         activity=activity_of(rollout, record, snapshot, now) if record and routine else "",
         cause=phase.why if isinstance(phase, Degraded) else "",
         _is_lost=record is not None and bool(lost_revision_text(rollout, record, supervised)),
+        _wrong_routes=wrong_routes(record, snapshot) if record else {},
     )
 
 
@@ -328,7 +335,7 @@ def _observed_phase(rollout: Rollout, record: Record | None, snapshot: Snapshot)
         case Standing.UNAVAILABLE:
             return Progressing.__name__, message
         case Standing.UNCONFIRMED if rollout.replicas and (wrong := wrong_routes(record, snapshot)):
-            return Progressing.__name__, "; ".join(filter(None, (*wrong, message)))
+            return Progressing.__name__, "; ".join(filter(None, (*wrong.values(), message)))
         case Standing.RUNNING if record.findings.awaits_policy:
             return Progressing.__name__, message
         case Standing.UNOBSERVED:
@@ -496,13 +503,6 @@ def has_unknown_replicas(view: RolloutView) -> bool:
     return any(UNKNOWN_REPLICAS_NOTE in layer.note for layer in view.layers)
 
 
-def misrouted(view: RolloutView) -> list[str]:
-    """Return the routers that do not route to the stable revision, although no other revision is being released."""
-    if view.stable is None or view.current != view.stable:
-        return []
-    return [layer.name for layer in view.layers if not layer.error and layer.active != view.stable]
-
-
 def outage(view: RolloutView) -> str:
     """Return why live traffic is known to reach no replica, or "" if it does, or if that is unknown.
 
@@ -527,7 +527,7 @@ def outage(view: RolloutView) -> str:
     if is_certain and not has_replicas:
         replicas = plural(view.wanted, "replica")
         causes.append(f"live revision {live.ordinal} ({images_text(live)}) has 0 of {replicas} available")
-        causes += [f"router {name} has a wrong route" for name in misrouted(view) if name in live.live_on]
+        causes += [text for name, text in view._wrong_routes.items() if name in live.live_on]
     return "; ".join(causes)
 
 

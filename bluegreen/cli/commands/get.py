@@ -39,7 +39,6 @@ from bluegreen.views.rollout import (
     has_unknown_replicas,
     live_revision,
     lost_notice,
-    misrouted,
     outage,
     silence_notice,
     unstarted_notice,
@@ -198,7 +197,7 @@ def _print_row_notices(
             needs_supervisor = needs_supervisor or row["driver"] is None
         else:
             is_blocked = view.current is None and any(router.error for router in view.layers)
-            is_misrouted = bool(misrouted(view))
+            is_misrouted = bool(view._wrong_routes)
             needs_supervisor = needs_supervisor or (is_misrouted and row["driver"] is None)
             needs_message = view.phase in ("Healthy", "Degraded") or is_blocked or is_misrouted
             if view.message and needs_message:

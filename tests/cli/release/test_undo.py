@@ -10,6 +10,7 @@ from attrs import evolve
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.core import commands
 from bluegreen.core.record import Healthy, Reason
+from bluegreen.core.snapshot import EVERYTHING
 from bluegreen.core.spec import OnFailure, Window, WindowKind
 from bluegreen.deployment.undo import plan_undo, send_undo
 from bluegreen.engine import Engine
@@ -103,6 +104,22 @@ def test_two_operators_end_on_the_good_revision_whenever_the_second_one_comes(sh
         assert (first.code, shop.live, shop.declared) == (Exit.OK, "good", "good")
         is_following = second == "undo" and delay_s < 3  # replicas take 3 s to start
         assert other.code is (Exit.OK if is_following else Exit.BAD_INPUT)
+
+    play(main(), shop.machine)
+
+
+@pytest.mark.parametrize("is_wrong", [False, True])
+def test_a_refusal_names_a_route_that_has_left_the_stable_revision(shop, is_wrong):
+    async def main():
+        await shop.release("good", "bad")
+        await shop.machine("undo")
+        (router,) = shop.stored.record.layers
+        if is_wrong:
+            shop.handle.world.point_elsewhere(router.name, EVERYTHING)
+        before = shop.stored
+        refused = await shop.machine("undo")
+        assert (refused.code, shop.stored) == (Exit.BAD_INPUT, before)
+        assert (f"router {router.name} has a wrong route" in refused.text) is is_wrong
 
     play(main(), shop.machine)
 

@@ -48,10 +48,18 @@ def test_a_revision_that_is_down_on_two_routers_is_named_once() -> None:
 
 def test_only_a_router_that_has_left_the_stable_revision_has_a_wrong_route() -> None:
     play = healthy(layers=("edge", "mesh"))
-    assert wrong_routes(play.memory, play.look()) == []
+    assert wrong_routes(play.memory, play.look()) == {}
     play.world.point_elsewhere("mesh", EVERYTHING)
-    (text,) = wrong_routes(play.memory, play.look())
-    assert ("mesh" in text, V1 in text) == (True, True)
+    ((name, text),) = wrong_routes(play.memory, play.look()).items()
+    assert (name, V1 in text) == ("mesh", True)
+
+
+def test_no_route_is_wrong_during_a_release() -> None:
+    play = healthy(auto_promotion_enabled=False)
+    play.apply("v2")
+    play.go(5)
+    play.world.point_elsewhere("edge", V2)
+    assert wrong_routes(play.memory, play.look()) == {}
 
 
 def test_scaled_to_zero_on_purpose_is_no_outage() -> None:
