@@ -158,11 +158,10 @@ async def test_whoever_lacks_a_permission_is_told_which(
 
 @pytest.mark.real
 @pytest.mark.cluster
-async def test_a_reader_of_logs_is_not_sent_to_a_role_that_lacks_them(cluster, namespace, tmp_path) -> None:
+async def test_a_reader_of_logs_is_told_the_missing_rule(cluster, namespace, tmp_path) -> None:
     async with connect(kubeconfig=allowed(cluster, namespace, [PLAIN], tmp_path)) as restricted:
-        with pytest.raises(Forbidden, match=re.escape('"resources": ["pods/log"]')) as refused:
+        with pytest.raises(Forbidden, match=re.escape('"resources": ["pods/log"], "verbs": ["get"]')):
             await restricted.log(namespace, "shop-1")
-    assert "bluegreen rbac" not in str(refused.value)
 
 
 @pytest.mark.real

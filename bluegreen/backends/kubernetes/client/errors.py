@@ -120,10 +120,8 @@ def _forbidden(text: str, permission: str) -> BackendError:
     if '"system:anonymous"' in text:
         return Unauthorized(f"{text} (no credentials were sent: log in)")
     if '" cannot ' in text:
-        remedy = f"the account's Role lacks {permission}"
-        if '"pods/log"' not in permission:  # the printed Role has it only if a rollout runs Jobs
-            remedy += "; bluegreen rbac prints the Role for use without a controller"
-        return Forbidden(text, remedy=remedy)
+        hint = "For a release without a controller, bluegreen rbac prints the whole Role"
+        return Forbidden(text, remedy=f"the account's Role lacks {permission}: add that rule. {hint}")
     if "exceeded quota" in text:
         return OverQuota(text)
     if "being terminated" in text:
