@@ -127,7 +127,7 @@ def checking_command(function: CommandFunction) -> Callable[..., None]:
 
     Without --backend, such a command infers the backend from each manifest.
     """
-    return _add_store_options(_as_callback(function, checks=True))
+    return _add_store_options(_as_callback(function, checks=True), "the manifest's namespace, or else `default`")
 
 
 def reconciling_command(function: CommandFunction) -> Callable[..., None]:
@@ -159,14 +159,14 @@ def expand_paths(given: tuple[str, ...]) -> tuple[str, ...]:
     return tuple(path for part in parts for path in ([part] if os.path.exists(part) else sorted(glob(part)) or [part]))
 
 
-def _add_store_options(function: Callable[..., None]) -> Callable[..., None]:
+def _add_store_options(
+    function: Callable[..., None], default_namespace: str = "the namespace of the context"
+) -> Callable[..., None]:
     backends = click.Choice([LOCAL, KUBERNETES])
     directory = click.Path(path_type=Path, file_okay=False)
     for option in (
         click.option("--state-dir", type=directory, metavar="DIRECTORY", help=_STATE_DIR_HELP),
-        click.option(
-            "-n", "--namespace", metavar="NAME", help="Kubernetes namespace. Default: the namespace of the context."
-        ),
+        click.option("-n", "--namespace", metavar="NAME", help=f"Kubernetes namespace. Default: {default_namespace}."),
         click.option("--context", metavar="NAME", help="Kubeconfig context. Default: the current context."),
         click.option("--backend", type=backends, help=_BACKEND_HELP),
     ):

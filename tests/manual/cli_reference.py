@@ -35,6 +35,8 @@ shows which of the others it accepts.
 REMARKS = """\
 `--revision` is a safeguard: if another revision is being released by then, the command changes nothing and exits with
 code 2. Without `--secrets`, [secrets](hooks.md#secrets) on Kubernetes come from the rollout's namespace.
+Commands that only read manifests, such as `lint` and `rbac`, use the manifest's namespace without `-n`, or else
+`default`.
 """
 
 

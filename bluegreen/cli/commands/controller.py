@@ -239,7 +239,6 @@ async def rbac(common: CommonOptions, screen: Screen, files: tuple[str, ...], ac
     """Print the ServiceAccount, Role and RoleBinding needed to release a manifest.
 
     They grant only the permissions that these rollouts need in their namespace. Pipe them into kubectl apply -f -.
-    This command reads no kubeconfig, so without -n that is the manifest's namespace, or else `default`.
 
     Example: bluegreen rbac -f shop.yaml
     """
