@@ -29,12 +29,13 @@ in full. See also [Exit codes and output](exit-codes.md) and the [runbook](../ho
 
 ## Common options
 
-Every command except `install` and `controller` accepts the first six options, after its name. A command's usage line
-shows which of the others it accepts.
+Every command except `install` and `controller` accepts the first six options, after its name, and ignores those
+that its `--help` leaves out. A command's usage line shows which of the others it accepts.
 """
 REMARKS = """\
 `--revision` is a safeguard: if another revision is being released by then, the command changes nothing and exits with
 code 2. Without `--secrets`, [secrets](hooks.md#secrets) on Kubernetes come from the rollout's namespace.
+
 Commands that only read manifests, such as `lint` and `rbac`, use the manifest's namespace without `-n`, or else
 `default`.
 """

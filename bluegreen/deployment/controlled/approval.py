@@ -7,7 +7,7 @@ from typing import Final
 from attrs import evolve
 
 from bluegreen.backends.kubernetes.client.api import Api
-from bluegreen.backends.kubernetes.client.errors import Forbidden, NotInstalled, Refused
+from bluegreen.backends.kubernetes.client.errors import Forbidden, NotInstalled, Refused, server_message
 from bluegreen.backends.kubernetes.client.kinds import ROLLOUT_APPROVAL, Kind
 from bluegreen.core import commands
 from bluegreen.core.gate_names import AFTER_GATE_PREFIX, APPROVAL_GATE_PREFIX, WINDOW_GATE
@@ -15,7 +15,7 @@ from bluegreen.core.history import WHY_MAX
 from bluegreen.core.record import Healthy, Promoting, Record, has_failed
 from bluegreen.core.spec import ApprovalRule, Rollout
 from bluegreen.deployment.controlled.receipt import ApprovalReceipt
-from bluegreen.deployment.controlled.rollout_object import RolloutObject, server_message
+from bluegreen.deployment.controlled.rollout_object import RolloutObject
 from bluegreen.deployment.operator_command import OperatorCommand
 from bluegreen.engine.validation import must_be_in_attempt
 from bluegreen.errors import IllegalCommand, PermanentBackendError

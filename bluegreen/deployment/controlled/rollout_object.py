@@ -27,7 +27,7 @@ from bluegreen.controller.status.client_requests import apply_client_requests
 from bluegreen.core.record import Record, is_given_up
 from bluegreen.deployment.stores.base import NoSuchRollout, RolloutHandle
 from bluegreen.deployment.stores.cluster import ControlledRollout
-from bluegreen.errors import BackendError, IllegalCommand, PermanentBackendError
+from bluegreen.errors import BackendError, IllegalCommand
 
 
 class NotManaged(IllegalCommand):
@@ -141,8 +141,3 @@ async def watched_workload(api: Api, body: Object) -> Object | None:
 def no_release_yet(handle: RolloutHandle, status: RolloutStatus) -> str:
     """Return the refusal of a command for a Rollout whose first release the controller cannot start."""
     return f"{handle.name} has had no release yet: {status.message}"
-
-
-def server_message(error: PermanentBackendError) -> str:
-    """Return the API server's refusal without the client's general remedy, which is about manifests and Roles."""
-    return str(error).removesuffix(f" ({error.remedy})")

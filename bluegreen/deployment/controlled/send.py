@@ -9,7 +9,7 @@ from datetime import UTC, datetime
 from typing import Final
 
 from bluegreen.backends.kubernetes.client.api import Api
-from bluegreen.backends.kubernetes.client.errors import Forbidden
+from bluegreen.backends.kubernetes.client.errors import Forbidden, server_message
 from bluegreen.backends.kubernetes.rollout_client import conditions_in, record_text
 from bluegreen.controller.status.client_requests import argo_fields, carry_out_requests
 from bluegreen.controller.status.command_requests import CommandRequest
@@ -18,7 +18,7 @@ from bluegreen.core.record import Record, WaiverKind
 from bluegreen.core.spec import Rollout
 from bluegreen.deployment.controlled.approval import create_approval, kubernetes_user, rule_for
 from bluegreen.deployment.controlled.receipt import Receipt, RequestReceipt
-from bluegreen.deployment.controlled.rollout_object import RolloutObject, server_message
+from bluegreen.deployment.controlled.rollout_object import RolloutObject
 from bluegreen.deployment.operator_command import OperatorCommand, cannot_reject, user
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.errors import BluegreenError, Conflict, PermanentBackendError, SpecError

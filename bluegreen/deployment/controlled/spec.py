@@ -8,7 +8,7 @@ from typing import Final
 
 from attrs import evolve, frozen
 
-from bluegreen.backends.kubernetes.client.errors import Forbidden, NotFound, Refused
+from bluegreen.backends.kubernetes.client.errors import Forbidden, NotFound, Refused, server_message
 from bluegreen.backends.kubernetes.client.kinds import Kind, Object, annotations_of, labels_of
 from bluegreen.backends.kubernetes.rollout_client import workload_ref_in
 from bluegreen.backends.kubernetes.workloads.pod_template import without_added_metadata
@@ -18,7 +18,7 @@ from bluegreen.core.snapshot import WorkloadsState
 from bluegreen.core.spec import JSON, BlueGreen, RevisionId, Rollout, WorkloadRef
 from bluegreen.deployment.controlled.ownership import return_template
 from bluegreen.deployment.controlled.receipt import SpecReceipt
-from bluegreen.deployment.controlled.rollout_object import RolloutObject, server_message
+from bluegreen.deployment.controlled.rollout_object import RolloutObject
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.errors import BackendError, Conflict, IllegalCommand
 

@@ -18,7 +18,7 @@ from attrs import evolve
 from bluegreen.backends import kubernetes
 from bluegreen.backends.kubernetes import Connection
 from bluegreen.backends.kubernetes.client.api import Api
-from bluegreen.backends.kubernetes.client.errors import Forbidden, NotFound, Refused
+from bluegreen.backends.kubernetes.client.errors import Forbidden, NotFound, Refused, server_message
 from bluegreen.backends.kubernetes.client.kinds import (
     HASH_LABEL,
     PLAIN_NAME,
@@ -385,9 +385,7 @@ class ClusterRollout(RolloutHandle):
                 label = container if has_several else ""
                 entries += [PrintedLine(revision, pod["metadata"]["name"], at, text, label) for at, text in log]
         if errors and not has_read:
-            if isinstance(first := errors[0], Refused):  # The kubelet refuses for a container that has not started.
-                raise Refused(str(first).removesuffix(f" ({first.remedy})"), remedy="try again once it has started")
-            raise first
+            raise _with_log_remedy(errors[0])
         for entry in sorted(entries, key=lambda entry: entry.at):
             yield entry
 
@@ -454,3 +452,13 @@ class ControlledRollout(ClusterRollout):
         from bluegreen.controller.reconcilers.rollout.status_records import read_only_records
 
         return read_only_records((await self._cluster.connection()).api, self.kind, self.namespace, self.plain)
+
+
+def _with_log_remedy(error: BackendError) -> BackendError:
+    """Return the error of a request for a log, with a remedy that fits such a request."""
+    if isinstance(error, Refused):  # The kubelet refuses for a container that has not started.
+        return Refused(server_message(error), remedy="try again once it has started")
+    if isinstance(error, Forbidden):
+        remedy = "grant get on pods/log in a Role of its own; see docs/reference/rbac.md"
+        return Forbidden(server_message(error), remedy=remedy)
+    return error

@@ -4,7 +4,7 @@ import asyncio
 import json
 import re
 from collections.abc import Collection
-from contextlib import suppress
+from contextlib import AsyncExitStack, suppress
 from pathlib import Path
 
 import pytest
@@ -15,10 +15,11 @@ from bluegreen import Engine, Healthy
 from bluegreen.backends import kubernetes
 from bluegreen.backends.kubernetes.client.api import Api, connect
 from bluegreen.backends.kubernetes.client.errors import Forbidden
-from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, JOB, ROLLOUTS, SECRET, SERVICE, Kind
+from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, JOB, POD, ROLLOUTS, SECRET, SERVICE, Kind
 from bluegreen.backends.kubernetes.rbac_manifest import manifest
 from bluegreen.backends.kubernetes.rollout_client import RolloutClient
 from bluegreen.backends.kubernetes.routers.service_settings import POLICY_KINDS
+from bluegreen.controller.install import bluegreen_crds
 from bluegreen.core.spec import (
     Analysis,
     Arg,
@@ -32,6 +33,7 @@ from bluegreen.core.spec import (
     SecretKeyRef,
     WorkloadRef,
 )
+from bluegreen.deployment.stores.cluster import ClusterRolloutStore
 from bluegreen.engine.events import Event, Failed
 from bluegreen.errors import Conflict
 from bluegreen.ports import Watched
@@ -158,10 +160,16 @@ async def test_whoever_lacks_a_permission_is_told_which(
 
 @pytest.mark.real
 @pytest.mark.cluster
-async def test_a_reader_of_logs_is_told_the_missing_rule(cluster, namespace, tmp_path) -> None:
-    async with connect(kubeconfig=allowed(cluster, namespace, [PLAIN], tmp_path)) as restricted:
-        with pytest.raises(Forbidden, match=re.escape('"resources": ["pods/log"], "verbs": ["get"]')):
-            await restricted.log(namespace, "shop-1")
+async def test_a_reader_of_logs_is_not_sent_to_a_role_that_lacks_them(cluster, api, namespace, tmp_path, monkeypatch):
+    monkeypatch.setenv("KUBECONFIG", allowed(cluster, namespace, [PLAIN], tmp_path))
+    spec = {"serviceAccountName": "bluegreen", "containers": [{"name": "shop", "image": "shop:1"}]}
+    await api.create(POD, namespace, {"metadata": {"name": "shop-1", "labels": {HASH_LABEL: "one"}}, "spec": spec})
+    async with AsyncExitStack() as closing:
+        handle = ClusterRolloutStore(closing, namespace=namespace).handle_for(evolve(PLAIN, namespace=namespace))
+        with pytest.raises(Forbidden) as refused:
+            await anext(handle.logs(["one"], None, None, follow=False))
+    assert "pods/log" in refused.value.remedy
+    assert "bluegreen rbac" not in str(refused.value)
 
 
 @pytest.mark.real
@@ -170,6 +178,7 @@ async def test_a_reader_of_logs_is_told_the_missing_rule(cluster, namespace, tmp
 async def test_a_stopped_job_may_abort_the_release_of_a_rollout_object(
     kind: Kind, cluster: Cluster, api: Api, namespace: str, tmp_path: Path
 ) -> None:
+    cluster.define(bluegreen_crds())
     await api.create(kind, namespace, {"metadata": {"name": "shop"}, "spec": {"template": TEMPLATE}})
     async with connect(kubeconfig=allowed(cluster, namespace, [PLAIN], tmp_path)) as restricted:
         client = RolloutClient(restricted, evolve(PLAIN, namespace=namespace))

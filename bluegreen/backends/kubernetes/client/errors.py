@@ -102,6 +102,11 @@ def error_for_status(
             return _transient_type(status, message, retry_after_s)(text, retry_after_s=retry_after_s)
 
 
+def server_message(error: PermanentBackendError) -> str:
+    """Return the API server's refusal without the client's general remedy, which is about manifests and Roles."""
+    return str(error).removesuffix(f" ({error.remedy})")
+
+
 def _transient_type(status: int, message: str, retry_after_s: float | None) -> type[BackendError]:
     """Return the error class for a status after which the same request may succeed."""
     if status == 429 and "disruption budget" in message:
@@ -120,8 +125,8 @@ def _forbidden(text: str, permission: str) -> BackendError:
     if '"system:anonymous"' in text:
         return Unauthorized(f"{text} (no credentials were sent: log in)")
     if '" cannot ' in text:
-        hint = "For a release without a controller, bluegreen rbac prints the whole Role"
-        return Forbidden(text, remedy=f"the account's Role lacks {permission}: add that rule. {hint}")
+        remedy = f"the account's Role lacks {permission}; bluegreen rbac prints the Role for use without a controller"
+        return Forbidden(text, remedy=remedy)
     if "exceeded quota" in text:
         return OverQuota(text)
     if "being terminated" in text:

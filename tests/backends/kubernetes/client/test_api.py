@@ -87,7 +87,7 @@ async def test_a_big_list_holds_up_nobody(monkeypatch: pytest.MonkeyPatch) -> No
 
 
 RBAC = 'replicasets.apps is forbidden: User "ci" cannot list resource "replicasets" in API group "apps"'
-LACKS = 'lacks {"apiGroups": ["apps"], "resources": ["replicasets"], "verbs": ["list"]}: add that rule'
+LACKS = 'lacks {"apiGroups": ["apps"], "resources": ["replicasets"], "verbs": ["list"]}; bluegreen rbac prints'
 
 
 @pytest.mark.parametrize(
