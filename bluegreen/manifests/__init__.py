@@ -10,8 +10,8 @@
 Guarantees
     1. All errors are reported together, in source order, each with its line and a remedy. `ManifestError` is the only
        exception raised, for any input.
-    2. Nothing is guessed or silently ignored. Unknown fields, unsupported fields and scalars that differ between YAML
-       1.1 and 1.2 are errors. A document of an unrelated kind gets a note, and so does a skipped canary Rollout.
+    2. Nothing is guessed or silently ignored. Unknown and unsupported fields are errors, and an unquoted value has the
+       type that kubectl gives it. A document of an unrelated kind gets a note, and so does a skipped canary Rollout.
     3. Loading has no side effects. It starts no process and contacts no server.
     4. A manifest cannot run code or exhaust the process. docs/reference/limits.md lists the limits.
     5. Error messages mask anything that may be a secret: values, passwords and tokens.

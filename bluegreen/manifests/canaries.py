@@ -7,13 +7,12 @@ nodes, before anything is validated.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from contextlib import suppress
 from typing import Final, TypeAlias
 
 from attrs import frozen
 
 from bluegreen.manifests.syntax.merges import is_merge, pair_at
-from bluegreen.manifests.syntax.nodes import ListNode, MapNode, Node, ParseError, ScalarNode, scalar_at
+from bluegreen.manifests.syntax.nodes import ListNode, MapNode, Node, ScalarNode, is_null, scalar_at
 from bluegreen.manifests.syntax.problems import ProblemList, shortened
 from bluegreen.manifests.syntax.source import Source
 from bluegreen.manifests.syntax.values import first_key
@@ -81,11 +80,7 @@ def _title(obj: ParsedObject) -> str:
 
 def _is_canary(rollout: ParsedObject) -> bool:
     blue_green = _pair(rollout.root, *CANARY[:-1], "blueGreen")
-    return _pair(rollout.root, *CANARY) is not None and (blue_green is None or _is_null(blue_green[1]))
-
-
-def _is_null(node: Node) -> bool:
-    return isinstance(node, ScalarNode) and not node.quoted and node.word.lower() in ("", "~", "null")
+    return _pair(rollout.root, *CANARY) is not None and (blue_green is None or is_null(blue_green[1]))
 
 
 def _is_named(key: _Key, selected: str | None) -> bool:
@@ -153,15 +148,13 @@ def _mappings_in(root: Node) -> list[MapNode]:
 def _pair(node: Node, *path: str) -> tuple[Node, Node] | None:
     """Return the key and the value at a path of field names, or None if there is no such field."""
     pair = None
-    with suppress(ParseError):  # reported later, unless the object is skipped
-        for name in path:
-            if not isinstance(node, MapNode) or (pair := pair_at(node, name)) is None:
-                return None
-            node = pair[1]
-        return pair
-    return None
+    for name in path:
+        if not isinstance(node, MapNode) or (pair := pair_at(node, name)) is None:
+            return None
+        node = pair[1]
+    return pair
 
 
 def _text(node: Node, *path: str) -> str:
     pair = _pair(node, *path)
-    return pair[1].word if pair and isinstance(pair[1], ScalarNode) and not _is_null(pair[1]) else ""
+    return pair[1].word if pair and isinstance(pair[1], ScalarNode) and not is_null(pair[1]) else ""

@@ -167,7 +167,10 @@ class OptionReader:
     def _check(self, value: JSON, expected: Expected, *path: str | int) -> bool:
         valid = expected.accepts(value)
         if not valid:
-            self.wrong(f"expected {expected.description}", expected.remedy, *path)
+            needs_quotes = isinstance(value, bool) and expected.accepts(str(value))  # YAML reads `on` as a boolean
+            self.wrong(
+                f"expected {expected.description}", "quote the value" if needs_quotes else expected.remedy, *path
+            )
         return valid
 
     def _items(self, key: str) -> enumerate[JSON]:

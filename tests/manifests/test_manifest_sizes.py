@@ -90,7 +90,7 @@ def test_each_item_of_a_list_has_its_own_limit(monkeypatch: pytest.MonkeyPatch) 
     monkeypatch.setattr(nodes, "NODES_MAX", 60)
     objects = list(yaml.safe_load_all(MINIMAL))
     assert load(json.dumps({"apiVersion": "v1", "items": objects, "kind": "List"})) == load(MINIMAL)
-    assert "the object is too large: more than 60 values" in said_of(json.dumps({"other": objects}))
+    assert "more than 60 values" in said_of(json.dumps({"other": dict(enumerate(objects))}))
 
 
 @pytest.mark.parametrize(
@@ -113,7 +113,7 @@ def test_aliases_of_a_long_string_are_accepted_below_the_limit() -> None:
 
 def test_merges_that_add_nothing_count_too() -> None:
     merges = f"status: [&list [{'{}, ' * 90}], &map {{{'<<: *list, ' * 100}}}{', *map' * 100}]\n"
-    assert "YAML aliases expand to more than 100000 values" in said_of(MINIMAL + merges)
+    assert "more than 100000 values" in said_of(MINIMAL + merges)
 
 
 @pytest.mark.parametrize(

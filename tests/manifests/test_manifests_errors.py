@@ -80,7 +80,7 @@ def test_a_required_field_misspelt_is_not_said_to_be_missing_too() -> None:
 
 
 def test_a_mistake_that_an_alias_repeats_is_said_once() -> None:
-    text = MINIMAL.replace("matchLabels: {app: shop}", "matchLabels: &labels {app: shop, on: call}")
+    text = MINIMAL.replace("matchLabels: {app: shop}", "matchLabels: &labels {app: shop, ~: call}")
     assert said_of(text.replace("labels: {app: shop}", "labels: *labels", 1)).count("shop.yaml:") == 1
 
 
@@ -274,7 +274,7 @@ HOSTILE = {
     + "  onFailure: no\n",
     "routers": MINIMAL + "  routers:\n" + "".join(f"  - {{service: {{}}, name: r{n}}}\n" for n in range(5000)),
     "rollouts of one name": "---\n".join([MINIMAL.split("\n---\n")[0] + "\n"] * 150),
-    "words with two meanings": f"{HEAD}metadata: {{name: shop, annotations: [{'no, ' * 20_000}]}}\n",
+    "infinities": f"{HEAD}metadata: {{name: shop, annotations: [{'.inf, ' * 20_000}]}}\n",
     "digits": f"{HEAD}spec: {{replicas: {'9' * 1_000_000}}}\n",
     "digits and underscores": f"{HEAD}spec: {{replicas: {'1_' * 1_000_000}}}\n",
     "a long key": f"{HEAD}{'k' * 1_000_000}: 1\n",
@@ -345,9 +345,9 @@ HOSTILE = {
 
 BOUNDS = {
     "brackets": "nested more than 100 levels deep",
-    "aliases of lists of aliases": "aliases expand to more than 100000 values",
-    "aliases nested": "aliases nest this value more than 100 levels deep",
-    "merges of merges": "merges more than 100 mappings",
+    "aliases of lists of aliases": "more than 100000 values",
+    "aliases nested": "more than 100 levels",
+    "merges of merges": "more than 100 levels",
     "very many words": ": more than 100000 values",
     "repeated fields": "... and more",
     "templates that name each other": "circular template reference: t0 -> t1 -> t0",

@@ -1,6 +1,4 @@
-"""Which names are taken, and what is said of one that is too long; and letters that JSON writes as two escapes."""
-
-import json
+"""Which names are taken, and what is said of one that is too long."""
 
 import pytest
 from attrs import evolve
@@ -63,40 +61,9 @@ def test_a_rollout_on_one_machine_has_a_name_that_a_folder_can_have() -> None:
     assert not [one for one in local.check(renamed("a" * 247))[0] if one.path == ("metadata", "name")]
 
 
-ROCKET = "\N{ROCKET}"
-
-
-def test_a_letter_that_json_writes_as_two_escapes_is_one_letter() -> None:
-    """Python's `json.dumps` writes whatever is no ASCII so."""
-    written = json.dumps({"name": "says", "value": f"{ROCKET}{ROCKET} \\ud83d"})
-    assert r"\ud83d\ude80" in written
-    text = ROLLOUT.replace('image: "shop:v1"', f'image: "shop:v1", env: [{written}]')
-    assert written in text
-    (container,) = load(text).template["spec"]["containers"]
-    assert container["env"] == [{"name": "says", "value": f"{ROCKET}{ROCKET} \\ud83d"}]
-
-
-@pytest.mark.parametrize(
-    ("written", "meant"),
-    [
-        (r"'\ud83d\ude80'", r"\ud83d\ude80"),
-        (r"\ud83d\ude80", r"\ud83d\ude80"),
-        (r'"\\ud83d\\ude80"', r"\ud83d\ude80"),
-        (r'"\\\ud83d\ude80"', f"\\{ROCKET}"),
-        (r'"\uD83D\uDE80\u0041"', f"{ROCKET}A"),
-        ('"\N{ROCKET}\U0010fffd\\ud83d\\ude80"', f"{ROCKET}\U0010fffd{ROCKET}"),
-    ],
-)
-def test_only_double_quotes_have_escapes(written: str, meant: str) -> None:
-    text = ROLLOUT.replace('image: "shop:v1"', f'image: "shop:v1", env: [{{name: says, value: {written}}}]')
-    assert load(text).template["spec"]["containers"][0]["env"][0]["value"] == meant
-
-
-@pytest.mark.parametrize("half", [r"\ud83d", r"\ude80\ud83d", r"\ud83d \ude80", r"\ud83d\u0041"])
-def test_half_a_letter_is_an_error_at_its_place(half: str) -> None:
+def test_yaml_has_no_surrogate_pairs_as_in_kubectl() -> None:
     with pytest.raises(ManifestError) as caught:
-        read_text(f'{{"kind": "Rollout",\n "rocket": "{ROCKET} \\ud83d\\ude80", "half": "ab{half}"}}')
+        read_text('kind: Rollout\nrocket: "\\ud83d\\ude80"\n')
     (problem,) = caught.value.problems
-    assert "unpaired surrogate" in problem.message
-    assert problem.line == 2
-    assert problem.text[problem.column - 1 :].lstrip("\\u").startswith(("d83d", "de80")), problem
+    assert (problem.line, problem.column) == (2, 12)
+    assert problem.remedy

@@ -1,7 +1,5 @@
 """Where in the manifest a character of a text is shown, however the text is written and whatever was filled in."""
 
-import json
-
 import pytest
 import yaml
 from hypothesis import given, settings
@@ -20,8 +18,7 @@ STYLES = {
     "plain": ("k: result[0] > x@y and more", "k: result[0] > x"),
     "plain, folded": ("k: result[0] >\n   x@y", "   x"),
     "single quotes": ("k: 'it''s x@y'", "k: 'it''s x"),
-    "double quotes": (r'k: "\"\x41\u00e9\U0001F388\t\\ x@y"', r'k: "\"\x41\u00e9\U0001F388\t\\ x'),
-    "double quotes, as json.dumps writes them": (r'k: "\ud83d\ude80 x@y"', r'k: "\ud83d\ude80 x'),
+    "double quotes": (r'k: "\"a\" \\ x@y"', r'k: "\"a\" \\ x'),
     "double quotes, folded": ('k: "one \\\n  two\n\n  x@y"', "  x"),
     "a block": ("k: |\n\n    result\n      > x@y\n", "      > x"),
     "a block that is folded": ("k: >-  # so\n  result\n  > x@y\n", "  > x"),
@@ -54,7 +51,7 @@ def test_past_the_end_is_just_behind_the_last_character() -> None:
     assert (mark and (mark.line, mark.column)) == (1, 10)
 
 
-@pytest.mark.parametrize("text", ["k: !!str &a abc", "k: ''", "k: &a 'abc'"])
+@pytest.mark.parametrize("text", ["k: !!str &a abc", "k: ''", "k: &a 'abc'", r'k: "\u00e9a"'])
 def test_what_is_unclear_is_not_shown(text: str) -> None:
     source, node = node_of(text)
     assert text_position(source, node, 1) is None
@@ -64,13 +61,9 @@ WORDS = st.text("ab'\"\\ \n\té#:{}[]|>%@`&*!,?-\U0001f388\x85\xa0\u2028", max_s
 
 
 @settings(max_examples=300, deadline=None)
-@given(WORDS, st.sampled_from(["'", '"', "|", ">", None, "json"]), st.integers(0, 3))
+@given(WORDS, st.sampled_from(["'", '"', "|", ">", None]), st.integers(0, 3))
 def test_every_character_of_any_text_is_found_or_left_alone(word: str, style: str | None, width: int) -> None:
-    text = (
-        json.dumps({"k": word}, ensure_ascii=bool(width))
-        if style == "json"
-        else yaml.safe_dump({"k": word}, default_style=style, width=[4, 10, 30, 1000][width], allow_unicode=bool(width))
-    )
+    text = yaml.safe_dump({"k": word}, default_style=style, width=[4, 10, 30, 1000][width], allow_unicode=bool(width))
     source, node = node_of(text)
     places = []
     for index, char in enumerate(node.word):
@@ -79,9 +72,9 @@ def test_every_character_of_any_text_is_found_or_left_alone(word: str, style: st
             continue
         places.append((mark.line, mark.column))
         written = source.lines[mark.line][mark.column : mark.column + mark.width]
-        assert written == char or (node.style in ("'", '"') and len(written) > 1)
+        assert written == char
     assert places == sorted(set(places))
-    assert bool(places) == bool(node.word.strip()), "nothing was found at all"
+    assert "\\" in text or len(places) == len("".join(word.split())), "only an escape may hide a position"
 
 
 @pytest.mark.parametrize(

@@ -13,9 +13,7 @@ CONSTANTS = {
     "Characters in one object, after YAML aliases are expanded": "manifests.syntax.nodes.CHARACTERS_MAX",
     "Keys and values in all files together, after YAML aliases are expanded": "manifests.syntax.nodes.TOTAL_NODES_MAX",
     "Characters in all files together, after YAML aliases are expanded": "manifests.syntax.nodes.TOTAL_CHARACTERS_MAX",
-    "Mappings that YAML merge keys combine into one mapping": "manifests.syntax.merges.MERGES_MAX",
-    "Length of a YAML number or a JSON integer": "manifests.syntax.scalars._NUMBER_LENGTH_MAX",
-    "Largest integer": "manifests.syntax.scalars._INT_MAX",
+    "Largest integer": "manifests.syntax.values._INT_MAX",
     "Largest value of an integer field or a field in seconds, apart from Kubernetes' 64-bit fields": (
         "manifests.schema.readers._INT32_MAX"
     ),

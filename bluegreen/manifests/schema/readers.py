@@ -59,10 +59,8 @@ def text(at: Field) -> str:
     if isinstance(at.value, str) and at.value:
         return at.value
     if isinstance(at.value, bool | int | float):
-        # Do not suggest the parsed form of a float, because 1.10 has become 1.1.
-        omit_value = isinstance(at.value, float) or at.is_masked
-        remedy = "quote the value" if omit_value else f'write "{repr_json(at.value)}" in quotes'
-        at.type_error("a string", remedy)
+        # Do not suggest the parsed form, because `on` has become true, and 1.10 has become 1.1.
+        at.type_error("a string", "quote the value")
     at.type_error("a string")
 
 
@@ -212,7 +210,7 @@ def port_or_name(at: Field) -> int | str:
     if type(at.value) is int:
         return port_number(at)
     if not isinstance(at.value, str) or not at.value:
-        at.type_error("a port number or name")
+        at.type_error("a port number or name", "quote the value" if isinstance(at.value, bool) else "")
     if at.value.isdigit():
         at.type_error("a port number or name", f"write {at.value}, without quotes")
     return port_name(at)

@@ -1,4 +1,4 @@
-"""Recognize JSON, explain its syntax errors, and split it into tokens with positions.
+"""Read a series of JSON values, and find their positions.
 
 A YAML parser cannot read all JSON correctly. For example, it takes U+0085 for a line break, limits the length of a key,
 and rejects several objects in a row.
@@ -9,88 +9,51 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Iterator
-from typing import Final
+from typing import Final, NoReturn
 
-from bluegreen.manifests.syntax.escapes import PAIR
+from bluegreen.core.spec import JSON
 from bluegreen.manifests.syntax.source import Mark
 
 SURROGATE: Final = re.compile("[\ud800-\udfff]")
 _START: Final = re.compile(r"[ \t\r\n]*+(?:---[ \t\r\n]++)?(?=[{\[])")
-_BETWEEN: Final = re.compile(r"(?>[ \t\r\n]|(?<=[\r\n])---(?![^ \t\r\n]))*+")
+_BETWEEN: Final = re.compile(r"(?>[ \t\r\n]|(?<=[\r\n])---(?![^ \t\r\n]))++")
 """The text that may separate two JSON documents: whitespace, and YAML's `---` at the start of a line."""
-_STRING: Final = r'"(?>[^"\\]++|\\.)*+"'
-_TOKEN: Final = re.compile(rf"{_STRING}|[{{}}\[\]]|\r\n?|\n|-?\w[\w.+-]*")
-_CONSTANT: Final = re.compile(rf'(?>{_STRING}|[^"NI]++)*+')
-"""Matches up to the first `NaN` or `Infinity` that is not in a string."""
-_BEFORE_UNPAIRED: Final = re.compile(rf"(?:[^\\]++|{PAIR.pattern}|\\(?!u[dD][89a-fA-F]).)*")
-_ERRORS: Final = (
-    # (start of the decoder's error, our message, remedy)
-    ("Expecting ','", "expected a comma or a closing bracket", "look for a missing comma or bracket before this place"),
-    ("Expecting ':'", "expected a colon after the field name", 'write "name": value'),
-    ("Expecting property", "expected a field name in double quotes", "remove any trailing comma or comment"),
-    ("Illegal trailing comma", "expected another item after this comma", "remove the comma"),
-    ("Unterminated string", "unterminated string", "add the closing quote"),
-    ("Invalid control", "a string has a line break or a control character", "close the string, or write \\n or \\t"),
-    ("Invalid \\", "invalid escape sequence", "write a backslash as \\\\"),
-    ("", "expected a value", "put strings in double quotes, and remove any trailing comma or comment"),
-)
+_TOKEN: Final = re.compile(r'"(?>[^"\\]++|\\.)*+"|[{\[]|-?\w[\w.+-]*|\r\n?|\n')
 
 
 def is_json(text: str) -> bool:
     """Return True if the text is a JSON object or array, or several JSON values that begin with one."""
     try:
-        return _validate(text)
-    except json.JSONDecodeError:
+        return sum(1 for _ in json_values(text)) > 0
+    except (json.JSONDecodeError, RecursionError):
         return False
 
 
-def json_error(text: str) -> tuple[Mark, str, str] | None:
-    """Return the position, message and remedy of the first syntax error, if the text begins like JSON."""
-    try:
-        _validate(text)
-    except json.JSONDecodeError as error:
-        _, message, remedy = next(entry for entry in _ERRORS if error.msg.startswith(entry[0]))
-        return Mark.at(text, min(error.pos, len(text.rstrip()))), f"invalid JSON: {message}", remedy
-    return None
+def json_values(text: str) -> Iterator[JSON]:
+    """Yield each value of a text that begins like JSON. An object is a tuple of pairs, which keeps duplicate keys.
 
+    Raises `JSONDecodeError` if the text is not JSON, and `RecursionError` if it is nested too deeply.
+    """
+    index = start.end() if (start := _START.match(text)) else len(text)
 
-def _validate(text: str) -> bool:
-    """Return whether the text is JSON. Raises `JSONDecodeError` if it begins like JSON, but has a syntax error."""
-    if not (start := _START.match(text)):
-        return False
-    index = start.end()
+    def reject_constant(word: str) -> NoReturn:
+        raise json.JSONDecodeError(f"this object contains {word}", text, index)
 
-    def reject_constant(_: str) -> None:
-        raise json.JSONDecodeError("Expecting value", text, _end_of(_CONSTANT, text, index))
-
-    # `len` discards each value, because only the syntax matters here.
-    decoder = json.JSONDecoder(parse_int=len, parse_constant=reject_constant, object_pairs_hook=len)
-    try:
-        while index < len(text):
-            index = _end_of(_BETWEEN, text, decoder.raw_decode(text, index)[1])
-    except RecursionError:
-        return False  # the YAML parser reports the nesting, with its position
-    return True
-
-
-def _end_of(pattern: re.Pattern[str], text: str, index: int) -> int:
-    match = pattern.match(text, index)
-    return match.end() if match else index
-
-
-def unpaired_surrogate(string: str) -> int:
-    """Return the offset of the first escape in a JSON string, as it is written, that is half of a surrogate pair."""
-    return _end_of(_BEFORE_UNPAIRED, string, 0)
+    # Numbers are read later from their tokens. `int` would raise an error without a position for a very long one.
+    decoder = json.JSONDecoder(object_pairs_hook=tuple, parse_int=float, parse_constant=reject_constant)
+    while index < len(text):
+        value, index = decoder.raw_decode(text, index)
+        yield value
+        index = between.end() if (between := _BETWEEN.match(text, index)) else index
 
 
 def tokens(text: str) -> Iterator[tuple[str, Mark]]:
-    """Yield each bracket, string, number and keyword of valid JSON as it is written, with its position."""
+    """Yield the first token of each key and value in valid JSON, with its position."""
     line = 0
     line_start = 0
     for match in _TOKEN.finditer(text):
-        token = match[0]
-        if token[0] in "\r\n":
+        if match[0][0] in "\r\n":
             line += 1
             line_start = match.end()
         else:
-            yield token, Mark(line, match.start() - line_start, len(token))
+            yield match[0], Mark(line, match.start() - line_start, len(match[0]))

@@ -1,27 +1,23 @@
-"""Parse YAML or JSON into a tree of nodes with source positions.
-
-The tree is built from parser events. PyYAML's own composer recurses in C, so deep nesting would crash the process. This
-module limits both size and depth.
-"""
+"""Parse YAML with PyYAML, or JSON with `json`, into a tree of nodes with source positions."""
 
 from __future__ import annotations
 
-import json
-from collections.abc import Iterator
-from typing import TypeAlias
+from collections.abc import Iterable, Iterator
+from itertools import chain
+from typing import Any, TypeAlias
 
 import yaml
 from attrs import define, field
 
-from bluegreen.manifests.syntax.escapes import hide_pairs
-from bluegreen.manifests.syntax.json_syntax import SURROGATE, tokens, unpaired_surrogate
+from bluegreen.core.spec import JSON
+from bluegreen.manifests.syntax.json_syntax import SURROGATE, json_values, tokens
 from bluegreen.manifests.syntax.problems import ProblemList
 from bluegreen.manifests.syntax.source import Mark, Source
-from bluegreen.manifests.syntax.syntax_errors import UNPAIRED, explain_error
+from bluegreen.manifests.syntax.syntax_errors import BAD_ESCAPE, explain_error
 
 DEPTH_MAX = 100
 NODES_MAX = 100_000
-"""Maximum number of nodes in one object, both as written and after aliases are expanded."""
+"""Maximum number of nodes in one object, after aliases are expanded."""
 CHARACTERS_MAX = 4 * 2**20
 """Maximum number of characters in the keys and values of one object, after aliases are expanded."""
 TOTAL_NODES_MAX = 4_000_000
@@ -29,7 +25,8 @@ TOTAL_NODES_MAX = 4_000_000
 TOTAL_CHARACTERS_MAX = 64 * 2**20
 """Maximum number of characters in all objects together, after aliases are expanded."""
 
-_Loader = getattr(yaml, "CSafeLoader", yaml.SafeLoader)  # the C loader is ten times faster, if it is available
+NULLS = frozenset(("", "~", "null", "Null", "NULL"))
+_Loader = getattr(yaml, "CSafeLoader", yaml.SafeLoader)  # the C parser is ten times faster, if it is available
 
 
 @define
@@ -38,17 +35,30 @@ class Size:
 
     nodes: int = 0
     characters: int = 0
+    depth: int = 0
 
-    def since(self, earlier: Size) -> Size:
-        """Return the growth since `earlier`, capped at the limits of one object, where expansion stops."""
-        return Size(
-            min(self.nodes - earlier.nodes, NODES_MAX), min(self.characters - earlier.characters, CHARACTERS_MAX)
-        )
+    @classmethod
+    def around(cls, children: Iterable[Node]) -> Size:
+        """Return the size of a list or a mapping, capped just above the limits of one object. Nothing is expanded."""
+        size = cls(nodes=1)
+        for child in children:
+            size.add(cls(1, len(child.word)) if isinstance(child, ScalarNode) else child.size)
+        return cls(min(size.nodes, NODES_MAX + 1), min(size.characters, CHARACTERS_MAX + 1), size.depth + 1)
 
     def add(self, other: Size) -> None:
         """Add another size to this one."""
         self.nodes += other.nodes
         self.characters += other.characters
+        self.depth = max(self.depth, other.depth)
+
+    @property
+    def object_excess(self) -> str:
+        """The limit for one object that this size exceeds, or ""."""
+        if self.depth > DEPTH_MAX:
+            return f"{DEPTH_MAX} levels"
+        if self.nodes > NODES_MAX:
+            return f"{NODES_MAX} values"
+        return f"{CHARACTERS_MAX} characters" if self.characters > CHARACTERS_MAX else ""
 
     @property
     def excess(self) -> str:
@@ -60,16 +70,12 @@ class Size:
 
 @define(eq=False)
 class ScalarNode:
-    """A YAML scalar.
-
-    If `quoted` is true, it is a string regardless of its content. `style` is `'`, `"`, `|`, `>` or empty.
-    """
+    """A YAML scalar. If `quoted` is true, it is a string regardless of its content, unless it has a tag."""
 
     mark: Mark
     tag: str | None
     word: str
     quoted: bool
-    style: str = ""
 
 
 @define(eq=False)
@@ -79,6 +85,10 @@ class ListNode:
     mark: Mark
     tag: str | None
     items: list[Node]
+    size: Size = field(init=False)
+
+    def __attrs_post_init__(self) -> None:
+        self.size = Size.around(self.items)
 
 
 @define(eq=False)
@@ -88,10 +98,10 @@ class MapNode:
     mark: Mark
     tag: str | None
     pairs: list[tuple[Node, Node]]
-    key: Node | None = None
-    """While the tree is being built, the key that is waiting for its value."""
-    size: Size = field(factory=Size)
-    """The mapping's size with its aliases expanded, capped at the limits of one object."""
+    size: Size = field(init=False)
+
+    def __attrs_post_init__(self) -> None:
+        self.size = Size.around(chain.from_iterable(self.pairs))
 
 
 Node: TypeAlias = ScalarNode | ListNode | MapNode
@@ -103,6 +113,11 @@ def scalar_at(root: MapNode, name: str) -> str:
         if isinstance(key, ScalarNode) and isinstance(value, ScalarNode) and key.word == name:
             return value.word
     return ""
+
+
+def is_null(node: Node) -> bool:
+    """Return True if a node is an unquoted null, or is empty."""
+    return isinstance(node, ScalarNode) and not node.quoted and node.word in NULLS
 
 
 class ParseError(Exception):
@@ -117,155 +132,102 @@ class ParseError(Exception):
 
 def documents(source: Source, problems: ProblemList) -> Iterator[Node]:
     """Yield the root node of each non-empty document. A syntax error is added to `problems` and stops parsing."""
-    builder = _Builder()
     try:
-        yield from (_json_documents if source.is_json else _yaml_documents)(source.text, builder)
+        yield from _json_documents(source.text) if source.is_json else _Composer(source.text).documents()
     except yaml.YAMLError as error:
         problems.unread(source, *explain_error(error, source))
     except ParseError as error:
         problems.unread(source, error.mark, error.message, error.remedy)
 
 
-def _json_documents(text: str, builder: _Builder) -> Iterator[Node]:
-    for token, mark in tokens(text):
-        if token in ("{", "["):
-            builder.start(MapNode(mark, None, []) if token == "{" else ListNode(mark, None, []))
-        elif token in ("}", "]"):
-            builder.end()
-        elif token[0] == '"':
-            word = json.loads(token) if "\\" in token else token[1:-1]
-            if SURROGATE.search(word):
-                raise ParseError(Mark(mark.line, mark.column + unpaired_surrogate(token), 6), *UNPAIRED)
-            builder.start(ScalarNode(mark, None, word, True, '"'))
-        else:
-            builder.start(ScalarNode(mark, None, token, False))
-        if builder.complete and (root := builder.end_document()):
-            yield root
-
-
-def _yaml_documents(text: str, builder: _Builder) -> Iterator[Node]:
-    text, restore = hide_pairs(text)
-    for event in yaml.parse(text, Loader=_Loader):
-        match event:
-            case yaml.ScalarEvent():
-                quoted = bool(event.style) or event.tag == "!"
-                style = event.style or ""
-                word = restore(event.value, style)
-                builder.start(ScalarNode(_mark(event), _tag(event), word, quoted, style), event.anchor)
-            case yaml.MappingStartEvent():
-                builder.start(MapNode(_mark(event), _tag(event), []), event.anchor)
-            case yaml.SequenceStartEvent():
-                builder.start(ListNode(_mark(event), _tag(event), []), event.anchor)
-            case yaml.CollectionEndEvent():
-                builder.end()
-            case yaml.AliasEvent():
-                builder.alias(str(event.anchor), _mark(event))
-            case yaml.DocumentEndEvent():
-                if root := builder.end_document():
-                    yield root
-            case _:
-                pass
-
-
-class _Builder:
-    """Builds a node tree for each document, and measures what its aliases expand to without expanding them.
-
-    An object is a document, or an entry of a document's `items`.
-    """
+class _Counter:
+    """Counts the nodes of a file as they are written, so that parsing stops before it exhausts the process."""
 
     def __init__(self) -> None:
-        self._open: list[tuple[ListNode | MapNode, str | None, Size]] = []
-        self._anchors: dict[str, tuple[Node, Size] | None] = {}
-        self._root: Node | None = None
-        self._items: ListNode | None = None
-        self._size = Size()
         self._in_file = 0
-        self._written = 0
-        """The number of nodes in the current object, with each alias counted as one."""
+        self._in_object = 0
 
-    @property
-    def complete(self) -> bool:
-        """Whether every list and mapping has ended."""
-        return not self._open
-
-    def start(self, node: Node, anchor: str | None = None) -> None:
-        """Add a scalar, or begin a list or a mapping."""
-        if isinstance(node, ListNode) and len(self._open) == 1 and isinstance(self._root, MapNode):
-            key = self._root.key
-            self._items = node if isinstance(key, ScalarNode) and key.word == "items" else None
-        self._attach(node, node.mark)
-        self._size.nodes += 1
-        if isinstance(node, ScalarNode):
-            self._size.characters += len(node.word)
-            if anchor is not None:
-                self._anchors[anchor] = node, Size(1, len(node.word))
-            return
-        if anchor is not None:
-            self._anchors[anchor] = None
-        self._open.append((node, anchor, Size(self._size.nodes - 1, self._size.characters)))
-        if len(self._open) > DEPTH_MAX:
-            message = f"the YAML is nested more than {DEPTH_MAX} levels deep"
-            raise ParseError(node.mark, message, "reduce the nesting")
-
-    def end(self) -> None:
-        """End the innermost list or mapping."""
-        node, anchor, before = self._open.pop()
-        size = self._size.since(before)
-        if isinstance(node, MapNode):
-            node.size = size
-        if anchor is not None:
-            self._anchors[anchor] = node, size
-
-    def alias(self, anchor: str, mark: Mark) -> None:
-        """Add the node that has this anchor."""
-        if anchor not in self._anchors:
-            remedy = "define the anchor first, or quote the value if it is a string that starts with *"
-            raise ParseError(mark, f"the anchor &{anchor} is not defined above", remedy)
-        if (anchored := self._anchors[anchor]) is None:
-            raise ParseError(mark, f"recursive alias: *{anchor} is inside the value that &{anchor} defines")
-        self._attach(anchored[0], mark)
-        self._size.add(anchored[1])
-
-    def end_document(self) -> Node | None:
-        """End the document. Return its root node, or None if it is empty."""
-        assert self._root is not None, "even an empty document has a null"
-        self._written = 0
-        self._anchors = {}
-        return None if _is_empty(self._root) else self._root
-
-    def _attach(self, node: Node, mark: Mark) -> None:
-        parent = self._open[-1][0] if self._open else None
-        self._written = 1 if parent is self._items else self._written + 1
+    def count(self, mark: Mark, depth: int, is_item: bool) -> None:
+        """Count a node inside `depth` lists and mappings. Raises `ParseError` if it exceeds a limit."""
+        starts_object = depth == 0 or (depth == 2 and is_item)  # a document, or an entry of its `items`
+        self._in_object = 1 if starts_object else self._in_object + 1
         self._in_file += 1
+        if depth > DEPTH_MAX:
+            raise ParseError(mark, f"the manifest is nested more than {DEPTH_MAX} levels deep", "reduce the nesting")
+        if self._in_object > NODES_MAX:
+            raise ParseError(mark, f"the object is too large: more than {NODES_MAX} values", "make the object smaller")
         if self._in_file > TOTAL_NODES_MAX:
             message = f"the file is too large: more than {TOTAL_NODES_MAX} values"
             raise ParseError(mark, message, "split it, and pass each part separately")
-        if self._written > NODES_MAX:
-            raise ParseError(mark, f"the object is too large: more than {NODES_MAX} values", "make the object smaller")
-        if parent is None:
-            self._root = node
-        elif isinstance(parent, ListNode):
-            parent.items.append(node)
-        elif parent.key is None:
-            parent.key = node
+
+
+def _json_documents(text: str) -> Iterator[Node]:
+    """Yield a node for each JSON value. `json` reports no positions, so each value takes that of the next token."""
+    written = tokens(text)
+    counter = _Counter()
+
+    def node(value: JSON, depth: int, is_item: bool = False) -> Node:
+        token, mark = next(written)
+        counter.count(mark, depth, is_item)
+        if isinstance(value, tuple):
+            return MapNode(mark, None, [(node(key, depth + 1), node(item, depth + 1)) for key, item in value])
+        if isinstance(value, list):
+            return ListNode(mark, None, [node(item, depth + 1, is_item=True) for item in value])
+        if isinstance(value, str) and SURROGATE.search(value):
+            raise ParseError(mark, *BAD_ESCAPE)
+        return ScalarNode(mark, None, value if isinstance(value, str) else token, isinstance(value, str))
+
+    return (node(value, 0) for value in json_values(text))
+
+
+class _Composer(yaml.composer.Composer, yaml.resolver.BaseResolver):
+    """PyYAML's composer in Python, which can be stopped. Its composer in C crashes the process on deep nesting."""
+
+    def __init__(self, text: str) -> None:
+        yaml.composer.Composer.__init__(self)
+        yaml.resolver.BaseResolver.__init__(self)
+        parser = _Loader(text)
+        self.check_event = parser.check_event
+        self.peek_event = parser.peek_event
+        self.get_event = parser.get_event
+        self._counter = _Counter()
+        self._depth = 0
+
+    def documents(self) -> Iterator[Node]:
+        """Yield the root node of each non-empty document."""
+        while self.check_node():
+            root: Any = self.get_node()
+            if not is_null(root):
+                yield root
+
+    def compose_node(self, parent: Any, index: Any) -> Any:
+        """Return the next node as a `Node`, with its tag as it is written. All aliases of an anchor share its node."""
+        event = self.peek_event()
+        mark = _mark(event)
+        self._counter.count(mark, self._depth, isinstance(index, int))
+        if isinstance(event, yaml.AliasEvent):
+            # The name is not repeated, because it may be an unquoted password that starts with `*`.
+            if not isinstance(self.anchors.get(event.anchor), Node):
+                remedy = "define the anchor first, or quote the value if it is a string that starts with *"
+                raise ParseError(mark, "this alias has no anchor above, or is inside the value of its anchor", remedy)
+            return super().compose_node(parent, index)
+        self.anchors.pop(event.anchor, None)  # YAML and kubectl allow a second anchor of one name, unlike PyYAML
+        self._depth += 1
+        composed: Any = super().compose_node(parent, index)
+        self._depth -= 1
+        tag = None if event.tag == "!" else event.tag  # "!" only marks a scalar as a string
+        node: Any
+        if isinstance(event, yaml.ScalarEvent):
+            node = ScalarNode(mark, tag, event.value, bool(event.style) or event.tag == "!")
         else:
-            parent.pairs.append((parent.key, node))
-            parent.key = None
+            node = (MapNode if isinstance(event, yaml.MappingStartEvent) else ListNode)(mark, tag, composed.value)
+        if event.anchor is not None:
+            self.anchors[event.anchor] = node
+        return node
 
 
-def _is_empty(node: Node) -> bool:
-    return isinstance(node, ScalarNode) and not node.quoted and not node.word
-
-
-def _tag(event: yaml.ScalarEvent | yaml.CollectionStartEvent) -> str | None:
-    # The tag "!" only marks a scalar as a string, which `quoted` already records.
-    return None if event.tag == "!" else event.tag
-
-
-def _mark(event: yaml.Event) -> Mark:
+def _mark(event: Any) -> Mark:
     start = event.start_mark
     end = event.end_mark
-    assert start is not None, "every YAML parser event has a start position"
-    assert end is not None, "every YAML parser event has an end position"
     is_word = isinstance(event, yaml.ScalarEvent | yaml.AliasEvent) and start.line == end.line
     return Mark(start.line, start.column, max(1, end.column - start.column) if is_word else 1)

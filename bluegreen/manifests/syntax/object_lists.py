@@ -36,4 +36,4 @@ def _with_fields(node: MapNode, values: Mapping[str, str]) -> MapNode:
     added = [
         (ScalarNode(node.mark, None, key, True), ScalarNode(node.mark, None, value, True)) for key, value in missing
     ]
-    return MapNode(node.mark, node.tag, [*node.pairs, *added], size=node.size)
+    return MapNode(node.mark, node.tag, [*node.pairs, *added])

@@ -30,7 +30,6 @@ _SEARCHES_MAX = 100
 
 _SHOWN_WIDTH = 110
 _PLAIN_KEY = re.compile(r"[A-Za-z0-9_-]+")
-_ALIAS_OR_TAG = re.compile(r"[*!]+[^\s,}\]]+")
 _CONTROL = re.compile("[\x7f-\x9f\u2028\u2029]")
 """Characters that JSON allows in a string, but that a terminal may act on."""
 
@@ -185,7 +184,6 @@ class ProblemList:
         column = mark.column + 1
         text = self._masked_line(source, mark.line)
         if text:
-            message = _without_secret_at(source.lines[mark.line], text, mark.column, message)
             path = _without_secret_key(source.lines[mark.line], text, mark.column, path)
         if "notify" in path or mark.line in self._notification_lines.get(source.name, ()):
             message = masked_urls(message)
@@ -258,19 +256,6 @@ def dotted(path: Path) -> str:
 def shortened(text: str, max_length: int = 40) -> str:
     """Truncate a string to `max_length` characters, ending with an ellipsis if it was cut."""
     return text if len(text) <= max_length else f"{text[: max_length - 1]}…"
-
-
-def _without_secret_at(line: str, masked: str, column: int, message: str) -> str:
-    """Return the YAML error `message`, with any secret that it quotes masked.
-
-    YAML reads an unquoted password that starts with `*` or `!` as an alias or a tag, and its error then quotes the
-    password. `line` is the source line, `column` is the error's position in it, and `masked` is the same line with its
-    secrets masked. The quoted text counts as a secret if it is masked there.
-    """
-    name = _ALIAS_OR_TAG.match(line, column)
-    if name is None or masked[column : name.end()].strip("*"):
-        return message
-    return re.sub(r"(?<=[&*!])\S+", "***", message)
 
 
 def _without_secret_key(line: str, masked: str, column: int, path: Path) -> Path:

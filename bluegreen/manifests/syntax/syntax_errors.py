@@ -2,19 +2,21 @@
 
 from __future__ import annotations
 
+import json
 import re
+from collections import deque
 
 import yaml
 
 from bluegreen.manifests.syntax.copied_text import HIDDEN, hidden_character
-from bluegreen.manifests.syntax.json_syntax import json_error
+from bluegreen.manifests.syntax.json_syntax import json_values
 from bluegreen.manifests.syntax.source import Mark, Source
 
 _UNRENDERED = ("this is an unrendered template, not a manifest", "render it first, for example with helm template")
 _PLACEHOLDER = re.compile(r"\{\{ *(?:args\.[\w.-]+|revision) *\}\}")
 _BARE = re.compile(rf"(?:^|[:,\[-]) *({_PLACEHOLDER.pattern})")
 
-UNPAIRED = ("unpaired surrogate in a \\u escape", "type the character, not its code")
+BAD_ESCAPE = ("invalid \\u escape: only JSON has surrogates, and only in pairs", "type the character, not its code")
 
 _COLON = 'check the indentation and look for a missing colon above; quote any string that contains ": "'
 _INDENTATION = "check the indentation of this line and the previous one"
@@ -32,7 +34,8 @@ _REMEDIES = (
     ("block sequence entries are not allowed", "a list item cannot start here", "start the list on a new line"),
     ("expected alphabetic or numeric", "an unquoted string cannot start with * or &", "put the string in quotes"),
     ("found unknown escape character", "invalid escape sequence in a double-quoted string", "use single quotes"),
-    ("found invalid Unicode character escape", *UNPAIRED),
+    ("found invalid Unicode character escape", *BAD_ESCAPE),
+    ("tag handle", "an unquoted string cannot start with !", "put the string in quotes"),
 )
 # Errors about an unclosed construct. They are shown at the position where the construct starts.
 _UNCLOSED_ERRORS = (
@@ -46,11 +49,17 @@ _UNCLOSED_ERRORS = (
 def explain_error(error: yaml.YAMLError, source: Source) -> tuple[Mark, str, str]:
     """Explain a syntax error. For JSON-like text, report the JSON error unless the YAML parser got further."""
     explained = _explain_yaml(error, source)
-    as_json = json_error(source.text)
-    if as_json is None or explained[1:] == _UNRENDERED or not re.match(r'[\s\[-]*+\{\s*+"', source.text):
-        return explained
-    at = explained[0]
-    return as_json if (as_json[0].line, as_json[0].column) >= (at.line, at.column) else explained
+    if explained[1:] != _UNRENDERED and re.match(r'[\s\[-]*+\{\s*+"', source.text):
+        try:
+            deque(json_values(source.text), maxlen=0)
+        except RecursionError:
+            return explained
+        except json.JSONDecodeError as invalid:
+            mark = Mark.at(source.text, min(invalid.pos, len(source.text.rstrip())))
+            if (mark.line, mark.column) >= (explained[0].line, explained[0].column):
+                remedy = "check the commas, brackets, quotes and backslashes up to this place"
+                return mark, f"invalid JSON: {re.sub('( starting)? at$', '', invalid.msg)}", remedy
+    return explained
 
 
 def _explain_yaml(error: yaml.YAMLError, source: Source) -> tuple[Mark, str, str]:
