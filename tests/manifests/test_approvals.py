@@ -12,11 +12,11 @@ from bluegreen import Engine, deploy
 from bluegreen.backends import memory
 from bluegreen.core.record import Healthy
 from bluegreen.core.spec import ApprovalRule, OnDeadline, Rollout
-from bluegreen.errors import SpecError
 from bluegreen.manifests import load_path, read_objects
 from bluegreen.testing.simulator.simulation import simulate
 from bluegreen.testing.verification.report import Verdict
 from bluegreen.testing.verification.verify import verify
+from tests.manifests.problems import refused
 
 SHOP = Path(__file__).parents[1] / "controller" / "approvals" / "shop.yaml"
 
@@ -48,22 +48,21 @@ def test_an_empty_list_does_not_remove_a_default() -> None:
 
 
 @pytest.mark.parametrize(
-    ("rule", "field", "message"),
+    ("rule", "expected"),
     [
-        ({}, "gate", "needs the name of its gate"),
-        ({"gate": "qa", "minApprovals": 0}, "minApprovals", "out of range"),
-        ({"gate": "qa", "onDeadline": "continue"}, "onDeadline", "hold or abort"),
-        ({"gate": "qa", "people": 2}, "people", "unknown field"),
+        ({}, "gate"),
+        ({"gate": "qa", "minApprovals": 0}, "minApprovals | 0"),
+        ({"gate": "qa", "onDeadline": "continue"}, "onDeadline | hold | abort"),
+        ({"gate": "qa", "people": 2}, "people"),
     ],
 )
-def test_an_invalid_rule_is_an_error_even_if_a_default_has_the_same_gate(rule: Any, field: str, message: str) -> None:
-    with pytest.raises(SpecError, match=message) as raised:
+def test_an_invalid_rule_is_an_error_even_if_a_default_has_the_same_gate(rule: Any, expected: str) -> None:
+    with refused(f"approvals[0].{expected}"):
         read([rule], cluster=[{"gate": "qa"}])
-    assert raised.value.problems[0].path[-3:] == ("approvals", 0, field)
 
 
 def test_the_local_backend_refuses_approvals_before_it_creates_anything(tmp_path: Path) -> None:
-    with pytest.raises(SpecError, match="approvals need the Kubernetes controller"):
+    with refused("approvals | Kubernetes", others=True):
         deploy(SHOP, state_dir=tmp_path)
     assert not list(tmp_path.iterdir())
 
@@ -71,7 +70,7 @@ def test_the_local_backend_refuses_approvals_before_it_creates_anything(tmp_path
 async def test_an_engine_refuses_approvals_if_its_backend_cannot_verify_users() -> None:
     rollout = load_path(SHOP)
     async with memory.connect(rollout) as backend:
-        with pytest.raises(SpecError, match="approvals need the Kubernetes controller"):
+        with refused("approvals | Kubernetes", others=True):
             await Engine(rollout, backend).apply(rollout)
         assert (await backend.records.load()).rollout is None
 

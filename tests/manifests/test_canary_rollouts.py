@@ -1,6 +1,7 @@
 """Canary Rollouts beside blue-green Rollouts are skipped, together with the objects that only they use."""
 
 import json
+import re
 from pathlib import Path
 
 import pytest
@@ -9,7 +10,8 @@ from click.testing import CliRunner
 
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.program import program
-from bluegreen.manifests import ManifestError, load, read, read_text
+from bluegreen.manifests import load, read, read_text
+from tests.manifests.problems import assert_exactly, refused
 from tests.manifests.test_manifests_errors import MINIMAL, said_of
 
 CANARY = """\
@@ -47,7 +49,7 @@ metadata: {name: of-cart}
 spec: {rolloutRef: {name: cart}}
 """
 ALL = f"{CANARY}---\n{PARTS}---\n{MINIMAL}"
-UNSUPPORTED = "spec.strategy.canary: this version of bluegreen supports only the blueGreen strategy"
+UNSUPPORTED = "spec.strategy.canary | blueGreen"
 
 
 @pytest.fixture
@@ -63,13 +65,8 @@ def test_an_invalid_canary_and_its_objects_are_skipped_with_one_note() -> None:
     loaded = read_text(ALL, "all.yaml")
     assert loaded.rollouts == (load(MINIMAL),) == (load(ALL),)
     assert (loaded.objects, loaded.warnings) == (read_text(MINIMAL).objects, ())
-    assert list(map(str, loaded.notes)) == [
-        (
-            "all.yaml:8:5: spec.strategy.canary: skipped Rollout cart: bluegreen supports only the blueGreen strategy; "
-            "also skipped, because no blue-green Rollout uses them: "
-            "RolloutPolicy of-cart, Service cart, AnalysisTemplate outer, ClusterAnalysisTemplate inner"
-        )
-    ]
+    skipped = "RolloutPolicy of-cart | Service cart | AnalysisTemplate outer | ClusterAnalysisTemplate inner"
+    assert_exactly(loaded.notes, f"8:5 spec.strategy.canary | Rollout cart | {skipped}")
 
 
 def test_a_canary_in_a_list_from_kubectl_is_skipped() -> None:
@@ -105,12 +102,13 @@ def test_a_template_of_the_same_name_in_another_namespace_is_validated() -> None
     ids=["alone", "only canaries", "the name of a blue-green Rollout", "both strategies"],
 )
 def test_a_canary_that_cannot_be_skipped_is_an_error(text: str) -> None:
-    assert UNSUPPORTED in said_of(text)
+    with refused(UNSUPPORTED, others=True):
+        read_text(text)
 
 
 @pytest.mark.parametrize("name", ["cart", "default/cart"])
 def test_selecting_the_canary_is_an_error(name: str, folder: Path) -> None:
-    with pytest.raises(ManifestError, match=UNSUPPORTED):
+    with refused(UNSUPPORTED, others=True):
         read(folder, selected=name)
 
 
@@ -124,14 +122,15 @@ def test_a_name_selects_the_blue_green_rollout_if_a_canary_in_another_namespace_
 def test_commands_continue_and_say_what_they_skipped(command: str) -> None:
     result = CliRunner().invoke(program, command.split())
     assert result.exit_code == 0, result.output
-    assert "note: cart.yaml:8:5: spec.strategy.canary: skipped Rollout cart" in result.stderr
+    assert "note: cart.yaml:8:5: spec.strategy.canary: " in result.stderr
 
 
 @pytest.mark.usefixtures("folder")
 @pytest.mark.parametrize("command", ["run -f . cart --state-dir state", "simulate -f . --name cart"])
 def test_commands_reject_the_canary_by_name(command: str) -> None:
     result = CliRunner().invoke(program, command.split())
-    assert (result.exit_code, UNSUPPORTED in result.output) == (Exit.BAD_INPUT, True)
+    assert result.exit_code == Exit.BAD_INPUT
+    assert "error: cart.yaml:8:5: spec.strategy.canary: " in result.output
 
 
 def test_a_changed_service_is_checked_with_a_file_that_has_both_strategies(folder: Path) -> None:
@@ -139,5 +138,7 @@ def test_a_changed_service_is_checked_with_a_file_that_has_both_strategies(folde
     (folder / "cart.yaml").write_text(f"{CANARY}---\n{rollout}")
     (folder / "shop.yaml").write_text(services.replace("app: shop", "app: web"))
     result = CliRunner().invoke(program, ["lint", "--changed", "shop.yaml"])
-    assert "the Service selects app: web" in result.stdout
-    assert UNSUPPORTED not in result.output
+    assert result.exit_code == Exit.BAD_INPUT
+    assert set(re.findall(r"^error: ([\w.]+):\S+ (\S+):", result.stdout, re.MULTILINE)) == {
+        ("shop.yaml", "spec.selector.app")
+    }

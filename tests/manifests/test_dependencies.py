@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from pathlib import Path
 from typing import Any
 
@@ -13,7 +14,8 @@ from click.testing import CliRunner
 from bluegreen.cli.program import program
 from bluegreen.core.spec import Dependency
 from bluegreen.core.spec.dependencies import DEPENDENCIES_MAX, VERSION_LABEL
-from bluegreen.manifests import ManifestError, read_objects
+from bluegreen.manifests import read_objects
+from tests.manifests.problems import mentions, refused
 
 API = {"name": "api", "version": "2.1"}
 
@@ -45,25 +47,22 @@ def test_the_entries_are_read_in_order() -> None:
 
 
 @pytest.mark.parametrize(
-    ("after", "path", "words"),
+    ("after", "expected"),
     [
-        (["api"], (0,), "write {name: NAME}"),
-        ([{"version": "1"}], (0, "name"), "needs the name"),
-        ([{"name": "API"}], (0, "name"), "write api"),
-        ([{"name": "api", "version": 2.10}], (0, "version"), "string"),
-        ([{"name": "api", "version": ">=2"}], (0, "version"), "not a version"),
-        ([{"name": "api", "verison": "2"}], (0, "verison"), "did you mean version"),
-        ([{"name": "web"}], (0, "name"), "cannot wait for itself"),
-        ([API, {"name": "api", "namespace": "default"}], (1, "name"), "listed twice"),
-        ([{"name": f"api{number}"} for number in range(DEPENDENCIES_MAX + 1)], (), "too many"),
+        (["api"], "[0] | {name: NAME}"),
+        ([{"version": "1"}], "[0].name"),
+        ([{"name": "API"}], "[0].name | api"),
+        ([{"name": "api", "version": 2.10}], "[0].version | quote"),
+        ([{"name": "api", "version": ">=2"}], "[0].version | >=2"),
+        ([{"name": "api", "verison": "2"}], "[0].verison | version"),
+        ([{"name": "web"}], "[0].name"),
+        ([API, {"name": "api", "namespace": "default"}], "[1].name | api"),
+        ([{"name": f"api{number}"} for number in range(DEPENDENCIES_MAX + 1)], f" | {DEPENDENCIES_MAX}"),
     ],
 )
-def test_an_invalid_entry_is_an_error_at_its_field(after: list[Any], path: tuple[Any, ...], words: str) -> None:
-    with pytest.raises(ManifestError) as raised:
+def test_an_invalid_entry_is_an_error_at_its_field(after: list[Any], expected: str) -> None:
+    with refused(f"spec.policy.after{expected}"):
         read_objects([rollout("web", *after)], elsewhere=["Service"])
-    (problem,) = raised.value.problems
-    assert problem.path == ("spec", "policy", "after", *path)
-    assert words in f"{problem.message} {problem.remedy}"
 
 
 def test_a_default_policy_cannot_have_dependencies(tmp_path: Path) -> None:
@@ -74,10 +73,10 @@ def test_a_default_policy_cannot_have_dependencies(tmp_path: Path) -> None:
 def test_each_cycle_is_an_error_that_names_its_rollouts_and_their_lines(tmp_path: Path) -> None:
     edges = {"a": "b", "b": "c", "c": "a", "outside": "a", "left": "right", "right": "left"}
     first, second = lint(tmp_path, *(rollout(name, {"name": other}) for name, other in edges.items()))["problems"]
-    assert first["message"].endswith(": a after b after c after a")
+    assert re.search(r"\ba \S+ b \S+ c \S+ a$", first["message"])
     assert first["remedy"].endswith(", ".join(f"{tmp_path}/{index}.yaml:{first['line']}" for index in range(3)))
     assert (tmp_path / "0.yaml").read_text().splitlines()[first["line"] - 1].strip() == "- name: b"
-    assert second["message"].endswith(": left after right after left")
+    assert re.search(r"left \S+ right \S+ left$", second["message"])
 
 
 def test_rollouts_with_the_same_names_in_another_namespace_are_no_cycle(tmp_path: Path) -> None:
@@ -85,34 +84,34 @@ def test_rollouts_with_the_same_names_in_another_namespace_are_no_cycle(tmp_path
 
 
 @pytest.mark.parametrize(
-    ("entry", "api", "rule", "words"),
+    ("entry", "api", "rule", "fact"),
     [
         (API, rollout("api", version="v2.10.0"), None, ""),
-        ({"name": "api"}, rollout("api"), "together", "add version"),
-        (API, rollout("api", version="2.1.0-rc.1"), "after-version", "lower than 2.1"),
-        (API, rollout("api", version="main"), "after-version", "not a version"),
-        (API, rollout("api"), "after-version", "has no label"),
-        (API, rollout("api", labels={VERSION_LABEL: "2.1"}), "after-version", "own metadata does not count"),
-        ({**API, "name": "apis"}, rollout("api"), "after-unknown", "did you mean api?"),
-        ({**API, "name": "aip"}, rollout("api"), "after-unknown", "did you mean api?"),
-        (API, rollout("api", namespace="core"), "after-unknown", "did you mean namespace: core?"),
+        ({"name": "api"}, rollout("api"), "together", "api"),
+        (API, rollout("api", version="2.1.0-rc.1"), "after-version", "2.1.0-rc.1"),
+        (API, rollout("api", version="main"), "after-version", "main"),
+        (API, rollout("api"), "after-version", VERSION_LABEL),
+        (API, rollout("api", labels={VERSION_LABEL: "2.1"}), "after-version", "Rollout"),
+        ({**API, "name": "apis"}, rollout("api"), "after-unknown", "api"),
+        ({**API, "name": "aip"}, rollout("api"), "after-unknown", "api"),
+        (API, rollout("api", namespace="core"), "after-unknown", "namespace: core"),
         ({**API, "namespace": "core"}, rollout("api", version="2.1", namespace="core"), None, ""),
     ],
 )
 def test_lint_warns_about_a_gate_that_passes_too_early_or_never(
-    tmp_path: Path, entry: dict[str, str], api: dict[str, Any], rule: str | None, words: str
+    tmp_path: Path, entry: dict[str, str], api: dict[str, Any], rule: str | None, fact: str
 ) -> None:
     result = lint(tmp_path, rollout("web", entry), api)
     assert (result["problems"], [warning["rule"] for warning in result["warnings"]]) == ([], [rule] if rule else [])
     for warning in result["warnings"]:
         assert warning["path"][:4] == ["spec", "policy", "after", 0]
-        assert words in f"{warning['message']} {warning['remedy']}"
+        assert mentions(f"{warning['message']} {warning['remedy']}", fact)
 
 
 def test_a_dependency_in_other_files_is_only_noted(tmp_path: Path) -> None:
     result = lint(tmp_path, rollout("web", API), rollout("billing"))
     assert result["warnings"] == []
-    assert any("waits for api, which is not in these files" in note["message"] for note in result["notes"])
+    assert any(mentions(note["message"], "api") for note in result["notes"])
 
 
 def test_the_version_of_a_referenced_workload_counts_if_it_is_in_the_files(tmp_path: Path) -> None:

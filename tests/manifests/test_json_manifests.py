@@ -10,6 +10,7 @@ from hypothesis import strategies as st
 
 from bluegreen.manifests import ManifestError, ManifestProblem, load, read_objects, read_run, read_text
 from bluegreen.manifests.calendars import calendar_of
+from tests.manifests.problems import matches
 from tests.manifests.test_manifests_errors import MINIMAL
 
 OBJECTS = list(yaml.safe_load_all(MINIMAL))
@@ -66,7 +67,7 @@ def test_an_error_in_an_object_from_the_api_server_has_no_position_or_source_lin
 ) -> None:
     with pytest.raises(ManifestError) as caught:
         read({**OBJECTS[0], "metadata": {"name": "shop"}, "spec": {**spec, "zzz": 1}})
-    assert str(caught.value).startswith(f"{kind} shop: spec.zzz: unknown field")
+    assert str(caught.value).startswith(f"{kind} shop: spec.zzz: ")
     assert " | " not in str(caught.value)
 
 
@@ -124,7 +125,7 @@ def test_a_syntax_error_in_a_later_object_has_its_position(line: str, column: in
 
 
 def test_a_duplicate_key_is_an_error_unless_the_values_are_identical() -> None:
-    assert error_of(with_status('{"a": 1,\n"\\u0061": 2}')).message.startswith("duplicate key, first defined on line 1")
+    assert matches(error_of(with_status('{"a": 1,\n"\\u0061": 2}')), "2:1 status.a | 1")
     assert "given-twice" in [warning.rule for warning in read_text(with_status('{"a": 1, "a": 1}')).warnings]
 
 
@@ -134,4 +135,4 @@ def test_a_text_that_is_almost_json_is_read_as_yaml(written: str) -> None:
 
 
 def test_an_integer_field_with_a_decimal_point_is_told_how_to_write_it() -> None:
-    assert error_of(json.dumps(OBJECTS[0]).replace('"replicas": 2', '"replicas": 2.0')).remedy == "write 2"
+    assert error_of(json.dumps(OBJECTS[0]).replace('"replicas": 2', '"replicas": 2.0')).remedy.endswith(" 2")

@@ -13,9 +13,10 @@ from click.testing import CliRunner
 
 from bluegreen.backends.kubernetes.preflight import check_around
 from bluegreen.cli.program import program
-from bluegreen.manifests import load, read, read_text
+from bluegreen.manifests import ManifestError, load, read, read_text
 from bluegreen.manifests.syntax import nodes
 from tests.fuzz.bounds import calls_in
+from tests.manifests.problems import mentions, refused
 from tests.manifests.test_manifests_errors import ASKING, MINIMAL, said_of
 
 RENDERED = (Path(__file__).parent / "rendered_chart.yaml").read_text()
@@ -90,7 +91,8 @@ def test_each_item_of_a_list_has_its_own_limit(monkeypatch: pytest.MonkeyPatch) 
     monkeypatch.setattr(nodes, "NODES_MAX", 60)
     objects = list(yaml.safe_load_all(MINIMAL))
     assert load(json.dumps({"apiVersion": "v1", "items": objects, "kind": "List"})) == load(MINIMAL)
-    assert "more than 60 values" in said_of(json.dumps({"other": dict(enumerate(objects))}))
+    with refused("| 60"):
+        load(json.dumps({"other": dict(enumerate(objects))}))
 
 
 @pytest.mark.parametrize(
@@ -104,7 +106,8 @@ def test_each_item_of_a_list_has_its_own_limit(monkeypatch: pytest.MonkeyPatch) 
     ids=["a string", "nested lists", "a key", "a merged mapping"],
 )
 def test_aliases_of_long_strings_are_rejected(field: str) -> None:
-    assert "more than 4194304 characters, after YAML aliases are expanded" in said_of(MINIMAL + field)
+    with refused("| 4194304"):
+        read_text(MINIMAL + field)
 
 
 def test_aliases_of_a_long_string_are_accepted_below_the_limit() -> None:
@@ -113,14 +116,15 @@ def test_aliases_of_a_long_string_are_accepted_below_the_limit() -> None:
 
 def test_merges_that_add_nothing_count_too() -> None:
     merges = f"status: [&list [{'{}, ' * 90}], &map {{{'<<: *list, ' * 100}}}{', *map' * 100}]\n"
-    assert "more than 100000 values" in said_of(MINIMAL + merges)
+    with refused("| 100000"):
+        read_text(MINIMAL + merges)
 
 
 @pytest.mark.parametrize(
     ("field", "count", "limit"),
     [
-        (f"status: [&a [&s {'x' * 10_000}{', *s' * 19}]{', *a' * 19}]\n", 20, "67108864 characters"),
-        (f"status: [&a [{'x, ' * 40}], &b [{'*a, ' * 40}]{', *b' * 50}]\n", 50, "4000000 values"),
+        (f"status: [&a [&s {'x' * 10_000}{', *s' * 19}]{', *a' * 19}]\n", 20, "67108864"),
+        (f"status: [&a [{'x, ' * 40}], &b [{'*a, ' * 40}]{', *b' * 50}]\n", 50, "4000000"),
     ],
     ids=["characters", "values"],
 )
@@ -128,20 +132,24 @@ def test_objects_that_are_too_large_together_are_rejected_before_any_is_expanded
     field: str, count: int, limit: str
 ) -> None:
     text = MINIMAL + (SERVICE + field) * count
-    assert f"the manifests are too large: more than {limit}" in said_of(text)
+    with refused(f"| {limit}"):
+        read_text(text)
     assert calls_in(lambda: said_of(text)) < 1_000_000
 
 
 def test_placeholders_cannot_repeat_a_long_argument_without_limit() -> None:
     metric = f"{{name: up, provider: {{function: {{text: '{'{{args.a}}{{ args.a }}' * 25}'}}}}}}"
     text = ASKING.replace("ASKED", f"args: [{{name: a, value: {LONG}}}], metrics: [{metric}]")
-    assert "arguments insert more than 4194304 characters into one analysis" in said_of(text)
+    with refused("metrics[0] | 4194304"):
+        read_text(text)
 
 
 def test_the_analyses_of_all_rollouts_share_a_limit_for_arguments(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("bluegreen.manifests.analysis.resolution.TOTAL_CHARACTERS_MAX", 40)
     assert read_text(rendered(1)).rollouts
-    assert "arguments insert more than 40 characters into all analyses together" in said_of(rendered(2))
+    with pytest.raises(ManifestError) as caught:
+        read_text(rendered(2))
+    assert all(mentions(problem.message, "40") for problem in caught.value.problems)
 
 
 def test_a_large_utf16_manifest_in_a_directory_is_read(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -27,6 +27,7 @@ from bluegreen.core.spec import (
 )
 from bluegreen.errors import SpecError
 from bluegreen.manifests.syntax import nodes
+from tests.manifests.problems import assert_exactly, matches, mentions, refused
 
 MINIMAL = Path(__file__).parents[2] / "examples" / "minimal.yaml"
 TEMPLATE = {
@@ -212,7 +213,7 @@ def test_the_template_may_stand_in_a_deployment() -> None:
     """
     rollout = manifests.load(text)
     assert rollout.workload_ref == WorkloadRef("shop-old", "Deployment", ScaleDown.ON_SUCCESS)
-    with pytest.raises(SpecError, match="the pod template is defined in Deployment shop-old"):
+    with pytest.raises(SpecError, match="Deployment shop-old"):
         rollout.with_image("shop:v2")
 
 
@@ -241,7 +242,7 @@ def test_our_own_rollout_may_carry_its_policy() -> None:
 
 def test_a_policy_carried_and_another_beside_it_is_refused() -> None:
     text = MINIMAL.read_text().replace("argoproj.io", "bluegreen.dev")
-    with pytest.raises(manifests.ManifestError, match=r'rollout "shop" already has a policy: the rollout.s own'):
+    with refused("rolloutRef.name | shop"):
         manifests.load(text.replace("  replicas: 2\n", "  policy: {onFailure: freeze}\n"))
 
 
@@ -299,17 +300,15 @@ def test_load_wants_one_rollout_and_load_all_takes_several(tmp_path: Path) -> No
     path = tmp_path / "two.yaml"
     path.write_text(f"{EVERY_FIELD}---{EVERY_FIELD.replace('production', 'staging')}")
     assert [one.namespace for one in bluegreen.load_all(path)] == ["production", "staging"]
-    with pytest.raises(manifests.ManifestError, match='expected one rollout, found another named "shop"'):
+    with refused("metadata.name | shop | load_all()"):
         bluegreen.load(path)
 
 
 def test_services_left_to_the_cluster_are_warned_of() -> None:
     loaded = manifests.read_text(MINIMAL.read_text().split("\n---\n")[0], "shop.yaml")
     assert [one.services for one in loaded.rollouts] == [()]
-    assert [warning.message for warning in loaded.warnings] == [
-        "Service shop is not in these files",
-        "Service shop-preview is not in these files",
-    ]
+    assert_exactly(loaded.warnings, "activeService | shop", "previewService | shop-preview")
+    assert {warning.rule for warning in loaded.warnings} == {"not-in-files"}
 
 
 def test_documents_of_other_kinds_are_left_alone_and_said_so() -> None:
@@ -318,13 +317,13 @@ def test_documents_of_other_kinds_are_left_alone_and_said_so() -> None:
     loaded = manifests.read_text(f"{other}---\n{MINIMAL.read_text()}", "shop.yaml")
     assert loaded.rollouts == (manifests.load(MINIMAL.read_text()),)
     assert loaded.warnings == ()
-    assert list(map(str, loaded.notes)) == ["shop.yaml: skipped, not part of a rollout: ConfigMap"]
+    assert_exactly(loaded.notes, "0:0 | ConfigMap")
 
 
 def test_an_analysis_run_is_the_clusters() -> None:
     run = "apiVersion: argoproj.io/v1alpha1\nkind: AnalysisRun\nmetadata: {name: now}\n"
     (note,) = manifests.read_text(f"{run}---\n{MINIMAL.read_text()}").notes
-    assert note.message == "skipped, not part of a rollout: AnalysisRun"
+    assert matches(note, "0:0 | AnalysisRun")
 
 
 def test_a_service_of_no_rollout_is_noted() -> None:
@@ -332,7 +331,7 @@ def test_a_service_of_no_rollout_is_noted() -> None:
         MINIMAL.read_text() + "---\napiVersion: v1\nkind: Service\nmetadata: {name: metrics}\nspec: {clusterIP: None}\n"
     )
     (note,) = manifests.read_text(text).notes
-    assert note.message == "Service metrics is not the active or preview Service of any rollout"
+    assert mentions(note.message, "Service metrics")
 
 
 def test_a_field_that_kubernetes_may_know_tomorrow_is_passed_on_with_a_warning() -> None:

@@ -11,6 +11,7 @@ from bluegreen.codec import dump_rollout, load_rollout
 from bluegreen.core.spec import Analysis, Arg, Comparison, Direction, Metric, OnNoData, PodTemplateHash, SecretKeyRef
 from bluegreen.manifests import ManifestError, load, load_path, read_text
 from tests.manifests.plugged import plug
+from tests.manifests.problems import refused
 
 ARTICLE = Path(__file__).parents[2] / "examples" / "article"
 ROLLOUT = """
@@ -283,7 +284,8 @@ def test_a_value_is_never_read_for_placeholders() -> None:
           provider: {web: {url: "http://{{args.other}}"}}
     """.rstrip(" ")
     assert analysis_of(block).metrics[0].success_condition == 'result == "{{args.other}}"'
-    assert "a new {{...}} placeholder" in said_of(block.replace("http://", "http://{{args.first}}"))
+    with refused("web.url | {{...}}"):
+        analysis_of(block.replace("http://", "http://{{args.first}}"))
 
 
 @pytest.mark.parametrize(("first", "second"), [("{", "{args.token}}"), ("{{args", ".token}}")])
@@ -297,7 +299,8 @@ def test_two_values_cannot_make_a_placeholder_together(first: str, second: str) 
         - name: up
           provider: {{web: {{url: "http://{{{{args.first}}}}{{{{args.other}}}}/", token: "{{{{args.token}}}}"}}}}
     """.rstrip(" ")
-    assert "web.url: an argument's value would create a new {{...}} placeholder" in said_of(block)
+    with refused("web.url | {{...}}"):
+        analysis_of(block)
 
 
 def test_a_nested_template_is_taken_once_however_often_it_is_named() -> None:
@@ -350,7 +353,8 @@ def test_a_template_that_is_missing_is_not_missed_where_something_could_not_be_r
 
 def test_too_many_metrics_are_too_many() -> None:
     metrics = "".join(f"        - {{name: up{n}, provider: {{web: {{}}}}}}\n" for n in range(101))
-    assert "metrics[100]: more than 100 metrics in one analysis" in said_of(f"        metrics:\n{metrics}")
+    with refused("metrics[100] | 100"):
+        analysis_of(f"        metrics:\n{metrics}")
 
 
 def test_too_many_templates_are_too_many() -> None:
@@ -358,8 +362,8 @@ def test_too_many_templates_are_too_many() -> None:
     more = "".join(
         f"{head}metadata: {{name: t{n}}}\nspec: {{templates: [{{templateName: t{n + 1}}}]}}\n" for n in range(150)
     )
-    said = said_of("        templates: [{templateName: t0}]", more)
-    assert "spec.templates[0].templateName: more than 100 templates in one analysis" in said
+    with refused("spec.templates[0].templateName | 100", others=True):
+        analysis_of("        templates: [{templateName: t0}]", more)
 
 
 def edited(old: str, new: str) -> Callable[[], str]:
@@ -370,30 +374,21 @@ def edited(old: str, new: str) -> Callable[[], str]:
 
 
 @pytest.mark.parametrize(
-    ("old", "new", "said"),
+    ("old", "new", "expected"),
     [
-        ("name: quantile", "name: count", 'args[2].name: duplicate argument "count"'),
-        ("interval: 1m30s", "interval: -1s", "metrics[0].interval: the duration -1 s is out of range"),
-        ("limit: 20", "limit: -1", "measurementRetention[0].limit"),
+        ("name: quantile", "name: count", "args[2].name | count"),
+        ("interval: 1m30s", "interval: -1s", "metrics[0].interval | -1"),
+        ("limit: 20", "limit: -1", "measurementRetention[0].limit | -1"),
         (
             "errorBackoffSeconds: 1",
             "errorBackoffSeconds: 0",
-            "latency-shop-preview].errorBackoffSeconds: the duration 0 s is out",
+            "metrics[latency/latency-shop-preview].errorBackoffSeconds | 0",
         ),
-        (
-            "tolerance: 1",
-            "tolerance: -1",
-            "prePromotionAnalysis/both].comparison.tolerance: must be a non-negative fraction of",
-        ),
-        ("minSamples: 2", "minSamples: 6", "latency-shop-preview.minSamples: minSamples (6) is greater than count (5)"),
-        (
-            '{name: count, value: "5"}',
-            "{name: count, value: five}",
-            "[0].count: expected an integer, found the string",
-        ),
+        ("tolerance: 1", "tolerance: -1", "metrics[prePromotionAnalysis/both].comparison.tolerance"),
+        ("minSamples: 2", "minSamples: 6", "latency-shop-preview.minSamples | 6 | 5"),
+        ('{name: count, value: "5"}', "{name: count, value: five}", "metrics[0].count | five"),
     ],
 )
-def test_one_mistake_is_said_where_a_person_would_put_it_right(old: str, new: str, said: str) -> None:
-    with pytest.raises(ManifestError) as caught:
+def test_one_mistake_is_said_where_a_person_would_put_it_right(old: str, new: str, expected: str) -> None:
+    with refused(expected, others=True):
         read_text(edited(old, new)())
-    assert said in str(caught.value)

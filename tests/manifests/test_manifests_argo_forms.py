@@ -6,6 +6,7 @@ The providers are the real ones, so that each also reads its own fields.
 import pytest
 
 from tests.manifests.alone import checked
+from tests.manifests.problems import assert_exactly
 
 TEMPLATE = """
 apiVersion: argoproj.io/v1alpha1
@@ -71,25 +72,33 @@ REFUSED = {
     "newRelic": (
         "result.share > 1",
         "newRelic: {profile: mine, query: FROM a SELECT b}",
-        "query New Relic's NerdGraph API with the web provider",
+        "provider.newRelic | NerdGraph",
     ),
     "wavefront": (
         "result > 1",
         "wavefront: {address: example.com, query: ts(a)}",
-        "query Wavefront's REST API with the web provider",
+        "provider.wavefront | REST",
     ),
     "skywalking": (
         "true",
         "skywalking: {interval: 3m, address: 'http://oap', query: a}",
-        "query SkyWalking's GraphQL API with the web provider",
+        "provider.skywalking | GraphQL",
     ),
-    "kayenta": ("true", "kayenta: {address: 'http://kayenta', application: shop}", "compare both revisions"),
-    "a plugin": ("result[0] > 1", "plugin: {argoproj-labs/sample-prometheus: {query: up}}", "available: "),
-    "influxdb, Flux": ("result[0] > 1", "influxdb: {profile: mine, query: 'from(bucket: 1)'}", "the query in InfluxQL"),
+    "kayenta": ("true", "kayenta: {address: 'http://kayenta', application: shop}", "provider.kayenta | comparison"),
+    "a plugin": (
+        "result[0] > 1",
+        "plugin: {argoproj-labs/sample-prometheus: {query: up}}",
+        "plugin[argoproj-labs/sample-prometheus] | prometheus",
+    ),
+    "influxdb, Flux": (
+        "result[0] > 1",
+        "influxdb: {profile: mine, query: 'from(bucket: 1)'}",
+        "influxdb.profile | InfluxQL",
+    ),
     "a Job that no cluster takes": (
         "",
         "job: {spec: {template: {spec: {containers: [{name: a, image: b, resources: {limits: {memory: much}}}]}}}}",
-        "use a value such as 500m, 2 or 512Mi",
+        "limits.memory | much",
     ),
 }
 
@@ -107,9 +116,8 @@ def test_it_is_taken_as_it_stands(form: str) -> None:
 
 @pytest.mark.parametrize("form", REFUSED)
 def test_what_is_refused_says_what_to_use_instead(form: str) -> None:
-    condition, provider, remedy = REFUSED[form]
-    (error,), _ = checked(written(condition, provider))
-    assert remedy in error.remedy
+    condition, provider, expected = REFUSED[form]
+    assert_exactly(checked(written(condition, provider))[0], expected)
 
 
 def test_templates_may_be_made_of_others() -> None:

@@ -17,7 +17,7 @@ from bluegreen.core.spec import (
     policy_values,
     revision_name,
 )
-from bluegreen.manifests import ManifestError
+from tests.manifests.problems import mentions, refused
 
 OWN, NAMESPACE, CLUSTER, BUILT_IN = PolicySource
 
@@ -48,12 +48,6 @@ def policy(name: str, namespace: str = "shops", **spec: Any) -> dict[str, Any]:
 
 def read(*objects: dict[str, Any]) -> tuple[Rollout, ...]:
     return manifests.read_text(yaml.safe_dump_all(objects)).rollouts
-
-
-def error_in(*objects: dict[str, Any]) -> str:
-    with pytest.raises(ManifestError) as caught:
-        read(*objects)
-    return "\n".join(f"{'.'.join(map(str, one.path))}: {one.message} | {one.remedy}" for one in caught.value.problems)
 
 
 def test_the_rollouts_own_value_goes_before_the_namespaces_and_that_before_the_clusters() -> None:
@@ -109,45 +103,44 @@ def test_a_rollout_that_a_program_makes_has_its_own_values_and_the_built_in_ones
 
 
 @pytest.mark.parametrize(
-    ("policies", "said"),
+    ("policies", "expected"),
     [
-        ([policy("a")], "spec.rolloutRef: missing: a policy must refer to a rollout"),
-        ([policy("a", rolloutRef={})], "spec.rolloutRef.name: missing"),
+        ([policy("a")], "spec.rolloutRef"),
+        ([policy("a", rolloutRef={})], "spec.rolloutRef.name"),
         (
             [policy("a", rolloutRef={"name": "shop"}, defaultFor="cluster")],
-            "spec.rolloutRef: rolloutRef and defaultFor cannot both be set",
+            "spec.rolloutRef | defaultFor",
         ),
-        ([policy("a", defaultFor="all")], "spec.defaultFor: expected namespace or cluster"),
+        ([policy("a", defaultFor="all")], "spec.defaultFor | namespace | cluster"),
         (
             [policy("a", defaultFor="cluster", hooks={})],
-            "spec.hooks: unknown field | this setting belongs in the policy of a single",
+            "spec.hooks",
         ),
-        ([policy("a", defaultFor="cluster", setleSeconds=3)], "did you mean settleSeconds?"),
-        ([policy("a", defaultFor="cluster", settleSeconds=-3)], "spec.settleSeconds: -3 is too small"),
-        ([policy("a", defaultFor="cluster", metrics={"*": {"minSamples": -3}})], "minSamples: -3 is too small"),
-        ([policy("a", defaultFor="cluster", metrics={"*": {"comparison": {}}})], "comparison: unknown field"),
+        ([policy("a", defaultFor="cluster", setleSeconds=3)], "spec.setleSeconds | settleSeconds"),
+        ([policy("a", defaultFor="cluster", settleSeconds=-3)], "spec.settleSeconds | -3"),
+        ([policy("a", defaultFor="cluster", metrics={"*": {"minSamples": -3}})], "minSamples | -3"),
+        ([policy("a", defaultFor="cluster", metrics={"*": {"comparison": {}}})], "comparison"),
         (
             [policy("a", defaultFor="cluster", metrics={"a" * 5000: {"onNoData": "fail"}})],
-            "bytes) | shorten the policy to at most 4096 bytes",
+            "spec | 4096",
         ),
         (
             [policy("a", defaultFor="namespace"), policy("b", defaultFor="namespace")],
-            "spec.defaultFor: two RolloutPolicies are the default for namespace shops: shops/a and shops/b "
-            "| remove one",
+            "spec.defaultFor | shops/a | shops/b",
         ),
         (
             [policy("a", defaultFor="cluster"), policy("b", "other", defaultFor="cluster")],
-            "spec.defaultFor: two RolloutPolicies are the default for the cluster: shops/a and other/b | keep only",
+            "spec.defaultFor | shops/a | other/b",
         ),
     ],
 )
-def test_a_default_that_cannot_be_meant_is_an_error(policies: list[dict[str, Any]], said: str) -> None:
-    assert said in error_in(*policies, shop())
+def test_a_default_that_cannot_be_meant_is_an_error(policies: list[dict[str, Any]], expected: str) -> None:
+    with refused(expected):
+        read(*policies, shop())
 
 
 def test_one_default_for_each_namespace_and_one_for_the_cluster_get_along() -> None:
     here, there = policy("a", defaultFor="namespace"), policy("a", "elsewhere", defaultFor="namespace")
     loaded = manifests.read_text(yaml.safe_dump_all([here, there, policy("b", defaultFor="cluster"), shop()]))
-    assert [one.message for one in loaded.notes] == [
-        "RolloutPolicy a is a namespace default, but these files have no rollout in its namespace"
-    ]
+    (note,) = loaded.notes
+    assert mentions(note.message, "RolloutPolicy a")

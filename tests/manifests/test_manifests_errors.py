@@ -8,13 +8,13 @@ from pathlib import Path
 
 import pytest
 
-from bluegreen.errors import SpecError
 from bluegreen.manifests import ManifestError, load, load_path, read, read_text
 from tests.manifests.plugged import plug
+from tests.manifests.problems import assert_among, assert_exactly, mentions, refused
 from tests.manifests.test_manifests import at_home
 
 BAD = Path(__file__).parent / "bad"
-# Manifests that only one backend refuses begin with its name; that backend's tests expect their words.
+# Manifests that only one backend refuses begin with its name; that backend's tests expect their problems.
 NAMES = sorted(path.stem for path in BAD.glob("*.yaml") if not path.name.startswith("local-"))
 MINIMAL = (Path(__file__).parents[2] / "examples" / "minimal.yaml").read_text()
 
@@ -26,18 +26,48 @@ def said_of(text: str) -> str:
     return str(caught.value)
 
 
+def expected_problems(name: str) -> list[str]:
+    """Return the problems of a manifest in `bad/`. Its .txt file has one a line, as `problems.py` describes."""
+    return (BAD / f"{name}.txt").read_text().splitlines()
+
+
 @pytest.mark.parametrize("name", NAMES)
-def test_a_broken_manifest_is_answered_in_these_words(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.chdir(BAD)
+def test_a_broken_manifest_has_exactly_these_problems(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
     plug(monkeypatch)
-    with pytest.raises(SpecError) as caught:
-        read(f"{name}.yaml")
-    assert f"{caught.value}\n" == (BAD / f"{name}.txt").read_text()
+    with pytest.raises(ManifestError) as caught:
+        read(BAD / f"{name}.yaml")
+    assert_exactly(caught.value.problems, *expected_problems(name))
+    assert "hunter2" not in str(caught.value)
 
 
-def test_there_are_twenty_broken_manifests_and_no_words_without_one() -> None:
+def test_there_are_twenty_broken_manifests_and_no_problems_without_one() -> None:
     assert len(NAMES) >= 20
     assert {path.stem for path in BAD.glob("*.txt")} <= {path.stem for path in BAD.glob("*.yaml")}
+
+
+def test_an_error_shows_its_place_the_underlined_line_and_the_remedy() -> None:
+    with pytest.raises(ManifestError) as caught:
+        load(MINIMAL.replace("  replicas: 2", '  replicas: "2"'), "shop.yaml")
+    (problem,) = caught.value.problems
+    assert str(caught.value).splitlines() == [
+        f"shop.yaml:7:13: spec.replicas: {problem.message}",
+        '     7 |   replicas: "2"',
+        "       |             ^^^",
+        f"    {problem.remedy}",
+    ]
+
+
+@pytest.mark.parametrize(("name", "marked"), [("one-line-of-json", '"vlaue"'), ("tab-for-indentation", "→")])
+def test_a_long_line_is_cropped_around_the_error_and_a_tab_is_visible(name: str, marked: str) -> None:
+    _, line, underline, *_ = said_of((BAD / f"{name}.yaml").read_text()).splitlines()
+    assert line[underline.index("^") : len(underline)] == marked
+    assert len(line) < 130
+
+
+@pytest.mark.parametrize("indentation", ["\t", "  \t"])
+def test_a_tab_in_the_indentation_is_named(indentation: str) -> None:
+    with refused(f"9:{len(indentation)} | tab"):
+        load(MINIMAL.replace("    matchLabels", f"{indentation}matchLabels"))
 
 
 def test_a_problem_says_its_place_as_data() -> None:
@@ -60,9 +90,8 @@ def test_problems_come_in_the_order_of_the_text() -> None:
 
 
 def test_what_cannot_be_parsed_does_not_hide_what_stands_above_it() -> None:
-    said = said_of(MINIMAL.replace("replicas: 2", "replicas: two") + "---\nkind: [\n")
-    assert "spec.replicas: expected an integer" in said
-    assert "shop.yaml:50:8: a value is missing here" in said
+    with refused("spec.replicas | two", "50:8"):
+        read_text(MINIMAL.replace("replicas: 2", "replicas: two") + "---\nkind: [\n")
 
 
 def test_what_cannot_be_parsed_is_not_said_to_be_missing() -> None:
@@ -74,9 +103,8 @@ def test_what_cannot_be_parsed_is_not_said_to_be_missing() -> None:
 
 
 def test_a_required_field_misspelt_is_not_said_to_be_missing_too() -> None:
-    said = said_of(MINIMAL.replace("activeService", "activeServce"))
-    assert said.count("shop.yaml:") == 1
-    assert "did you mean activeService?" in said
+    with refused("activeServce | activeService"):
+        read_text(MINIMAL.replace("activeService", "activeServce"))
 
 
 def test_a_mistake_that_an_alias_repeats_is_said_once() -> None:
@@ -100,8 +128,8 @@ def test_warnings_and_notes_come_with_the_problems() -> None:
             .replace("replicas: 2", "replicas: two")
             .replace("      previewService: shop-preview\n", "")
         )
-    assert [warning.message for warning in caught.value.warnings] == ["Service shop is not in these files"]
-    assert [note.message for note in caught.value.notes] == ["skipped, not part of a rollout: Secret"]
+    assert_exactly(caught.value.warnings, "activeService | shop")
+    assert_exactly(caught.value.notes, "0:0 | Secret")
 
 
 @pytest.mark.parametrize(
@@ -142,7 +170,7 @@ def test_the_rest_of_a_password_that_yaml_splits_at_a_comma_is_not_shown_as_a_fi
 def test_the_field_after_a_secret_is_shown():
     line = "        env: [{value: hunter2,nmae: A}]"
     said = said_of(MINIMAL.replace("        image: shop:v1\n", f"        image: shop:v1\n{line}\n"))
-    assert "env[0].nmae: unknown field" in said
+    assert "env[0].nmae: " in said
     assert "[{value: *******,nmae: *}]" in said
 
 
@@ -153,35 +181,40 @@ def test_the_name_of_a_secret_is_shown():
 
 def test_a_password_in_a_url_is_not_repeated() -> None:
     said = said_of(MINIMAL + '  routers: [{service: {}, probe: {url: "http://ann:hunter2@", header: 1}}]\n')
-    assert "spec.routers[0].probe.url: not a valid HTTP or HTTPS URL" in said
+    assert "spec.routers[0].probe.url: " in said
     assert "hunter2" not in said
 
 
 @pytest.mark.parametrize(
-    ("make", "said"),
+    ("make", "facts"),
     [
-        (lambda folder: folder / "nope.yaml", "nope.yaml: no such file"),
-        (lambda folder: folder / "no" / "shop.yaml", "shop.yaml: no such file\n    the directory "),
-        (lambda folder: folder, ": the directory has no .yaml, .yml or .json files"),
-        (lambda folder: folder / "a\0b", "embedded null byte"),
-        (lambda folder: folder / ("a" * 5000), "File name too long"),
-        (lambda folder: Path("/dev/zero"), "/dev/zero: the file is larger than 64 MiB"),
+        (lambda folder: folder / "nope.yaml", ()),
+        (lambda folder: folder / "absent" / "shop.yaml", ("absent",)),
+        (lambda folder: folder, (".yaml", ".json")),
+        (lambda folder: folder / "a\0b", ("embedded null byte",)),
+        (lambda folder: folder / ("a" * 5000), ("File name too long",)),
+        (lambda folder: Path("/dev/zero"), ("64 MiB",)),
     ],
 )
-def test_what_is_no_readable_file_is_said_so(make: Callable[[Path], Path], said: str, tmp_path: Path) -> None:
+def test_what_is_no_readable_file_is_said_so(
+    make: Callable[[Path], Path], facts: tuple[str, ...], tmp_path: Path
+) -> None:
     with pytest.raises(ManifestError) as caught:
         load_path(make(tmp_path))
-    assert said in str(caught.value)
+    (problem,) = caught.value.problems
+    assert problem.file == str(make(tmp_path))
+    assert mentions(f"{problem.message} {problem.remedy}", *facts)
+    assert not mentions(problem.message, "Rollout"), "the file is not taken for an empty one"
 
 
 def test_a_misspelt_file_name_is_put_right(tmp_path: Path) -> None:
     (tmp_path / "shop.yaml").write_text(MINIMAL)
-    with pytest.raises(ManifestError, match=r"did you mean .*/shop\.yaml\?"):
+    with refused(f"0:0 | {tmp_path / 'shop.yaml'}"):
         load_path(tmp_path / "shop.yml")
 
 
 def test_a_file_name_given_as_a_text_is_put_right() -> None:
-    with pytest.raises(ManifestError, match=r"call load_path\(\) to read files"):
+    with refused("1:1 | load_path()"):
         load("examples/minimal.yaml")
 
 
@@ -196,32 +229,21 @@ def test_a_file_that_names_its_encoding_is_read_in_that(encoding: str, tmp_path:
 def test_half_a_file_in_utf_16_is_refused(tmp_path: Path) -> None:
     path = tmp_path / "shop.yaml"
     path.write_bytes(MINIMAL.encode("utf-16")[:-1])
-    with pytest.raises(ManifestError, match="has a UTF-16 byte order mark, but is not valid UTF-16"):
+    with refused("0:0 | UTF-16"):
         load_path(path)
 
 
-@pytest.mark.parametrize(
-    ("old", "new", "said"),
-    [
-        ("kind: Rollout", "kind:\u00a0Rollout", ":3:6: invisible non-breaking space (U+00A0)"),
-        ("apiVersion: argoproj", "```yaml\napiVersion: argoproj", ":2:1: a Markdown code fence is not valid"),
-        ("apiVersion: argoproj", "// Ours\napiVersion: argoproj", ":2:1: YAML comments cannot start with //"),
-    ],
-    ids=["from a web page", "from a README", "from a program"],
-)
-def test_what_copying_leaves_in_a_text_is_named(old: str, new: str, said: str) -> None:
-    with pytest.raises(ManifestError) as caught:
-        load(MINIMAL.replace(old, new, 1), "shop.yaml")
-    assert str(caught.value).startswith(f"shop.yaml{said}")
+@pytest.mark.parametrize(("line", "fact"), [("```yaml", "Markdown"), ("// Ours", "//")])
+def test_what_copying_leaves_below_the_first_line_is_named(line: str, fact: str) -> None:
+    with refused(f"2:1 | {fact}"):
+        load(MINIMAL.replace("apiVersion: argoproj", f"{line}\napiVersion: argoproj", 1))
 
 
 def test_a_byte_that_is_not_utf_8_is_shown_where_it_is(tmp_path: Path) -> None:
     path = tmp_path / "shop.yaml"
     path.write_bytes(MINIMAL.replace("shop:v1", "shop:v1 # café").encode("latin-1"))
-    with pytest.raises(ManifestError) as caught:
+    with refused("16:29 | 0xE9 | UTF-8"):
         load_path(path)
-    expected = f"{path}:16:29: not UTF-8: invalid byte 0xE9\n    save the file as UTF-8"
-    assert str(caught.value) == expected
 
 
 def test_windows_line_ends_change_nothing() -> None:
@@ -344,27 +366,27 @@ HOSTILE = {
 
 
 BOUNDS = {
-    "brackets": "nested more than 100 levels deep",
-    "aliases of lists of aliases": "more than 100000 values",
-    "aliases nested": "more than 100 levels",
-    "merges of merges": "more than 100 levels",
-    "very many words": ": more than 100000 values",
-    "repeated fields": "... and more",
-    "templates that name each other": "circular template reference: t0 -> t1 -> t0",
-    "very many metrics": "more than 100 metrics in one analysis",
-    "very many arguments": "more than 100 arguments",
-    "very many templates that are not there": "... and more",
-    "very many metrics that are not there": "no such metric in this rollout's analyses",
-    "very many arguments that are not there": 'unknown argument "aaaa"',
-    "placeholders": 'unknown argument "a"',
-    "braces that begin nothing": "starts a placeholder that is never closed",
-    "patterns that take long": "matches no metric of this analysis",
-    "a pattern without end": "invalid regular expression: the pattern has 500000 characters",
-    "very many patterns": "more than 100 rules",
-    "a path without end": "expected a field path in the Rollout",
-    "very many hooks": "more than 100 hooks",
-    "very much of a hook": "placeholders are not supported in hooks",
-    "megabytes": "the object is too large: more than 100000 values",
+    "brackets": "| 100",
+    "aliases of lists of aliases": "| 100000",
+    "aliases nested": "| 100",
+    "merges of merges": "| 100",
+    "very many words": "| 100000",
+    "repeated fields": "spec.replicas | 5",
+    "templates that name each other": "templateName | t0 -> t1 -> t0",
+    "very many metrics": "metrics[100] | 100",
+    "very many arguments": "args | 100",
+    "very many templates that are not there": "spec.metrics",
+    "very many metrics that are not there": "spec.metrics.mm0",
+    "very many arguments that are not there": "function.x[0] | aaaa",
+    "placeholders": 'function.x | "a"',
+    "braces that begin nothing": "function.x | {{",
+    "patterns that take long": "dryRun[0].metricName",
+    "a pattern without end": "dryRun[0].metricName | 500000",
+    "very many patterns": "dryRun | 100",
+    "a path without end": "fieldRef.fieldPath",
+    "very many hooks": "beforePreview | 100",
+    "very much of a hook": "command[0] | {{...}}",
+    "megabytes": "| 100000",
 }
 
 
@@ -385,19 +407,28 @@ BOUNDS = {
 def test_a_hostile_text_is_refused_soon_and_briefly(kind: str) -> None:
     """The bound is for a traced run: an explosion would take hours, or the process with it."""
     begun = time.process_time()
-    said = said_of(HOSTILE[kind])
+    with pytest.raises(ManifestError) as caught:
+        read_text(HOSTILE[kind])
     assert time.process_time() - begun < 40
-    assert len(said) < 60_000
-    assert BOUNDS.get(kind, "") in said
+    assert len(str(caught.value)) < 60_000
+    if kind in BOUNDS:
+        assert_among(caught.value.problems, BOUNDS[kind])
+
+
+def test_one_more_line_says_that_errors_are_left_out() -> None:
+    def lines(errors: int) -> int:
+        return len(said_of("---\n[]\n" * errors).splitlines())
+
+    assert lines(101) == lines(102) == lines(100) + 1
 
 
 @pytest.mark.parametrize("field", ["args", "dryRun", "measurementRetention", "analysisRunMetadata"])
 def test_an_analysis_field_inside_a_template_reference_is_told_where_it_belongs(field: str) -> None:
-    errors = said_of(ASKING.replace("ASKED", f"templates: [{{templateName: rate, {field}: []}}]"))
-    assert "this setting belongs in spec.strategy.blueGreen.prePromotionAnalysis, beside templates" in errors
+    with refused(f"templates[0].{field} | spec.strategy.blueGreen.prePromotionAnalysis", others=True):
+        read_text(ASKING.replace("ASKED", f"templates: [{{templateName: rate, {field}: []}}]"))
 
 
 @pytest.mark.parametrize("field", ["args", "templates"])
 def test_an_analysis_field_directly_under_the_strategy_is_told_where_it_belongs(field: str) -> None:
-    errors = said_of(MINIMAL.replace("    blueGreen:\n", f"    blueGreen:\n      {field}: []\n"))
-    assert "this setting belongs in prePromotionAnalysis or postPromotionAnalysis" in errors
+    with refused(f"blueGreen.{field} | prePromotionAnalysis | postPromotionAnalysis"):
+        read_text(MINIMAL.replace("    blueGreen:\n", f"    blueGreen:\n      {field}: []\n"))

@@ -11,6 +11,7 @@ import yaml
 import bluegreen
 from bluegreen import manifests
 from bluegreen.manifests import ManifestError, load, read
+from tests.manifests.problems import assert_among, assert_exactly, refused
 from tests.manifests.test_manifests import at_home
 
 MINIMAL = (Path(__file__).parents[2] / "examples" / "minimal.yaml").read_text()
@@ -56,13 +57,13 @@ def test_standard_input_is_a_file_too(encoding: str, monkeypatch: pytest.MonkeyP
 
 def test_standard_input_can_be_read_once_and_has_to_say_something(monkeypatch: pytest.MonkeyPatch) -> None:
     typed_in(monkeypatch, b"")
-    with pytest.raises(ManifestError, match="<stdin>: standard input is empty"):
+    with pytest.raises(ManifestError, match=r"^<stdin>: "):
         read("-", elsewhere=ALL)
     typed_in(monkeypatch, MINIMAL.encode())
-    with pytest.raises(ManifestError, match="<stdin>: standard input can be read only once"):
+    with pytest.raises(ManifestError, match=r"(?s)^<stdin>: .*-f -"):
         read("-", "-")
     monkeypatch.setattr(sys, "stdin", None)
-    with pytest.raises(ManifestError, match="<stdin>: cannot be read"):
+    with pytest.raises(ManifestError, match=r"^<stdin>: .*'buffer'"):
         read("-")
 
 
@@ -70,7 +71,7 @@ def test_what_is_no_file_is_named(tmp_path: Path) -> None:
     with pytest.raises(ManifestError, match=r"curl -fsSL https://shop\.example/a\.yaml \| bluegreen lint -f -"):
         read("https://shop.example/a.yaml")
     (tmp_path / "shop.yaml").write_bytes(MINIMAL.encode("utf-16-le"))
-    with pytest.raises(ManifestError, match="looks like UTF-16 without a byte order mark"):
+    with refused("0:0 | UTF-16"):
         read(tmp_path / "shop.yaml")
 
 
@@ -106,27 +107,26 @@ def test_files_of_other_tools_are_skipped_with_a_note(tmp_path: Path) -> None:
     loaded = read(tmp_path)
     assert loaded.rollouts == (at_home(load(MINIMAL), tmp_path),)
     assert {Path(one.file).name for one in loaded.notes} == {*OTHERS, "package-lock.json", "more-replicas.yaml"}
-    assert all(one.message.startswith("skipped: ") for one in loaded.notes)
-    (built,) = [one for one in loaded.notes if "kustomize file" in one.message]
-    assert built.remedy == f"to check the rendered manifests, run: kustomize build {tmp_path} | bluegreen lint -f -"
+    (built,) = [one for one in loaded.notes if one.file.endswith("kustomization.yaml")]
+    assert built.remedy.endswith(f"kustomize build {tmp_path} | bluegreen lint -f -")
 
 
 @pytest.mark.parametrize(
-    ("text", "said"),
+    ("text", "expected"),
     [
-        (ROLLOUT.replace("kind: Rollout", "kidn: Rollout"), "the object has no kind"),
-        (ROLLOUT.replace("apiVersion:", "apiversion:"), "the object has no apiVersion"),
-        (ROLLOUT.replace("  replicas: 2", "   replicas: 2"), "expected another field of the mapping above"),
-        (ROLLOUT.replace("shop:v1", "{{ .Values.image }}"), "this is an unrendered template, not a manifest"),
-        ("apiVersion: argoproj.io/v1alpha1\nkind: Rolout\n", "did you mean Rollout?"),
+        (ROLLOUT.replace("kind: Rollout", "kidn: Rollout"), "2:1 | kind"),
+        (ROLLOUT.replace("apiVersion:", "apiversion:"), "2:1 | apiVersion"),
+        (ROLLOUT.replace("  replicas: 2", "   replicas: 2"), "8:3"),
+        (ROLLOUT.replace("shop:v1", "{{ .Values.image }}"), "image | helm"),
+        ("apiVersion: argoproj.io/v1alpha1\nkind: Rolout\n", "kind | Rollout"),
     ],
 )
-def test_a_broken_manifest_is_no_other_tools_file(text: str, said: str, tmp_path: Path) -> None:
+def test_a_broken_manifest_is_no_other_tools_file(text: str, expected: str, tmp_path: Path) -> None:
     (tmp_path / "good.yaml").write_text(MINIMAL.replace("shop", "basket"))
     (tmp_path / "broken.yaml").write_text(text)
     with pytest.raises(ManifestError, match=r"broken\.yaml") as caught:
         read(tmp_path)
-    assert said in str(caught.value)
+    assert_among(caught.value.problems, expected)
 
 
 def test_lists_are_read_as_kubectl_and_the_api_server_print_them() -> None:
@@ -165,9 +165,8 @@ def test_what_names_no_namespace_is_in_the_given_one(tmp_path: Path) -> None:
     )
     loaded = read(tmp_path, namespace="prod")
     assert (loaded.rollouts[0].namespace, len(loaded.rollouts[0].services)) == ("prod", 2)
-    with pytest.raises(
-        ManifestError,
-        match="sets no namespace, so it is in default: add namespace: prod to the Service, or pass -n prod",
+    with refused(
+        "activeService | namespace: prod | -n prod", "previewService | namespace: prod | -n prod", others=True
     ):
         read(tmp_path)
 
@@ -179,31 +178,28 @@ def test_what_may_be_elsewhere_is_warned_of(tmp_path: Path) -> None:
     asking = "      prePromotionAnalysis: {templates: [{templateName: healthy}], args: [{name: url, value: x}]}\n"
     write(tmp_path, rollout=f"{ROLLOUT}\n{asking}", preview=PREVIEW)
     loaded = read(tmp_path, elsewhere=ALL)
-    assert [(one.message, one.remedy) for one in loaded.warnings] == [
-        ("Service shop is not in these files", "pass all related files: -f FILE -f FILE"),
-        ("AnalysisTemplate healthy is not in these files", "pass all related files: -f FILE -f FILE"),
-    ]
-    with pytest.raises(ManifestError, match="Service shop is not in these files") as caught:
+    missing = ("activeService | shop", "templates[0].templateName | healthy")
+    assert_exactly(loaded.warnings, *missing)
+    assert {one.rule for one in loaded.warnings} == {"not-in-files"}
+    with refused(*missing):
         read(tmp_path)
-    assert "AnalysisTemplate healthy is not in these files" in str(caught.value)
 
 
 @pytest.mark.parametrize(
-    ("wanted", "there", "remedy"),
+    ("wanted", "there", "suggestion"),
     [
-        ("shop-prevew", "shop-preview", "did you mean shop-preview?"),
-        ("shop-v1", "shop-v2", "pass all related files: -f FILE -f FILE"),
-        ("shops", "shop", "pass all related files: -f FILE -f FILE"),
+        ("shop-prevew", "shop-preview", "shop-preview"),
+        ("shop-v1", "shop-v2", "-f FILE"),
+        ("shops", "shop", "-f FILE"),
     ],
     ids=["misspelt", "another number", "the other role's"],
 )
-def test_no_other_service_is_taken_for_the_missing_one(wanted: str, there: str, remedy: str) -> None:
+def test_no_other_service_is_taken_for_the_missing_one(wanted: str, there: str, suggestion: str) -> None:
     text = f"{ROLLOUT}\n---\n{ACTIVE}\n---\n{PREVIEW}".replace(
         "previewService: shop-preview", f"previewService: {wanted}"
     )
-    with pytest.raises(ManifestError) as caught:
+    with refused(f"previewService | {wanted} | {suggestion}"):
         load(text.replace("name: shop-preview", f"name: {there if there != 'shop' else 'basket'}"))
-    assert [one.remedy for one in caught.value.problems] == [remedy]
 
 
 def test_a_template_alone_is_checked_by_itself(tmp_path: Path) -> None:
@@ -212,7 +208,7 @@ def test_a_template_alone_is_checked_by_itself(tmp_path: Path) -> None:
     path.write_text(TEMPLATE.replace("result >=", "result =>"))
     with pytest.raises(ManifestError, match=r"metrics\[0\]\.successCondition"):
         read(path, elsewhere=ALL)
-    with pytest.raises(ManifestError, match="no Rollout found"):
+    with refused("0:0 | Rollout"):
         read(path)
 
 
@@ -220,5 +216,5 @@ def test_a_policy_may_be_alone_but_not_beside_another_rollout(tmp_path: Path) ->
     (path,) = write(tmp_path, policy=POLICY)
     assert read(path, elsewhere=ALL).rollouts == ()
     path.write_text(f"{POLICY}\n---\n{ROLLOUT.replace('name: shop', 'name: basket', 1)}")
-    with pytest.raises(ManifestError, match="no rollout shop in namespace default"):
+    with refused("rolloutRef.name | shop | default"):
         read(path, elsewhere=ALL)

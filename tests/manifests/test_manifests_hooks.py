@@ -5,6 +5,7 @@ import pytest
 from bluegreen.codec import dump_rollout, load_rollout
 from bluegreen.core.spec import Hook, HookPoint, OnDeadline, SecretKeyRef
 from bluegreen.manifests import ManifestError, load, read_text
+from tests.manifests.problems import refused
 from tests.manifests.test_manifests_analysis import ROLLOUT
 
 HEAD = (
@@ -107,7 +108,7 @@ def test_what_follows_a_hook_that_failed_is_its_own() -> None:
     assert [one.on_failure for one in loaded.rollouts[0].policy.hooks] == ["continue", "abort", None]
     assert load_rollout(dump_rollout(loaded.rollouts[0])) == loaded.rollouts[0]
     assert not [one for one in loaded.warnings if "hooks" in one.path]
-    with pytest.raises(ManifestError, match="onFailure: expected abort or continue"):
+    with refused("onFailure | abort | continue"):
         load(HEAD + hooks.replace("onFailure: abort", "onFailure: rollback"))
 
 
@@ -115,8 +116,8 @@ def test_a_webhook_whose_failure_takes_nothing_back_is_warned_of() -> None:
     """People check a release by one as well, and would wait for it to say no."""
     found = [one for one in read_text(HEAD + WHOLE).warnings if "hooks" in one.path]
     assert [one.path[-3:] for one in found] == [("afterPromotion", index, "webhook") for index in (0, 1)]
-    assert "the new revision stays live" in found[0].message
-    assert found[0].remedy.startswith("set onFailure: abort if the webhook checks the release")
+    assert {one.rule for one in found} == {"only-tells"}
+    assert "onFailure: abort" in found[0].remedy
 
 
 @pytest.mark.parametrize("text", ["{{args.PASSWORD}}", "x{{  args.PASSWORD }}", "{{revision}}", "{{ revision }}"])
@@ -125,7 +126,7 @@ def test_a_secret_cannot_be_named_where_everybody_sees_it(text: str, place: str)
     """A program's arguments are in the list of processes."""
     command = place.format(f'"{text}"')
     env = "env: [{name: PASSWORD, valueFrom: {secretKeyRef: {name: a, key: b}}}]"
-    with pytest.raises(ManifestError, match="placeholders are not supported in hooks"):
+    with refused(f"command[{place.count(',')}] | valueFrom"):
         load(f"{HEAD}    beforePreview:\n    - {{name: migrate, command: {command}, {env}}}\n")
 
 
@@ -147,7 +148,7 @@ def test_no_secret_is_repeated(line: str) -> None:
 
 def test_too_many_hooks_are_too_many() -> None:
     many = "".join(f"    - {{name: a{n}, command: [./a]}}\n" for n in range(101))
-    with pytest.raises(ManifestError, match="more than 100 hooks"):
+    with refused("beforePreview | 100"):
         load(f"{HEAD}    beforePreview:\n{many}")
 
 

@@ -3,8 +3,9 @@
 import pytest
 
 from bluegreen.core.spec import Arg, SecretKeyRef
-from bluegreen.manifests import ManifestError, load
+from bluegreen.manifests import load
 from tests.manifests.plugged import plug
+from tests.manifests.problems import refused
 from tests.manifests.test_manifests_analysis import ROLLOUT
 from tests.manifests.test_manifests_hooks import HEAD
 
@@ -64,5 +65,5 @@ def test_a_metric_is_judged_as_the_provider_says_and_its_secrets_are_known(monke
 def test_a_secret_is_not_written_into_a_job(monkeypatch: pytest.MonkeyPatch) -> None:
     """Whoever may look at Jobs could read it there."""
     plug(monkeypatch)
-    with pytest.raises(ManifestError, match=r"other users in the cluster\n(.*\n)*.*valueFrom: \{secretKeyRef"):
+    with refused("job.spec | secretKeyRef"):
         load(ROLLOUT + METRIC + below(6).replace("$(BLUEGREEN_REVISION)", "{{args.token}}"))

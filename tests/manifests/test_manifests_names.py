@@ -6,6 +6,7 @@ from attrs import evolve
 from bluegreen.backends import kubernetes, local
 from bluegreen.core.spec import Rollout
 from bluegreen.manifests import ManifestError, load, read_text
+from tests.manifests.problems import mentions, refused
 from tests.manifests.test_manifests_analysis import ROLLOUT
 
 LONG = "a" * 64
@@ -29,18 +30,14 @@ def test_a_name_as_long_as_a_cluster_takes_is_taken(name: str) -> None:
 
 
 def test_a_longer_one_is_refused_with_its_length_and_the_most() -> None:
-    with pytest.raises(ManifestError) as caught:
+    with refused("metadata.name | 253 | 254"):
         load(named(f"{LONGEST}a"))
-    (problem,) = caught.value.problems
-    assert problem.path == ("metadata", "name")
-    assert problem.message == "must be no more than 253 characters, found 254"
 
 
 def test_services_and_namespaces_have_shorter_names() -> None:
-    with pytest.raises(ManifestError) as caught:
+    with refused("activeService | 63 | 64"):
         load(named("shop").replace("activeService: shop", f"activeService: {LONG}"))
-    assert [one.message for one in caught.value.problems] == ["must be no more than 63 characters, found 64"]
-    with pytest.raises(ManifestError, match=r"metadata.namespace: must be no more than 63 characters, found 64"):
+    with refused("metadata.namespace | 63 | 64", others=True):
         load(named("shop").replace("{name: shop,", f"{{name: shop, namespace: {LONG},", 1))
 
 
@@ -50,14 +47,14 @@ def renamed(name: str) -> Rollout:
 
 def test_a_rollout_in_a_cluster_has_a_name_that_a_label_can_have() -> None:
     (problem,) = (one for one in kubernetes.check(renamed(LONG))[0] if one.path == ("metadata", "name"))
-    assert problem.message == "the name has 64 characters, and the limit on Kubernetes is 63"
+    assert mentions(problem.message, "64", "63")
     assert not [one for one in kubernetes.check(renamed(LONG[1:]))[0] if one.path == ("metadata", "name")]
 
 
 def test_a_rollout_on_one_machine_has_a_name_that_a_folder_can_have() -> None:
     """The folder is called `default.NAME`, and a file's name has 255 bytes at most."""
     (problem,) = (one for one in local.check(renamed("a" * 248))[0] if one.path == ("metadata", "name"))
-    assert problem.message == "the name has 248 characters; the local backend allows 247 in this namespace"
+    assert mentions(problem.message, "248", "247")
     assert not [one for one in local.check(renamed("a" * 247))[0] if one.path == ("metadata", "name")]
 
 

@@ -7,6 +7,7 @@ import pytest
 from bluegreen.io.kubernetes_types import pod_types
 from bluegreen.manifests import ManifestError, load, read_text
 from tests.manifests.pod_templates import BAD, GOOD, pod_template
+from tests.manifests.problems import mentions, refused
 from tests.manifests.test_manifests import MINIMAL
 
 VOLUME = """      volumes:
@@ -48,12 +49,10 @@ def test_what_kubernetes_takes_is_passed_on_as_written(name: str) -> None:
 
 
 @pytest.mark.parametrize("name", BAD)
-def test_what_kubernetes_refuses_is_refused_with_its_place_and_a_remedy(name: str) -> None:
-    text, said = BAD[name]
-    with pytest.raises(ManifestError) as caught:
+def test_what_kubernetes_refuses_is_refused_at_its_place(name: str) -> None:
+    text, expected = BAD[name]
+    with refused(expected):
         read_text(rollout_with(text))
-    (problem,) = caught.value.problems
-    assert said in f"{str(problem).splitlines()[0]} | {problem.remedy}"
 
 
 def test_a_value_that_may_be_a_secret_is_not_shown() -> None:
@@ -63,19 +62,19 @@ def test_a_value_that_may_be_a_secret_is_not_shown() -> None:
 
 
 @pytest.mark.parametrize(
-    ("field", "remedy"),
+    ("field", "suggestion"),
     [
-        ("restartPolicyRulesOfTomorrow: []", "did you mean restartPolicyRules?"),
-        ("terminationGracePeriodSeconds: 60", "this field belongs in spec.template.spec"),
-        ("runAsNonRoot: true", "this field belongs in spec.template.spec.containers[0].securityContext"),
-        ("securityContext: {fsGroup: 1}", "this field belongs in spec.template.spec.securityContext"),
+        ("restartPolicyRulesOfTomorrow: []", "restartPolicyRules"),
+        ("terminationGracePeriodSeconds: 60", "spec.template.spec"),
+        ("runAsNonRoot: true", "spec.template.spec.containers[0].securityContext"),
+        ("securityContext: {fsGroup: 1}", "spec.template.spec.securityContext"),
         ("teleport: {x: 1}", ""),
     ],
 )
-def test_a_field_that_a_later_kubernetes_may_have_is_passed_on_with_a_warning(field: str, remedy: str) -> None:
-    found = [one for one in read_text(rollout_with(field)).warnings if "does not know this field" in one.message]
-    assert [one.remedy for one in found] == [remedy]
-    assert f"Kubernetes {pod_types().version} " in found[0].message
+def test_a_field_that_a_later_kubernetes_may_have_is_passed_on_with_a_warning(field: str, suggestion: str) -> None:
+    (warning,) = (one for one in read_text(rollout_with(field)).warnings if one.rule == "unknown-field")
+    assert suggestion in warning.remedy.replace("?", "").split() if suggestion else not warning.remedy
+    assert mentions(warning.message, pod_types().version)
 
 
 def test_a_handler_that_a_later_kubernetes_may_have_is_one() -> None:

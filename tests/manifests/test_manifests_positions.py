@@ -111,5 +111,5 @@ def test_a_condition_is_shown_where_it_is_wrong(
     (problem,) = caught.value.problems
     assert problem.text[: problem.column - 1].strip() == shown.strip()
     assert problem.message.startswith("a strange character")
-    assert ("(after substituting arguments: " in problem.message) == ("{{" in condition)
+    assert ("0.99" in problem.message) == ("{{" in condition)
     assert problem.remedy == "remove it"

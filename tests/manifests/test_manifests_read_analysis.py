@@ -1,6 +1,5 @@
 """Templates that are measured for no rollout, with arguments from a command line."""
 
-import re
 from pathlib import Path
 from typing import Any
 
@@ -9,6 +8,7 @@ import pytest
 from bluegreen.core.spec import Analysis, Arg, Metric, OnNoData, SecretKeyRef
 from bluegreen.manifests import ManifestError, read_analysis, read_run
 from tests.manifests.plugged import plug
+from tests.manifests.problems import assert_among, assert_exactly, refused
 
 TEMPLATE = """
 apiVersion: argoproj.io/v1alpha1
@@ -68,7 +68,7 @@ def test_a_run_is_read_as_a_template_is(path: Path) -> None:
     path.write_text(f"{run}  metrics: [{{name: smoke, provider: {{command: {{argv: [./smoke]}}}}}}]\n")
     assert read_analysis(path, {}) == Analysis((SMOKED,), (), ("run",))
     path.write_text(path.read_text().replace("terminate: false", "terminate: true"))
-    with pytest.raises(ManifestError, match="the run is set to terminate"):
+    with refused("spec.terminate"):
         read_analysis(path, {})
 
 
@@ -84,22 +84,22 @@ def test_the_run_of_an_api_server_is_read_whether_it_is_to_be_ended_or_not() -> 
 
 
 @pytest.mark.parametrize(
-    ("spec", "said"),
+    ("spec", "expected"),
     [
         (
             {"args": [{"name": "hash", "valueFrom": {"podTemplateHashValue": "Latest"}}]},
-            "podTemplateHashValue cannot be resolved without a Rollout",
+            "args[0].valueFrom | podTemplateHashValue",
         ),
         (
             {"args": [{"name": "app", "valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}}]},
-            "fieldRef cannot be resolved without a Rollout",
+            "args[0].valueFrom.fieldRef.fieldPath | --arg",
         ),
-        ({"args": [{"name": "app"}]}, "this argument has no value"),
-        ({"ttlStrategy": {"secondsAfterFailing": 60}}, "did you mean secondsAfterFailure?"),
+        ({"args": [{"name": "app"}]}, "args[0].name"),
+        ({"ttlStrategy": {"secondsAfterFailing": 60}}, "secondsAfterFailing | secondsAfterFailure"),
     ],
 )
-def test_what_a_run_cannot_have_is_refused(spec: dict[str, Any], said: str) -> None:
-    with pytest.raises(ManifestError, match=re.escape(said)):
+def test_what_a_run_cannot_have_is_refused(spec: dict[str, Any], expected: str) -> None:
+    with refused(expected):
         read_run(run_object(**spec))
 
 
@@ -112,20 +112,18 @@ def test_templates_among_other_documents_are_found(path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("args", "said"),
+    ("args", "expected"),
     [
-        ({}, "spec.args[0].name: this argument has no value"),
-        ({}, "pass --arg service=VALUE"),
-        ({"servce": "shop"}, '--arg: no template declares the argument "servce"\n    did you mean service?'),
-        ({"service": "shop", "token": "x"}, '--arg: the argument "token" is a secret'),
-        ({"service": "shop", "token": "x"}, "save the secret in DIRECTORY/a/b and pass --secrets DIRECTORY"),
-        ({"service": "{{args.token}}"}, "url: an argument's value would create a new {{...}} placeholder"),
+        ({}, "spec.args[0].name | --arg service=VALUE"),
+        ({"servce": "shop"}, "| servce | service"),
+        ({"service": "shop", "token": "x"}, "| token | DIRECTORY/a/b | --secrets"),
+        ({"service": "{{args.token}}"}, "web.url | {{...}}"),
     ],
 )
-def test_arguments_that_do_not_fit_are_refused(args: dict[str, str], said: str, path: Path) -> None:
+def test_arguments_that_do_not_fit_are_refused(args: dict[str, str], expected: str, path: Path) -> None:
     with pytest.raises(ManifestError) as caught:
         read_analysis(path, args)
-    assert said in str(caught.value)
+    assert_among(caught.value.problems, expected)
 
 
 POLICY = """
@@ -155,65 +153,68 @@ def test_what_a_policy_says_of_the_metrics_holds(path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("more", "said"),
+    ("more", "expected"),
     [
-        (policy("up/up: {onNoData: bogus}"), "spec.metrics.up/up.onNoData: expected"),
-        (policy("up/upp: {onNoData: fail}"), "spec.metrics.up/upp: the template has no such metric"),
-        (policy("up/upp: {onNoData: fail}"), "did you mean up/up?"),
-        (policy("up: {minSamples: 2}"), "spec.metrics.up.minSamples: minSamples (2) is greater than count (1)"),
+        (policy("up/up: {onNoData: bogus}"), "spec.metrics[up/up].onNoData | bogus"),
+        (policy("up/upp: {onNoData: fail}"), "spec.metrics[up/upp] | up/up"),
+        (policy("up: {minSamples: 2}"), "spec.metrics.up.minSamples | 2 | 1"),
         (
             policy("up: {onNoData: fail}") + policy("up: {onNoData: pass}", "cart"),
-            "another policy has different settings",
+            "spec.metrics.up",
         ),
     ],
 )
-def test_what_a_policy_says_amiss_is_refused(more: str, said: str, path: Path) -> None:
+def test_what_a_policy_says_amiss_is_refused(more: str, expected: str, path: Path) -> None:
     with path.open("a") as file:
         file.write(more)
     with pytest.raises(ManifestError) as caught:
         read_analysis(path, {"service": "shop"})
-    assert said in str(caught.value).replace("[", ".").replace("]", "")
+    assert_exactly(caught.value.problems, expected)
 
 
 @pytest.mark.parametrize(
-    ("old", "new", "said"),
+    ("old", "new", "expected"),
     [
-        ("{{args.path}}", "/{{revision}}", "url: {{revision}} has no value, because this analysis runs without"),
+        ("{{args.path}}", "/{{revision}}", "web.url | {{revision}}"),
         (
             "{name: path, value: /}",
             "{name: path, valueFrom: {fieldRef: {fieldPath: metadata.name}}}",
-            "fieldRef cannot be resolved without a Rollout",
+            "args[1].valueFrom.fieldRef.fieldPath | --arg",
         ),
-        ("templateName: smoke", "templateName: smok", "did you mean smoke?"),
-        ("successCondition: result", "succesCondition: result", "did you mean successCondition?"),
-        ("kind: AnalysisTemplate", "kind: AnalysisTemplat", "did you mean AnalysisTemplate?"),
+        ("templateName: smoke", "templateName: smok", "templateName | smoke"),
+        ("successCondition: result", "succesCondition: result", "succesCondition | successCondition"),
+        ("kind: AnalysisTemplate", "kind: AnalysisTemplat", "kind | AnalysisTemplate"),
         (
             "name: smoke, provider",
             "name: up, provider",
-            'two metrics of this analysis are named "up" (the other metric is in up)',
+            "metrics[0].name | up",
         ),
-        ("spec: {metrics", "spec: {templates: [{templateName: smoke, clusterScope: true}], metrics", "smoke -> smoke"),
+        (
+            "spec: {metrics",
+            "spec: {templates: [{templateName: smoke, clusterScope: true}], metrics",
+            "templateName | smoke -> smoke",
+        ),
         (
             "{metrics: [{name: smoke",
             "{args: [{name: path, value: x}], metrics: [{name: smoke",
-            "a different value in another",
+            "args[0].value | path",
         ),
     ],
 )
-def test_what_is_wrong_is_said_as_in_a_rollout(old: str, new: str, said: str, path: Path) -> None:
+def test_what_is_wrong_is_said_as_in_a_rollout(old: str, new: str, expected: str, path: Path) -> None:
     text = path.read_text()
     assert old in text
     path.write_text(text.replace(old, new))
     with pytest.raises(ManifestError) as caught:
         read_analysis(path, {"service": "shop"})
-    assert said in str(caught.value)
+    assert_among(caught.value.problems, expected)
 
 
 def test_a_file_without_a_template_is_refused(path: Path) -> None:
     path.write_text("apiVersion: v1\nkind: ConfigMap\n")
-    with pytest.raises(ManifestError, match="no AnalysisTemplate found"):
+    with refused("0:0 | AnalysisTemplate"):
         read_analysis(path, {})
-    with pytest.raises(ManifestError, match="no such file"):
+    with pytest.raises(ManifestError, match=r"^\S+nope\.yaml: (?!.*AnalysisTemplate)"):
         read_analysis(path.parent / "nope.yaml", {})
 
 
@@ -233,7 +234,7 @@ def test_a_secret_where_everybody_can_read_it_is_refused(provider: str, query: s
     path.write_text(text.replace(own, provider.replace("QUERY", query)))
     with pytest.raises(ManifestError) as caught:
         read_analysis(path, {"service": "shop"})
-    assert f"{place}: a secret in this field would be visible to other users on the machine" in str(caught.value)
+    assert_exactly(caught.value.problems, place)
     path.write_text(text.replace(own, provider.replace("QUERY", 'argv: [./smoke], env: {TOKEN: "{{args.token}}"}')))
     (metric, _) = read_analysis(path, {"service": "shop"}).metrics
     assert metric.query["env"] == {"TOKEN": "{{args.token}}"}

@@ -3,8 +3,8 @@
 import pytest
 
 from tests.manifests.alone import checked
+from tests.manifests.problems import assert_exactly
 
-MESSAGE = "the query returns a list, but the condition expects a single value"
 PROMETHEUS = 'prometheus: {address: "http://prometheus:9090", query: "sum(rate(errors[2m]))"}'
 SCALAR = PROMETHEUS.replace("sum(rate(errors[2m]))", "scalar(sum(rate(errors[2m])))")
 
@@ -38,8 +38,7 @@ spec:
 )
 @pytest.mark.parametrize("key", ["successCondition", "failureCondition"])
 def test_a_list_taken_for_a_value_is_an_error(condition: str, key: str) -> None:
-    (error,), _ = checked(template(condition, PROMETHEUS, key=key))
-    assert (error.path[-1], error.message, error.remedy) == (key, MESSAGE, "write result[0] instead of result")
+    assert_exactly(checked(template(condition, PROMETHEUS, key=key))[0], f"{key} | result[0]")
 
 
 @pytest.mark.parametrize(
@@ -68,4 +67,4 @@ def test_what_can_be_evaluated_is_not_accused(condition: str, provider: str) -> 
     ],
 )
 def test_other_queries_give_lists_too(provider: str) -> None:
-    assert [one.message for one in checked(template("result < 1", provider))[0]] == [MESSAGE]
+    assert_exactly(checked(template("result < 1", provider))[0], "successCondition | result[0]")

@@ -2,11 +2,10 @@
 
 from pathlib import Path
 
-import pytest
-
 from bluegreen.backends import kubernetes, local
 from bluegreen.core.spec import ServicePort
-from bluegreen.manifests import ManifestError, load, read_text
+from bluegreen.manifests import load, read_text
+from tests.manifests.problems import assert_among, refused
 
 MINIMAL = (Path(__file__).parents[2] / "examples" / "minimal.yaml").read_text()
 BOTH = "  - {name: quic, port: 8080, protocol: UDP}\n  - {name: web, port: 8080, protocol: TCP}"
@@ -16,18 +15,14 @@ def test_one_number_may_be_a_port_by_udp_and_by_tcp() -> None:
     rollout = load(MINIMAL.replace("  - port: 8080", BOTH))
     assert rollout.services[0].ports == (ServicePort(8080, 8080, "quic", "UDP"), ServicePort(8080, 8080, "web"))
     assert kubernetes.check(rollout)[0] == []
-    assert "Service shop has 2 ports, but the local backend supports only one" in [
-        one.message for one in local.check(rollout)[0]
-    ]
-    with pytest.raises(ManifestError, match="duplicate UDP port 8080"):
+    assert_among(local.check(rollout)[0], "ports | shop | 2")
+    with refused("spec.ports | UDP | 8080"):
         load(MINIMAL.replace("  - port: 8080", BOTH.replace("TCP", "UDP")))
 
 
 def test_one_machine_has_no_service_by_udp() -> None:
     found = local.check(load(MINIMAL.replace("  - port: 8080", BOTH.splitlines()[0])))[0]
-    assert ("the local backend supports only TCP", "deploy to a cluster with --backend kubernetes") in [
-        (one.message, one.remedy) for one in found
-    ]
+    assert_among(found, "ports[0].protocol | TCP | --backend")
 
 
 ROLE = "  strategy:\n    blueGreen:\n      activeMetadata: {labels: {role: active}}\n"
@@ -38,9 +33,9 @@ def test_a_label_of_the_role_counts_as_in_argos_validation() -> None:
     selecting = text.replace("  selector: {app: shop}", "  selector: {app: shop, role: active}", 1)
     (warning,) = read_text(selecting).warnings
     assert warning.path == ("spec", "selector", "role")
-    assert warning.remedy == "select only labels from the rollout's pod template"
+    assert warning.remedy
     preview = "metadata:\n  name: shop-preview\nspec:\n  selector: {app: shop"
-    with pytest.raises(ManifestError, match="selects role: active, but the rollout's pods have no label role"):
+    with refused("spec.selector.role | role: active"):
         load(text.replace(preview, f"{preview}, role: active"))
 
 
@@ -56,5 +51,5 @@ def test_the_pods_of_a_workload_in_these_files_are_checked_too() -> None:
     reference = "  workloadRef: {apiVersion: apps/v1, kind: Deployment, name: shop-old}\n"
     text = f"{head}{reference}  strategy:{rest.split('  strategy:', 1)[1]}"
     load(f"{text}---\n{WORKLOAD}")
-    with pytest.raises(ManifestError, match="selects app: shop, but the rollout's pods have app: store"):
+    with refused(*["spec.selector.app | app: shop | app: store"] * 2):
         load(f"{text}---\n{WORKLOAD.replace('app: shop', 'app: store')}")

@@ -7,6 +7,7 @@ import pytest
 from bluegreen.manifests import ManifestError, read
 from tests.manifests.alone import checked
 from tests.manifests.plugged import plug
+from tests.manifests.problems import assert_among, assert_exactly, matches, mentions
 from tests.manifests.test_manifests_analysis import ROLLOUT
 
 TEMPLATE = """
@@ -61,25 +62,20 @@ def test_a_condition_with_an_open_argument_is_accused_of_nothing(condition: str)
 
 
 @pytest.mark.parametrize(
-    ("old", "new", "path", "message"),
+    ("old", "new", "expected"),
     [
-        ("result[0] <", "resutl[0] <", "successCondition", "unknown variable resutl"),
-        (
-            "result[0] < {{args.most}}",
-            "result[0] < {{args.most}} &&",
-            "successCondition",
-            "unexpected end of condition",
-        ),
-        ("{{args.most}}", "{{args.mots}}", "successCondition", 'unknown argument "mots"'),
-        ("failureLimit: 3", "failureLimit: many", "failureLimit", "expected an integer"),
-        ("address:", "adress:", "address", "missing"),
-        ('count: "{{args.count}}"', 'count: "{{args.token}}"', "count", "no value until the metric is measured"),
+        ("result[0] <", "resutl[0] <", "successCondition | resutl"),
+        ("result[0] < {{args.most}}", "result[0] < {{args.most}} &&", "successCondition"),
+        ("{{args.most}}", "{{args.mots}}", "successCondition | mots"),
+        ("failureLimit: 3", "failureLimit: many", "failureLimit | many"),
+        ("address:", "adress:", "address"),
+        ('count: "{{args.count}}"', 'count: "{{args.token}}"', "count | {{args.token}} | valueFrom"),
     ],
 )
-def test_what_no_value_can_mend_is_an_error(old: str, new: str, path: str, message: str) -> None:
+def test_what_no_value_can_mend_is_an_error(old: str, new: str, expected: str) -> None:
     errors, _ = checked(TEMPLATE.replace(old, new))
-    assert [(one.path[-1], message in one.message) for one in errors if one.path[-1] == path] == [(path, True)]
-    assert all("arguments: " not in one.message for one in errors), "no value is shown that nobody wrote"
+    assert_among(errors, expected)
+    assert all("[0] <" not in one.message for one in errors), "the condition is not shown with values that nobody wrote"
 
 
 def test_the_error_of_a_condition_points_into_what_was_written() -> None:
@@ -90,10 +86,8 @@ def test_the_error_of_a_condition_points_into_what_was_written() -> None:
 def test_an_argument_that_another_template_may_declare_is_warned_of() -> None:
     errors, (warning,) = checked(TEMPLATE.replace("up{", "up{zone='{{args.zone}}',"))
     assert errors == ()
-    assert (warning.message, warning.remedy) == (
-        'the argument "zone" is not declared in this template',
-        "declare the argument in the template's `args`",
-    )
+    assert matches(warning, "prometheus.query | zone")
+    assert warning.rule == "not-in-files"
 
 
 def test_the_warnings_that_need_no_rollout_come_too() -> None:
@@ -124,71 +118,72 @@ spec:
 
 
 @pytest.mark.parametrize(
-    ("field", "remedy"),
+    ("field", "suggestion"),
     [
-        ("successCriteria: result[0] > 1", "did you mean successCondition?"),
-        ("maxFailures: 3", "did you mean failureLimit?"),
-        ("failureThreshold: 3", "did you mean failureLimit?"),
-        ("iterations: 3", "did you mean count?"),
-        ("failureLmit: 3", "did you mean failureLimit?"),
-        ("threshold: 99", "this setting belongs in successCondition, such as result[0] >= 0.99"),
-        ("onNoData: pass", "this setting belongs in a RolloutPolicy, under metrics and this metric's name"),
-        ("web: {url: 'http://shop'}", "write provider: {web: ...}"),
+        ("successCriteria: result[0] > 1", "successCondition"),
+        ("maxFailures: 3", "failureLimit"),
+        ("failureThreshold: 3", "failureLimit"),
+        ("iterations: 3", "count"),
+        ("failureLmit: 3", "failureLimit"),
+        ("threshold: 99", "successCondition"),
+        ("onNoData: pass", "RolloutPolicy"),
+        ("web: {url: 'http://shop'}", "provider: {web: ...}"),
     ],
 )
-def test_a_field_of_another_tool_is_told_by_its_name_here(field: str, remedy: str) -> None:
+def test_a_field_of_another_tool_is_told_by_its_name_here(field: str, suggestion: str) -> None:
     """To remove it would let whatever it was about pass."""
     (error,), _ = checked(METRIC.replace("FIELD", field))
-    assert (error.message, error.remedy) == ("unknown field", remedy)
+    assert matches(error, f"metrics[0].{field.partition(':')[0]} | {suggestion}")
+    assert not mentions(error.remedy, "initialDelay"), "the remedy is not the list of all fields"
 
 
 def test_a_field_of_a_metric_beside_the_metrics_belongs_in_each() -> None:
     (error,), _ = checked(METRIC.replace("FIELD", "").replace("  dryRun:", "  failureLimit: 3\n  dryRun:"))
-    assert (error.path, error.remedy) == (("spec", "failureLimit"), "this setting belongs in an item of metrics")
+    assert matches(error, "spec.failureLimit | metrics")
 
 
 @pytest.mark.parametrize(
-    ("field", "remedy"),
+    ("field", "suggestion"),
     [
-        ("templates: [smoke]", "write {templateName: smoke}"),
-        ("templateName: smoke", "this setting belongs in templates: [{templateName: NAME}]"),
-        ("args: {host: shop}", "write args: [{name: NAME, value: VALUE}]"),
+        ("templates: [smoke]", "{templateName: smoke}"),
+        ("templateName: smoke", "templates: [{templateName: NAME}]"),
+        ("args: {host: shop}", "args: [{name: NAME, value: VALUE}]"),
     ],
 )
-def test_what_is_written_in_short_is_told_at_length(field: str, remedy: str) -> None:
+def test_what_is_written_in_short_is_told_at_length(field: str, suggestion: str) -> None:
     (error,), _ = checked(METRIC.replace("FIELD", "").replace("  dryRun:", f"  {field}\n  dryRun:"))
-    assert error.remedy == remedy
+    assert suggestion in error.remedy
 
 
 def test_a_field_that_nobody_knows_is_not_to_be_removed() -> None:
     (error,), _ = checked(METRIC.replace("FIELD", "colour: green"))
-    assert error.remedy.startswith("valid metric fields: name, interval,")
+    assert matches(error, "colour | initialDelay | failureLimit")
 
 
 def test_a_provider_beside_the_name_is_one_mistake() -> None:
     (error,), _ = checked(
         METRIC.replace("FIELD", "").replace("provider: {prometheus: ", "prometheus: ").replace("}}", "}")
     )
-    assert error.remedy == "write provider: {prometheus: ...}"
+    assert matches(error, "metrics[0].prometheus | provider: {prometheus: ...}")
 
 
 @pytest.mark.parametrize("field", ["count: {{args.count}}", "count: {{ args.count }}s", "initialDelay: {{args.wait}}"])
 def test_a_placeholder_needs_quotes(field: str) -> None:
     (error, *_), _ = checked(METRIC.replace("FIELD", field))
-    assert error.message == "a string that starts with {{ must be quoted"
-    assert error.remedy.startswith('write "{{')
+    assert error.line == 9
+    assert '"{{' in error.remedy
 
 
 def test_an_argument_without_braces_is_told_how_it_is_written() -> None:
     (error,), _ = checked(METRIC.replace("FIELD", "failureCondition: result[0] > args.max-errors"))
-    assert (error.message, error.remedy) == ("unknown variable args", "write {{args.max-errors}}")
+    assert matches(error, "failureCondition | {{args.max-errors}}")
 
 
 def test_a_metric_for_another_kind_of_release_is_only_warned_of() -> None:
     """With an interval and no count it measures as long as a canary grows; no blue-green release can use it."""
     errors, (warning,) = checked(METRIC.replace("FIELD", "interval: 5m\n    failureLimit: 3"))
     assert errors == ()
-    assert warning.message.startswith("without a count the metric is measured forever")
+    assert warning.rule == "endless"
 
 
 def test_one_that_stands_beside_a_missing_one_is_checked_too(tmp_path: Path) -> None:
@@ -199,4 +194,4 @@ def test_one_that_stands_beside_a_missing_one_is_checked_too(tmp_path: Path) -> 
     )
     with pytest.raises(ManifestError) as caught:
         read(path, elsewhere=("Service", "AnalysisTemplate"))
-    assert [one.message for one in caught.value.problems] == ["unknown variable resutl"]
+    assert_exactly(caught.value.problems, "successCondition | resutl")

@@ -2,8 +2,9 @@
 
 import pytest
 
-from bluegreen.manifests import ManifestError, ManifestProblem, read_text
+from bluegreen.manifests import ManifestProblem, read_text
 from tests.manifests.plugged import plug
+from tests.manifests.problems import assert_exactly, matches, mentions, refused
 from tests.manifests.test_manifests_analysis import ROLLOUT
 
 UP = "        metrics:\n        - {{name: up, {0}provider: {{web: {{url: 'http://shop-preview/'}}}}}}\n"
@@ -18,7 +19,7 @@ def plugged(monkeypatch: pytest.MonkeyPatch) -> None:
 def warnings_of(block: str, more: str = "") -> tuple[ManifestProblem, ...]:
     """The warnings about a rollout with this block, but for that its Services are not there."""
     text = ROLLOUT + block.strip("\n") + "\n" + more
-    return tuple(one for one in read_text(text).warnings if "is not in these files" not in one.message)
+    return tuple(one for one in read_text(text).warnings if one.rule != "not-in-files")
 
 
 def asking(url: str, *, after: bool = False, condition: str = "successCondition: result") -> str:
@@ -34,7 +35,7 @@ def asking(url: str, *, after: bool = False, condition: str = "successCondition:
 def test_a_count_that_hardly_fails_is_warned_of() -> None:
     (warning,) = warnings_of(UP.format("successCondition: result, count: 2, interval: 1s, failureLimit: 2, "))
     assert warning.path[-1] == "failureLimit"
-    assert warning.message == "failureLimit is not less than count (2), so a single success passes the metric"
+    assert warning.rule == "hardly-fails"
     assert not warnings_of(UP.format("successCondition: result, count: 2, interval: 1s, failureLimit: 1, "))
     assert not warnings_of(UP.format("successCondition: result, count: 1, failureLimit: 1, ")), "one failure fails it"
 
@@ -43,12 +44,12 @@ def test_a_count_that_hardly_fails_is_warned_of() -> None:
 def test_a_condition_that_does_not_look_is_warned_of(condition: str) -> None:
     (warning,) = warnings_of(UP.format(f"failureCondition: {condition!r}, ".replace("\\'", "''")))
     assert warning.path[-1] == "failureCondition"
-    assert warning.message == "the condition does not depend on the measured result"
+    assert warning.rule == "nothing-judged"
 
 
 def test_what_is_not_judged_is_warned_of() -> None:
     (warning,) = warnings_of(UP.format(""))
-    assert warning.message == "the metric has no conditions, so every measurement succeeds"
+    assert (warning.rule, warning.path[-1]) == ("nothing-judged", "name")
 
 
 def test_what_the_provider_or_a_comparison_judges_is_not() -> None:
@@ -82,15 +83,14 @@ def test_a_query_before_promotion_that_names_the_active_service_is_warned_of(url
     found = warnings_of(asking(url))
     assert bool(found) == odd
     for one in found:
-        assert one.path[-1] == "url"
-        expected = "prePromotionAnalysis queries shop, the active Service, which does not route to the new revision yet"
-        assert (one.message, one.remedy) == (expected, "use shop-preview")
+        assert one.rule == "other-service"
+        assert matches(one, "url | prePromotionAnalysis | shop | shop-preview")
 
 
 def test_a_query_after_promotion_that_names_the_preview_service_is_warned_of() -> None:
     (warning,) = warnings_of(asking("http://shop-preview/", after=True))
-    assert "postPromotionAnalysis queries shop-preview" in warning.message
-    assert warning.remedy == "use shop"
+    assert warning.rule == "other-service"
+    assert matches(warning, "url | postPromotionAnalysis | shop-preview | shop")
     assert not warnings_of(asking("http://shop/", after=True))
 
 
@@ -126,8 +126,7 @@ TWO = """
 @pytest.mark.parametrize(("pattern", "odd"), [(".*", True), ("fast", False), ("fast|right", True)])
 def test_an_analysis_of_dry_runs_alone_is_warned_of(pattern: str, odd: bool) -> None:
     found = warnings_of(f"{TWO}        dryRun: [{{metricName: {pattern}}}]")
-    said = [one.message for one in found]
-    assert said == (["every metric is in dry-run mode, so the analysis cannot fail"] if odd else [])
+    assert [one.rule for one in found] == (["all-dry-run"] if odd else [])
     assert all(one.path[-1] == "dryRun" for one in found)
 
 
@@ -141,13 +140,13 @@ spec:
 """
     (warning,) = warnings_of("        templates: [{templateName: two}]", template)
     assert warning.path[-1] == "prePromotionAnalysis"
-    assert warning.message.startswith("every metric is in dry-run mode")
+    assert warning.rule == "all-dry-run"
 
 
 def test_a_function_is_warned_of_where_a_manifest_asks_for_one() -> None:
     (warning,) = warnings_of("        metrics: [{name: up, successCondition: result, provider: {function: {name: f}}}]")
     assert warning.path[-1] == "function"
-    assert warning.message == "the function provider only works in a Python program that imports bluegreen"
+    assert warning.rule == "needs-program"
 
 
 def test_a_metric_of_both_colours_may_name_either() -> None:
@@ -156,9 +155,8 @@ def test_a_metric_of_both_colours_may_name_either() -> None:
 
 def test_without_a_preview_service_the_remedy_is_another() -> None:
     text = ROLLOUT.replace("      previewService: shop-preview\n", "") + asking("http://shop/")
-    assert [one.remedy for one in read_text(text).warnings if "queries" in one.message] == [
-        "select the new revision with podTemplateHashValue: Latest"
-    ]
+    warnings = [one for one in read_text(text).warnings if one.rule == "other-service"]
+    assert_exactly(warnings, "url | podTemplateHashValue: Latest")
 
 
 def test_a_template_that_nobody_uses_is_noted() -> None:
@@ -167,10 +165,9 @@ def test_a_template_that_nobody_uses_is_noted() -> None:
     )
     text = ROLLOUT + UP.format("successCondition: result, ")
     text += template.format("AnalysisTemplate", "lost") + template.format("ClusterAnalysisTemplate", "found")
-    assert [one.message for one in read_text(text).notes] == [
-        "AnalysisTemplate lost is not used by any rollout, so it was only partly checked",
-        "ClusterAnalysisTemplate found is not used by any rollout, so it was only partly checked",
-    ]
+    lost, found = read_text(text).notes
+    assert mentions(lost.message, "AnalysisTemplate lost")
+    assert mentions(found.message, "ClusterAnalysisTemplate found")
 
 
 def test_an_argument_that_no_template_declares_is_left_out() -> None:
@@ -185,13 +182,13 @@ spec:
     block = "        templates: [{templateName: up}]\n        args:\n        - {name: service, value: there}\n"
     (warning,) = warnings_of(f"{block}        - {{name: region, value: north}}", template)
     assert warning.path[-2:] == (1, "name")
-    assert warning.message == "no template of this analysis declares this argument, so it has no effect"
-    assert warning.remedy == "available: service"
-    with pytest.raises(ManifestError, match=r"did you mean service\?"):
+    assert warning.rule == "unused-argument"
+    assert mentions(warning.remedy, "service")
+    with refused("args[1].name | service"):
         warnings_of(f"{block}        - {{name: servce, value: north}}", template)
 
 
 def test_a_condition_that_a_yaml_comment_cuts_off_asks_for_quotes() -> None:
     block = "        metrics:\n        - name: up\n          provider: {web: {}}\n"
-    with pytest.raises(ManifestError, match="put the condition in quotes"):
+    with refused("successCondition | quote"):
         warnings_of(f"{block}          successCondition: all(result, # < 1)")

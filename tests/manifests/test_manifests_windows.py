@@ -5,8 +5,9 @@ from datetime import UTC, datetime
 import pytest
 
 from bluegreen.core.spec import Window, WindowKind
-from bluegreen.manifests import ManifestError, load, read_text
+from bluegreen.manifests import load, read_text
 from bluegreen.manifests.calendars import calendar_of
+from tests.manifests.problems import assert_exactly, refused
 
 ROLLOUT = """
 apiVersion: bluegreen.dev/v1alpha1
@@ -46,35 +47,33 @@ def test_times_are_in_the_zone_unless_they_have_an_offset_and_a_last_date_is_inc
 
 
 @pytest.mark.parametrize(
-    ("window", "field", "words"),
+    ("window", "expected"),
     [
-        ("{from: 2090-01-01}", "kind", "write kind: allow or kind: deny"),
-        ("{kind: deny, to: 2090-02-30}", "to", "a date or a time"),
-        ("{kind: deny, to: 9999-12-31}", "to", "from 1970 to 8999"),
-        ("{kind: deny, from: 20900101}", "from", "a date or a time"),
-        ("{kind: deny, from: 2090-01-02, to: 2090-01-01}", "to", "ends before it starts"),
-        ("{kind: deny, timeZone: ../passwd}", "timeZone", "an IANA time zone"),
-        ("{kind: deny, timeZone: CEST}", "timeZone", "a region name such as Europe/Berlin"),
-        ("{kind: deny, timeZone: GMT+2}", "timeZone", "a region name"),
-        ("{kind: deny, timeZone: Asia/Bangalore}", "timeZone", "a region name"),
-        ("{kind: deny, timeZone: Europe/Berln}", "timeZone", "did you mean Europe/Berlin"),
-        ("{kind: deny, schedule: 0 9 * * *, duration: '2'}", "duration", "add a unit"),
-        ("{kind: deny, schedule: 0 9 * * *, duration: 99999d}", "duration", "too long"),
-        ("{kind: deny, schedule: 0 9 * * *, duration: 2d}", "duration", "write 48h"),
-        ("{kind: deny, schedule: 0 25 * * *, duration: 2h}", "schedule", "invalid cron schedule"),
+        ("{from: 2090-01-01}", "kind | kind: allow | kind: deny"),
+        ("{kind: deny, to: 2090-02-30}", "to | 2090-02-30"),
+        ("{kind: deny, to: 9999-12-31}", "to | 1970 | 8999"),
+        ("{kind: deny, from: 20900101}", "from | 20900101"),
+        ("{kind: deny, from: 2090-01-02, to: 2090-01-01}", "to"),
+        ("{kind: deny, timeZone: ../passwd}", "timeZone | IANA"),
+        ("{kind: deny, timeZone: CEST}", "timeZone | Europe/Berlin"),
+        ("{kind: deny, timeZone: GMT+2}", "timeZone | Europe/Berlin"),
+        ("{kind: deny, timeZone: Asia/Bangalore}", "timeZone | Europe/Berlin"),
+        ("{kind: deny, timeZone: Europe/Lisbn}", "timeZone | Europe/Lisbon"),
+        ("{kind: deny, schedule: 0 9 * * *, duration: '2'}", "duration | 2 | 30m"),
+        ("{kind: deny, schedule: 0 9 * * *, duration: 99999d}", "duration | from | schedule"),
+        ("{kind: deny, schedule: 0 9 * * *, duration: 2d}", "duration | 48h"),
+        ("{kind: deny, schedule: 0 25 * * *, duration: 2h}", "schedule"),
     ],
 )
-def test_an_invalid_window_is_reported_at_its_field(window: str, field: str, words: str) -> None:
-    with pytest.raises(ManifestError, match=words) as in_policy:
+def test_an_invalid_window_is_reported_at_its_field(window: str, expected: str) -> None:
+    with refused(f"spec.policy.windows[1].{expected}"):
         load(ROLLOUT % f"{{kind: allow}}, {window}")
-    assert [problem.path for problem in in_policy.value.problems] == [("spec", "policy", "windows", 1, field)]
-    with pytest.raises(ManifestError, match=words) as in_calendar:
+    with refused(f"spec.windows[0].{expected}"):
         load(ROLLOUT % "" + OTHER % ("ReleaseCalendar", f"{{windows: [{window}]}}"))
-    assert [problem.path for problem in in_calendar.value.problems] == [("spec", "windows", 0, field)]
 
 
 def test_a_default_policy_with_windows_is_referred_to_a_calendar() -> None:
-    with pytest.raises(ManifestError, match="belongs in a ReleaseCalendar"):
+    with refused("spec.windows | ReleaseCalendar"):
         load(ROLLOUT % "" + OTHER % ("RolloutPolicy", "{defaultFor: cluster, windows: [{kind: deny}]}"))
 
 
@@ -83,7 +82,7 @@ def test_a_window_that_is_over_gets_a_warning_and_a_calendar_beside_a_rollout_a_
     loaded = read_text(ROLLOUT % windows + OTHER % ("ReleaseCalendar", "{windows: []}"))
     over = [warning.path for warning in loaded.warnings if warning.rule == "window-over"]
     assert over == [("spec", "policy", "windows", 0, "to")]
-    assert [note.message for note in loaded.notes] == ["a ReleaseCalendar is not installed by a release"]
+    assert_exactly(loaded.notes, "0:0 | ReleaseCalendar")
 
 
 @pytest.mark.parametrize(
@@ -115,15 +114,15 @@ def test_a_deny_window_without_an_end_gets_a_warning_in_a_policy_but_not_in_a_ca
 
 
 @pytest.mark.parametrize(
-    ("fields", "remedy"),
+    ("fields", "fact"),
     [
-        ("schedule: '0 16 * * fri-mon', duration: 1h", "a range cannot wrap around"),
-        ("schedule: '0 24 * * *', duration: 1h", "hours 0-23"),
-        ("schedule: '0 16 * *', duration: 1h", "use five fields"),
+        ("schedule: '0 16 * * fri-mon', duration: 1h", "fri,sat,sun,mon"),
+        ("schedule: '0 24 * * *', duration: 1h", "0-23"),
+        ("schedule: '0 16 * *', duration: 1h", "0 9 * * mon-fri"),
     ],
 )
-def test_the_remedy_for_an_invalid_window_fits_the_mistake(fields: str, remedy: str) -> None:
-    with pytest.raises(ManifestError, match=remedy):
+def test_the_remedy_for_an_invalid_window_fits_the_mistake(fields: str, fact: str) -> None:
+    with refused(f"schedule | {fact}"):
         load(ROLLOUT % f"{{kind: deny, {fields}}}")
 
 

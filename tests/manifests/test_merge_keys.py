@@ -1,12 +1,14 @@
 """A YAML merge key gets a warning if kubectl resolves it differently."""
 
 import json
+import re
 import subprocess
 
 import pytest
 
 from bluegreen.manifests import read_text
 from tests.cluster import conda
+from tests.manifests.problems import mentions
 from tests.manifests.test_manifests_errors import MINIMAL
 
 ANCHORS = "status:\n  a: &a {image: v1}\n  b: &b {image: v3}\n  c: &c {image: v4}\n  result: "
@@ -47,9 +49,8 @@ def test_the_warning_points_at_both_values_without_quoting_them() -> None:
     (warning,) = read_text(f"{MINIMAL}{ANCHORS}{{image: v2, <<: *a}}\n").warnings
     line = MINIMAL.count("\n")
     assert (warning.line, warning.column, warning.path) == (line + 5, 12, ("status", "result", "image"))
-    assert warning.message.endswith(
-        f"bluegreen uses this value, but kubectl uses the merged value from line {line + 2}"
-    )
+    assert mentions(warning.message, str(line + 2))
+    assert not re.search("v[12]", warning.message + warning.remedy)
 
 
 def test_an_overridden_value_is_not_validated() -> None:

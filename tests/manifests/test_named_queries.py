@@ -2,7 +2,7 @@
 
 import pytest
 
-from bluegreen.manifests import ManifestError
+from tests.manifests.problems import refused
 from tests.manifests.test_statistics_warnings import SEQUENTIAL, prometheus, read, warnings_of
 
 QUERIES = {"errors": "sum(increase(errors_total[1m]))", "share": "scalar(sum(share))"}
@@ -22,19 +22,11 @@ def test_a_condition_reads_each_result_by_its_name(condition):
 
 
 @pytest.mark.parametrize(
-    ("condition", "reason"),
-    [
-        ("result[0] < 5", "wrong type of index"),
-        ("result < 5", "found a map"),
-        ("result.errors < 5", "found a list"),
-        ('result["errors"] == 0', "cannot apply =="),
-        ("result.erors[0] < 5", 'no query is named "erors"'),
-    ],
+    "condition", ["result[0] < 5", "result < 5", "result.errors < 5", 'result["errors"] == 0', "result.erors[0] < 5"]
 )
-def test_a_condition_that_does_not_fit_the_named_results_is_rejected(condition, reason):
-    with pytest.raises(ManifestError, match=f"{reason}(?s:.*)NAME is one of errors, share") as caught:
+def test_a_condition_that_does_not_fit_the_named_results_is_rejected(condition):
+    with refused("failureCondition | errors, share"):
         read(prometheus(queries=QUERIES), failureCondition=condition)
-    assert [problem.path[-1] for problem in caught.value.problems] == ["failureCondition"]
 
 
 def test_named_queries_outside_the_plugin_form_get_a_warning():

@@ -2,6 +2,7 @@
 
 import pytest
 
+from tests.manifests.problems import mentions
 from tests.manifests.test_statistics_warnings import LOAD, warnings_of
 
 SERIES = {"errors": {"rate": "errors_total"}}
@@ -21,6 +22,6 @@ BOTH = {"scrape": {"revision": "{{revision}}", "series": SERIES}}
 )
 def test_only_a_field_that_the_result_lacks_is_reported(provider, condition, wrong, right):
     warning = warnings_of(provider, successCondition=condition.replace("FIELD", wrong))["unknown-result-field"]
-    assert f'no field "{wrong}"' in warning.message
+    assert mentions(warning.message, f'"{wrong}"')
     assert right in warning.remedy
     assert "unknown-result-field" not in warnings_of(provider, successCondition=condition.replace("FIELD", right))

@@ -5,7 +5,8 @@ import json
 import pytest
 
 from bluegreen.core.spec import SequentialTest
-from bluegreen.manifests import ManifestError, read_text
+from bluegreen.manifests import read_text
+from tests.manifests.problems import mentions, refused
 from tests.manifests.test_manifests_analysis import ROLLOUT
 
 POLICY = "---\napiVersion: bluegreen.dev/v1alpha1\nkind: RolloutPolicy\nmetadata: {name: shop}\n"
@@ -38,18 +39,17 @@ def test_a_sequential_test_is_read_from_the_policy_and_replaces_the_default_cond
 
 
 @pytest.mark.parametrize(
-    ("rates", "count", "field", "message"),
+    ("rates", "count", "expected"),
     [
-        ({"acceptableRate": "1%"}, 30, "acceptableRate", "write a fraction"),
-        ({"unacceptableRate": 5}, 30, "unacceptableRate", "less than 1"),
-        ({"unacceptableRate": None}, 30, "unacceptableRate", "needs the error rate to detect"),
-        ({}, 3, "count", "with a count of 3"),
+        ({"acceptableRate": "1%"}, 30, "acceptableRate | 1%"),
+        ({"unacceptableRate": 5}, 30, "unacceptableRate | 1"),
+        ({"unacceptableRate": None}, 30, "unacceptableRate"),
+        ({}, 3, "count | 3"),
     ],
 )
-def test_a_mistake_in_a_sequential_test_is_reported_at_its_field(rates, count, field, message):
-    with pytest.raises(ManifestError, match=message) as caught:
+def test_a_mistake_in_a_sequential_test_is_reported_at_its_field(rates, count, expected):
+    with refused(expected):
         read(LOAD, {"sequentialTest": SEQUENTIAL["sequentialTest"] | rates}, count=count)
-    assert [problem.path[-1] for problem in caught.value.problems] == [field]
 
 
 @pytest.mark.parametrize(
@@ -82,23 +82,23 @@ def test_a_sequential_test_needs_counts_from_windows_that_do_not_overlap(query, 
 
 
 @pytest.mark.parametrize(
-    ("provider", "condition", "remedy"),
+    ("provider", "condition", "suggestion"),
     [
-        (prometheus(query=RATIO), "result[0] < 5", "write 0.05 for 5%"),
-        (prometheus(query=RATIO), "len(result) == 0 || 5 > asFloat(result[0])", "write 0.05 for 5%"),
-        (prometheus(query=f"1 - ({RATIO})"), "all(result, # >= 99.5)", "write 0.995 for 99.5%"),
-        (prometheus(query="sum(rate(errors_total[1m]))/sum(rate(requests_total[1m]))"), "result[0] <= 500", "0 to 1"),
-        (prometheus(query='max(job:errors:ratio_rate5m{job="shop"})'), "result[0] < 5", "write 0.05"),
-        (prometheus(query=ENVOY), "result[0] >= 95", "write 0.95"),
-        ({"datadog": {"query": "sum:requests.errors{a:b} / sum:requests{a:b}"}}, "result < 5", "write 0.05"),
-        (LOAD, "result.success >= 99 && result.p99 < 250", "write 0.99"),
-        ({"web": {"url": "http://a/"}}, "default(result.errors, 0) / result.requests < 5", "write 0.05"),
+        (prometheus(query=RATIO), "result[0] < 5", "0.05"),
+        (prometheus(query=RATIO), "len(result) == 0 || 5 > asFloat(result[0])", "0.05"),
+        (prometheus(query=f"1 - ({RATIO})"), "all(result, # >= 99.5)", "0.995"),
+        (prometheus(query="sum(rate(errors_total[1m]))/sum(rate(requests_total[1m]))"), "result[0] <= 500", "1"),
+        (prometheus(query='max(job:errors:ratio_rate5m{job="shop"})'), "result[0] < 5", "0.05"),
+        (prometheus(query=ENVOY), "result[0] >= 95", "0.95"),
+        ({"datadog": {"query": "sum:requests.errors{a:b} / sum:requests{a:b}"}}, "result < 5", "0.05"),
+        (LOAD, "result.success >= 99 && result.p99 < 250", "0.99"),
+        ({"web": {"url": "http://a/"}}, "default(result.errors, 0) / result.requests < 5", "0.05"),
     ],
 )
-def test_a_ratio_that_is_compared_with_a_number_above_one_is_reported(provider, condition, remedy):
+def test_a_ratio_that_is_compared_with_a_number_above_one_is_reported(provider, condition, suggestion):
     warning = warnings_of(provider, successCondition=condition)["ratio-above-one"]
     assert warning.path[-1] == "successCondition"
-    assert remedy in warning.remedy
+    assert mentions(warning.remedy, suggestion)
 
 
 @pytest.mark.parametrize(

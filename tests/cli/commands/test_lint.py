@@ -1,4 +1,4 @@
-"""What broken manifests are answered with at the command line, word for word; and that nothing is started by them."""
+"""What broken manifests are answered with at the command line, and that nothing is started by them."""
 
 import importlib
 import json
@@ -12,6 +12,8 @@ from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.program import program
 from tests.cli.support import ROOT, Cli, Manifest
 from tests.manifests.plugged import plug
+from tests.manifests.problems import mentions
+from tests.manifests.test_manifests_errors import expected_problems
 
 BAD = ROOT / "tests" / "manifests" / "bad"
 NAMES = sorted(path.stem for path in BAD.glob("*.yaml"))
@@ -26,9 +28,14 @@ def a_machine_with_privileged_ports(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(checking, "first_free_port", lambda: 1024)
 
 
-def with_prefixes(problems: str) -> str:
-    """Return the text of a `ManifestError` as the command line prints it, with `error:` before each problem."""
-    return re.sub(r"(?m)^(?=[\w-]+\.yaml:)", "error: ", problems)
+def assert_prints_the_problems_of(name: str, output: str) -> None:
+    """Assert that the output has exactly the problems of a manifest in `BAD`, each at its place and with its facts."""
+    before, *printed = re.split(rf"(?m)^error: {name}\.yaml", output)
+    assert not before
+    for text, expected in zip(printed, expected_problems(name), strict=True):
+        place, *facts = expected.split(" | ")
+        assert text.startswith(": " if place == "0:0" else f":{place.replace(' ', ': ', 1)}: ")
+        assert mentions(text, *facts)
 
 
 def typed(*words: str) -> Result:
@@ -37,18 +44,19 @@ def typed(*words: str) -> Result:
 
 
 @pytest.mark.parametrize("name", NAMES)
-def test_a_broken_manifest_is_answered_in_these_words_and_starts_nothing(
+def test_a_broken_manifest_is_refused_with_its_problems_and_starts_nothing(
     name: str, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     monkeypatch.chdir(BAD)
     plug(monkeypatch)
-    expected = with_prefixes((BAD / f"{name}.txt").read_text())
     if name not in IN_OTHER_FILES:
         linted = typed("lint", "--backend", "local", "-f", f"{name}.yaml")
-        assert (linted.stdout, linted.exit_code) == (expected, Exit.BAD_INPUT)
+        assert linted.exit_code == Exit.BAD_INPUT
+        assert_prints_the_problems_of(name, linted.stdout)
     state_dir = tmp_path / "state"
     run = typed("run", "-f", f"{name}.yaml", "--state-dir", str(state_dir))
-    assert (run.stdout, run.stderr, run.exit_code) == ("", expected, Exit.BAD_INPUT)
+    assert (run.stdout, run.exit_code) == ("", Exit.BAD_INPUT)
+    assert_prints_the_problems_of(name, run.stderr)
     assert not state_dir.exists()
 
 
@@ -58,8 +66,8 @@ def test_there_are_manifests_that_only_one_machine_refuses() -> None:
 
 @pytest.mark.real
 def test_the_real_program_says_the_same(cli: Cli) -> None:
-    expected = with_prefixes((BAD / "misspelt-field.txt").read_text())
-    assert cli("lint", "-f", "misspelt-field.yaml", cwd=BAD, code=Exit.BAD_INPUT).stdout == expected
+    expected = cli("lint", "-f", "misspelt-field.yaml", cwd=BAD, code=Exit.BAD_INPUT).stdout
+    assert_prints_the_problems_of("misspelt-field", expected)
     refused = cli("run", "-f", "misspelt-field.yaml", cwd=BAD, code=Exit.BAD_INPUT)
     assert (refused.stdout, refused.stderr) == ("", expected)
     assert not cli.state_dir.exists()
