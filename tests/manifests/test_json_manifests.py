@@ -1,6 +1,7 @@
 """JSON files, and objects from an API server, are read with JSON's rules."""
 
 import json
+import sys
 from typing import Any
 
 import pytest
@@ -136,3 +137,8 @@ def test_a_text_that_is_almost_json_is_read_as_yaml(written: str) -> None:
 
 def test_an_integer_field_with_a_decimal_point_is_told_how_to_write_it() -> None:
     assert error_of(json.dumps(OBJECTS[0]).replace('"replicas": 2', '"replicas": 2.0')).remedy.endswith(" 2")
+
+
+def test_nesting_near_the_recursion_limit_of_the_decoder_is_an_error() -> None:
+    for depth in range(sys.getrecursionlimit() - 200, sys.getrecursionlimit() + 1):
+        assert matches(error_of("[" * depth + "]" * depth), "| 100")

@@ -26,6 +26,7 @@ TOTAL_CHARACTERS_MAX = 64 * 2**20
 """Maximum number of characters in all objects together, after aliases are expanded."""
 
 NULLS = frozenset(("", "~", "null", "Null", "NULL"))
+_TOO_DEEP = (f"the manifest is nested more than {DEPTH_MAX} levels deep", "reduce the nesting")
 _Loader = getattr(yaml, "CSafeLoader", yaml.SafeLoader)  # the C parser is ten times faster, if it is available
 
 
@@ -138,6 +139,8 @@ def documents(source: Source, problems: ProblemList) -> Iterator[Node]:
         problems.unread(source, *explain_error(error, source))
     except ParseError as error:
         problems.unread(source, error.mark, error.message, error.remedy)
+    except RecursionError:  # `json` had just enough stack to recognize the text, but is now called from deeper down
+        problems.unread(source, Mark(0, 0), *_TOO_DEEP)
 
 
 class _Counter:
@@ -153,7 +156,7 @@ class _Counter:
         self._in_object = 1 if starts_object else self._in_object + 1
         self._in_file += 1
         if depth > DEPTH_MAX:
-            raise ParseError(mark, f"the manifest is nested more than {DEPTH_MAX} levels deep", "reduce the nesting")
+            raise ParseError(mark, *_TOO_DEEP)
         if self._in_object > NODES_MAX:
             raise ParseError(mark, f"the object is too large: more than {NODES_MAX} values", "make the object smaller")
         if self._in_file > TOTAL_NODES_MAX:
