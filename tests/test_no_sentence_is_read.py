@@ -6,9 +6,9 @@ from bluegreen.cli.exit_codes import Exit
 from bluegreen.core.events import events
 from bluegreen.engine.events import Decided, SnapshotTaken
 from bluegreen.notifications.policy.events import RecordChange, events_in
-from bluegreen.testing import soak
 from tests.cli.in_memory import Machine, play
 from tests.support.sentences import SCRAMBLED, deciding, scrambled
+from tests.testing import soak
 
 
 def steps_of(seed, *, scramble):

@@ -1,7 +1,5 @@
 """The possible field values for randomly generated rollouts and injected faults.
 
-Two packages draw from them: `soak`, with a seeded random generator, and `strategies`, with Hypothesis.
-
 The simplest value of each field comes first, because Hypothesis shrinks towards it. A value that is listed twice is
 drawn twice as often.
 """
@@ -194,8 +192,6 @@ def faults(
         ),
         "deletions": ((DeleteElsewhere, {"build": BUILDS, "restorable": (False, True)}),),
         "quotas": ((Quota, {"replicas": tuple(max(quota, 0) for quota in quotas)}),),
-        "scale_ups": ((Ask, {"what": (f"scale {replicas + 1}", f"scale {2 * replicas}")}),),
-        "rollbacks": ((Ask, {"what": ("undo", "undo", "abort")}),),
         "slow_writes": ((SlowWrites, {"write_s": (10.0, 20.0, 30.0), "for_s": (600.0, 60.0, 3600.0)}),),
         "record_losses": ((LoseRecord, {"marked": (True, False)}), (LoseRecord, RESTORE), (LoseRecord, RESTORE)),
         "commands": ((Ask, {"what": (*commands, *build_and_gate_commands, "scale 1", "scale 2", "scale 3")}),),

@@ -34,11 +34,11 @@ from hypothesis import HealthCheck, given, settings
 import bluegreen
 from bluegreen import codec
 from bluegreen.manifests import load
-from bluegreen.testing import soak
-from bluegreen.testing.strategies import manifests
 from tests.cluster import programs
 from tests.compat import record_decisions, record_situations, record_state, surface
 from tests.compat.releases import RELEASED
+from tests.testing import soak
+from tests.testing.strategies.manifests import manifests
 
 CHECKOUT = Path(bluegreen.__file__).parents[1]
 SEEDS = 400

@@ -13,9 +13,9 @@ from bluegreen.manifests import load
 from bluegreen.testing import invariants
 from bluegreen.testing.scripts.initial_scene import DEFAULT, fields_text, with_fields
 from bluegreen.testing.simulator import Build, SimulatedWorld, simulate
-from bluegreen.testing.strategies import manifest
 from bluegreen.testing.verification import verify
 from tests.support.plants import plant
+from tests.testing.strategies.manifests import manifest
 
 POLICY = RolloutPolicy(
     hooks=(Hook("contract", HookPoint.AFTER_RETIREMENT, "command", {"argv": ["migrate"]}),),

@@ -119,5 +119,5 @@ def _violations_with_moments(trace: Trace, *numbers: int) -> Iterator[tuple[int,
         name, invariant = INVARIANTS[number]
         for broken in invariant(facts):
             at_s = trace.moments[broken.number].at_s
-            location = f"at {at_s:.2f} s, moment {broken.number}"  # `soak.reproducer` parses "moment N:"
+            location = f"at {at_s:.2f} s, moment {broken.number}"
             yield broken.number, f"Invariant {number} ({name}) is broken {location}: {broken.sentence}"

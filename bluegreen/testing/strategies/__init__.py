@@ -1,4 +1,4 @@
-"""Hypothesis strategies for rollouts, manifests, simulated environments, metric values, faults and user commands.
+"""Hypothesis strategies for rollouts, simulated environments, metric values, faults and user commands.
 
     from bluegreen.testing.strategies import fault_plans, worlds
 
@@ -8,8 +8,8 @@
         invariants.check(trace)
         assert trace.live(world.bad) <= timedelta(minutes=2), trace
 
-Every strategy generates valid values, except that the `near_valid` strategies include exactly one error. Values shrink
-to the simplest case: one new application version, default settings, round times, and only the necessary faults. This
+Every strategy generates valid values, except that `near_valid_rollouts` includes exactly one error. Values shrink to
+the simplest case: one new application version, default settings, round times, and only the necessary faults. This
 package needs the `testing` extra.
 """
 
@@ -24,39 +24,22 @@ if find_spec("hypothesis") is None:
         name="hypothesis",
     )
 
-from bluegreen.testing.strategies.analyses import analyses, comparisons, metrics
 from bluegreen.testing.strategies.faults import commands, fault_plans
-from bluegreen.testing.strategies.invalid import NearValid, near_valid_manifests, near_valid_rollouts
-from bluegreen.testing.strategies.manifests import manifest, manifests
-from bluegreen.testing.strategies.policies import gates, hooks, policies, routers
-from bluegreen.testing.strategies.rollouts import rollouts, templates
+from bluegreen.testing.strategies.invalid import near_valid_rollouts
+from bluegreen.testing.strategies.rollouts import rollouts
 from bluegreen.testing.strategies.values import builds_with, errors_between, values_between
-from bluegreen.testing.strategies.worlds import BADNESS, LASTING, bad_builds, good_builds, series, worlds
+from bluegreen.testing.strategies.worlds import bad_builds, good_builds, series, worlds
 
 __all__ = [
-    "BADNESS",
-    "LASTING",
-    "NearValid",
-    "analyses",
     "bad_builds",
     "builds_with",
     "commands",
-    "comparisons",
     "errors_between",
     "fault_plans",
-    "gates",
     "good_builds",
-    "hooks",
-    "manifest",
-    "manifests",
-    "metrics",
-    "near_valid_manifests",
     "near_valid_rollouts",
-    "policies",
     "rollouts",
-    "routers",
     "series",
-    "templates",
     "values_between",
     "worlds",
 ]

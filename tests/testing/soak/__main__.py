@@ -11,11 +11,11 @@ import argparse
 import sys
 import time
 
-from bluegreen.testing.soak.draw import draw_scenario
-from bluegreen.testing.soak.reproducer import failure_context, scenario_source
-from bluegreen.testing.soak.runner import SoakProgress, soak
-from bluegreen.testing.soak.scenario import SoakFailure, play_and_check
-from bluegreen.testing.soak.shrink import shrink
+from tests.testing.soak.draw import draw_scenario
+from tests.testing.soak.reproducer import failure_context, scenario_source
+from tests.testing.soak.runner import SoakProgress, soak
+from tests.testing.soak.scenario import SoakFailure, play_and_check
+from tests.testing.soak.shrink import shrink
 
 SHOWN_MAX = 5
 """The maximum number of failed runs to shrink and print in full. The others get one line each."""

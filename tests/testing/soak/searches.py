@@ -14,8 +14,8 @@ from attrs import evolve
 from bluegreen.core.spec import Rollout
 from bluegreen.testing import invariants
 from bluegreen.testing.simulator import Ask, DeleteElsewhere, LoseRecord, Quota
-from bluegreen.testing.soak import SoakScenario, draw_scenario
 from bluegreen.testing.trace import Trace
+from tests.testing.soak import SoakScenario, draw_scenario
 
 RUNS = 30
 """The number of scenarios in a search. About one in ten shows the planted bug that the search has to find."""

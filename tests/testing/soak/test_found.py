@@ -29,7 +29,7 @@ from bluegreen.testing.simulator import (
     Twin,
     ramp,
 )
-from bluegreen.testing.soak import SoakScenario, play_and_check
+from tests.testing.soak import SoakScenario, play_and_check
 
 pytestmark = pytest.mark.property
 

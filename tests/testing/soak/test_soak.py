@@ -27,9 +27,9 @@ from bluegreen.core.spec import (
 )
 from bluegreen.testing import simulator
 from bluegreen.testing.simulator import metric_series
-from bluegreen.testing.soak import SoakScenario, draw_scenario, play_and_check, run
 from bluegreen.testing.trace import format_moment
 from tests.support.plants import plant
+from tests.testing.soak import SoakScenario, draw_scenario, play_and_check, run
 from tests.testing.soak.__main__ import main
 
 pytestmark = [pytest.mark.property, pytest.mark.search, pytest.mark.timeout(300)]

@@ -14,8 +14,9 @@ from hypothesis import given, settings
 from bluegreen.backends.memory import NEVER
 from bluegreen.manifests import load
 from bluegreen.testing.simulator import Ask, Build, Crash, Faults, Piece, Series, SimulatedWorld, faults, simulate
-from bluegreen.testing.soak import to_source
-from bluegreen.testing.strategies import BADNESS, bad_builds, commands, fault_plans, worlds
+from bluegreen.testing.strategies import bad_builds, commands, fault_plans, worlds
+from bluegreen.testing.strategies.worlds import BADNESS
+from tests.testing.soak import to_source
 from tests.testing.strategies.shop_policy import POLICY
 
 pytestmark = pytest.mark.property

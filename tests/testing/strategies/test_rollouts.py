@@ -23,9 +23,11 @@ from bluegreen.core.spec import (
 )
 from bluegreen.errors import SpecError
 from bluegreen.manifests import ManifestError, load
-from bluegreen.testing.strategies import NearValid, near_valid_manifests, near_valid_rollouts, rollouts
 from bluegreen.testing.strategies import invalid as broken_in
-from bluegreen.testing.strategies.manifests import manifest
+from bluegreen.testing.strategies import near_valid_rollouts, rollouts
+from bluegreen.testing.strategies.invalid import NearValid
+from tests.testing.strategies.invalid_manifests import near_valid_manifests
+from tests.testing.strategies.manifests import manifest
 
 pytestmark = pytest.mark.property
 

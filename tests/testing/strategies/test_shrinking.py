@@ -31,21 +31,20 @@ from bluegreen.testing.simulator import (
     step,
 )
 from bluegreen.testing.strategies import (
-    LASTING,
-    analyses,
     bad_builds,
     commands,
     fault_plans,
     good_builds,
-    manifests,
-    metrics,
-    near_valid_manifests,
     near_valid_rollouts,
     rollouts,
     series,
     worlds,
 )
+from bluegreen.testing.strategies.analyses import analyses, metrics
 from bluegreen.testing.strategies.common import ROUND_S, seconds
+from bluegreen.testing.strategies.worlds import LASTING
+from tests.testing.strategies.invalid_manifests import near_valid_manifests
+from tests.testing.strategies.manifests import manifests
 from tests.testing.strategies.shop_policy import POLICY
 
 pytestmark = [pytest.mark.search, pytest.mark.property]

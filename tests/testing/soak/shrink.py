@@ -10,7 +10,7 @@ from attrs import evolve
 from bluegreen.engine.driver import POLL_SETTLED_S
 from bluegreen.testing.simulator import Faults
 from bluegreen.testing.simulator.fault_validation import MisfitFaults, validate_faults
-from bluegreen.testing.soak.scenario import SoakFailure, SoakScenario, play_and_check
+from tests.testing.soak.scenario import SoakFailure, SoakScenario, play_and_check
 
 TRIES_MAX: Final = 200
 """The maximum number of candidate scenarios that are simulated while shrinking."""

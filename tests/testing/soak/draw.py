@@ -23,6 +23,7 @@ from bluegreen.core.spec import (
 from bluegreen.engine.driver import POLL_SETTLED_S
 from bluegreen.testing import parameter_space as space
 from bluegreen.testing.simulator import (
+    Ask,
     Build,
     Faults,
     Happening,
@@ -34,7 +35,7 @@ from bluegreen.testing.simulator import (
     SimulatedWorld,
 )
 from bluegreen.testing.simulator.metric_series import BAD, flapping, ramp, spike, steady, step
-from bluegreen.testing.soak.scenario import SoakScenario
+from tests.testing.soak.scenario import SoakScenario
 
 LAYERS: Final = (RouterSpec("service", "edge"), RouterSpec("istio", "mesh"), RouterSpec("haproxy", "haproxy"))
 POLLS_S: Final = (POLL_SETTLED_S, 60.0, 300.0, 300.0, 300.0, 300.0)
@@ -217,6 +218,11 @@ def _faults(rng: Random, rollout: Rollout) -> Faults:
         clocks_s=(0.0, 0.0, -20.0, 20.0, -3600.0, 3600.0),
         twins_clocks_s=(0.0, -0.5, 0.5),
     )
+    known = {
+        **known,
+        "scale_ups": ((Ask, {"what": (f"scale {rollout.replicas + 1}", f"scale {2 * rollout.replicas}")}),),
+        "rollbacks": ((Ask, {"what": ("undo", "undo", "abort")}),),
+    }
     names = rng.choice(_FAULT_MIXES)
     at_s = _seconds(rng, 20)
     happenings = list[Happening]()

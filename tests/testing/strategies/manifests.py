@@ -21,7 +21,7 @@ from bluegreen.core.spec import (
     RouterSpec,
     Service,
 )
-from bluegreen.testing.strategies.rollouts import rollouts
+from bluegreen.testing.strategies import rollouts
 
 _ARGO = "argoproj.io/v1alpha1"
 _BLUEGREEN = "bluegreen.dev/v1alpha1"

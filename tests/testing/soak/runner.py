@@ -13,8 +13,8 @@ from typing import Final
 
 from attrs import define, field, frozen
 
-from bluegreen.testing.soak.draw import draw_scenario
-from bluegreen.testing.soak.scenario import SoakFailure, play_and_check
+from tests.testing.soak.draw import draw_scenario
+from tests.testing.soak.scenario import SoakFailure, play_and_check
 
 BATCH: Final = 10
 """The number of runs that are sent to a worker process at a time."""

@@ -12,8 +12,8 @@ from typing import Any
 
 import attrs
 
-from bluegreen.testing.soak.scenario import SoakFailure, SoakScenario
 from bluegreen.testing.trace import Trace
+from tests.testing.soak.scenario import SoakFailure, SoakScenario
 
 
 def to_source(value: Any) -> str:
@@ -74,6 +74,7 @@ def failure_context(trace: Trace | None, found: SoakFailure) -> list[str]:
     """Return the lines of a simulation's timeline around the point at which the failure `found` occurred.
 
     Return an empty list if there is no trace, or if the failure message does not give a position in the trace.
+    `invariants.violations` writes the position as "moment N:".
     """
     if trace is None or "moment " not in found.sentence:
         return []
