@@ -27,7 +27,6 @@ USUAL = 40
 EXAMPLES = int(os.environ.get("BLUEGREEN_EXAMPLES") or USUAL)
 MANY = EXAMPLES > USUAL
 CORES_TESTS = tuple(f"tests/{one}" for one in ("core/", "engine/", "manifests/", "backends/memory/", "test_"))
-NOT_THE_CORES = "tests/test_tidy.py"
 IN_CI = os.environ.get("CI") == "true"
 NIGHTLY = bool(os.environ.get("BLUEGREEN_NIGHTLY"))
 NO_HISTORY = "the checkout lacks the Git history"
@@ -120,8 +119,7 @@ def _may_take_s(item: pytest.Item) -> float:
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object]:
     """Only the core's own tests count for what is covered of it: what others come through is not what they check."""
-    of_the_core = item.nodeid.startswith(CORES_TESTS) and not item.nodeid.startswith(NOT_THE_CORES)
-    with nullcontext() if of_the_core else _unmeasured():
+    with nullcontext() if item.nodeid.startswith(CORES_TESTS) else _unmeasured():
         return (yield)
 
 

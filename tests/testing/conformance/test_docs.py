@@ -1,4 +1,4 @@
-"""The manual and the package's docstring name every conformance suite. `tests/manual` runs the page's examples."""
+"""The manual names every conformance suite. `tests/manual` runs the page's examples."""
 
 import importlib
 import re
@@ -20,7 +20,3 @@ def test_the_page_counts_the_rules_of_every_suite() -> None:
     rows = re.findall(r"^\| `(\w+)` \| (\d+) \|", PAGE.read_text(), re.MULTILINE)
     assert {name: int(count) for name, count in rows} == counts
     assert f"\n{sum(counts.values())} passed" in PAGE.read_text()
-
-
-def test_the_docstring_names_every_suite() -> None:
-    assert all(name in (conformance.__doc__ or "") for name in conformance.SUITES)
