@@ -92,7 +92,10 @@ demo: $(or $(wildcard $(READY)),$(DEMO_READY)) ## release a good build and a bad
 bench: programs ## run all benchmarks, as root
 	@$(ON_NEWEST) $(BIN)/python -m benchmarks
 
-mutants: $(READY) ## mutation tests: check that a test detects each planted bug
+# The quick checks come first, so that a stale or malformed file is reported within seconds.
+mutants: $(READY) ## mutation tests: check that each planted bug fits the code, and that a test detects it
+	@$(BIN)/pytest -q -m "not search" tests/mutants
+	@$(BIN)/pytest -q -m search tests/mutants
 	@$(BIN)/python -m tests.mutants --jobs 2
 
 explore: $(READY) ## model checking: three million states of engines, crashes and faults

@@ -23,6 +23,9 @@ from hypothesis.internal.conjecture import providers
 # Some folders import this plugin before others load it, depending on the order in which they are named.
 pytest.register_assert_rewrite("tests.cluster.fixtures")
 
+# Only `make mutants` collects this folder: a planted bug that no longer fits the code must not block a change.
+collect_ignore = ["mutants"]
+
 USUAL = 40
 EXAMPLES = int(os.environ.get("BLUEGREEN_EXAMPLES") or USUAL)
 MANY = EXAMPLES > USUAL

@@ -1,7 +1,11 @@
-"""The planted bugs still fit the code, each rule that matters has one, and what shows who notices them does bite."""
+"""The planted bugs fit the code, each safety rule has one, and the runner reports which test detects them.
+
+Only `make mutants` runs this file. It runs the tests marked `search` last, because they start tests in a copy.
+"""
 
 from __future__ import annotations
 
+import os
 import re
 import subprocess
 import sys
@@ -56,12 +60,6 @@ SAFETY_MODEL = {
     "act before save": "what is done is remembered afterwards",
 }
 """Each rule without which the safety model comes to an outage, as it names it, and what is the case without it."""
-ONE_OF_EACH = (
-    "decide/a-revision-is-retired-without-a-whole-stable-one",
-    "analysis/the-failure-limit-is-off-by-one",
-    "engine/an-outcome-is-acknowledged-before-the-save",
-    "commands/an-abort-when-healthy-keeps-the-bad-one-stable",
-)
 HARMLESS = """Nothing is wrong here.
 first: tests/core/test_record.py
 
@@ -69,11 +67,6 @@ first: tests/core/test_record.py
 -    return max(now - since, timedelta(0))
 +    return max(timedelta(0), now - since)
 """
-
-
-def named(name: str) -> Bug:
-    """The planted bug of this area and name."""
-    return next(bug for bug in BUGS if f"{bug.area}/{bug.name}" == name)
 
 
 @pytest.mark.parametrize("bug", BUGS, ids=lambda bug: bug.name)
@@ -132,18 +125,27 @@ def test_no_two_are_the_same() -> None:
 # What notices them.
 
 
-@pytest.mark.sampled("decide/a-revision-is-retired-without-a-whole-stable-one")
-@pytest.mark.property
 @pytest.mark.search
-@pytest.mark.timeout(120)
-@pytest.mark.parametrize("name", ONE_OF_EACH)
-def test_one_of_each_kind_is_really_noticed(name: str) -> None:
-    bug = named(name)
+@pytest.mark.timeout(300)
+@pytest.mark.parametrize(
+    ("name", "invariant"),
+    [
+        ("a-restore-is-taken-for-a-first-deployment", 9),
+        ("old-revisions-wait-for-a-live-one-that-they-starve", 10),
+        ("a-deleted-live-revision-goes-unnoticed", 11),
+        ("a-second-undo-releases-the-bad-build-again", 15),
+        ("an-abort-after-an-undo-releases-the-bad-build-again", 15),
+        ("a-crash-loop-is-taken-for-a-recovery", 16),
+    ],
+)
+def test_the_soak_search_finds_the_planted_bug(name: str, invariant: int) -> None:
+    (bug,) = (bug for bug in all_bugs() if bug.name == name)
     with copy() as root:
         bug.plant(root)
-        noticed = run(root, bug.first[:1])
-    assert noticed is not None
-    assert noticed.startswith(bug.first[0])
+        command = [sys.executable, "-m", "tests.testing.soak.searches", str(invariant)]
+        environment = {**os.environ, "PYTHONPATH": str(root)}
+        result = subprocess.run(command, cwd=root, env=environment, capture_output=True, text=True, check=False)
+    assert result.stdout.startswith(f"Invariant {invariant} ("), result.stdout + result.stderr
 
 
 @pytest.mark.search

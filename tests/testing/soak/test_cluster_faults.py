@@ -1,10 +1,9 @@
-"""Seeded searches find no violation of invariants 9 to 11, 15 and 16, but do when the rule behind one is removed."""
+"""Seeded searches find no violation of invariants 9 to 11, 15 and 16.
+
+`tests/mutants/test_mutants.py` checks that each search finds a violation when the rule behind it is removed.
+"""
 
 from __future__ import annotations
-
-import os
-import subprocess
-import sys
 
 import pytest
 
@@ -12,8 +11,6 @@ from bluegreen.controller.status import status_of
 from bluegreen.core.snapshot import EVERYTHING
 from bluegreen.testing import invariants
 from bluegreen.testing.trace import Turn
-from tests.mutants.bugs import all_bugs
-from tests.mutants.sandbox import copy
 from tests.testing.soak.searches import first_violation, traces
 
 pytestmark = [pytest.mark.search, pytest.mark.timeout(300)]
@@ -55,25 +52,3 @@ def _observes_outage(turn: Turn) -> bool:
         return False
     serving = {state.id for state in turn.revisions.values() if state.ready}
     return any(layer.active not in (*serving, EVERYTHING) for layer in turn.layers.values())
-
-
-@pytest.mark.nightly
-@pytest.mark.parametrize(
-    ("name", "invariant"),
-    [
-        ("a-restore-is-taken-for-a-first-deployment", 9),
-        ("old-revisions-wait-for-a-live-one-that-they-starve", 10),
-        ("a-deleted-live-revision-goes-unnoticed", 11),
-        ("a-second-undo-releases-the-bad-build-again", 15),
-        ("an-abort-after-an-undo-releases-the-bad-build-again", 15),
-        ("a-crash-loop-is-taken-for-a-recovery", 16),
-    ],
-)
-def test_the_search_finds_the_planted_bug(name: str, invariant: int) -> None:
-    (bug,) = (bug for bug in all_bugs() if bug.name == name)
-    with copy() as root:
-        bug.plant(root)
-        command = [sys.executable, "-m", "tests.testing.soak.searches", str(invariant)]
-        environment = {**os.environ, "PYTHONPATH": str(root)}
-        result = subprocess.run(command, cwd=root, env=environment, capture_output=True, text=True, check=False)
-    assert result.stdout.startswith(f"Invariant {invariant} ("), result.stdout + result.stderr
