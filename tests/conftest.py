@@ -23,11 +23,13 @@ from hypothesis.internal.conjecture import providers
 # Some folders import this plugin before others load it, depending on the order in which they are named.
 pytest.register_assert_rewrite("tests.cluster.fixtures")
 
+# Only `make mutants` collects this folder: a planted bug that no longer fits the code must not block a change.
+collect_ignore = ["mutants"]
+
 USUAL = 40
 EXAMPLES = int(os.environ.get("BLUEGREEN_EXAMPLES") or USUAL)
 MANY = EXAMPLES > USUAL
 CORES_TESTS = tuple(f"tests/{one}" for one in ("core/", "engine/", "manifests/", "backends/memory/", "test_"))
-NOT_THE_CORES = "tests/test_tidy.py"
 IN_CI = os.environ.get("CI") == "true"
 NIGHTLY = bool(os.environ.get("BLUEGREEN_NIGHTLY"))
 NO_HISTORY = "the checkout lacks the Git history"
@@ -120,8 +122,7 @@ def _may_take_s(item: pytest.Item) -> float:
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object]:
     """Only the core's own tests count for what is covered of it: what others come through is not what they check."""
-    of_the_core = item.nodeid.startswith(CORES_TESTS) and not item.nodeid.startswith(NOT_THE_CORES)
-    with nullcontext() if of_the_core else _unmeasured():
+    with nullcontext() if item.nodeid.startswith(CORES_TESTS) else _unmeasured():
         return (yield)
 
 
