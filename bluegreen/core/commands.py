@@ -14,7 +14,6 @@ from attrs import evolve
 from bluegreen.core.gate_names import APPROVAL_GATE_PREFIX, APPROVER_PREFIX
 from bluegreen.core.gates import PROMOTION
 from bluegreen.core.history import note_declaration as note_declaration
-from bluegreen.core.history import noted as noted
 from bluegreen.core.history import with_entry
 from bluegreen.core.hook_runs import due_abort_gates, follows_move
 from bluegreen.core.record import (

@@ -13,7 +13,7 @@ from typing import Any, Final
 
 from attrs import evolve
 
-from bluegreen.core.record import HISTORY_LIMIT, Entry, EntryKind, Record, schema_1
+from bluegreen.core.record import HISTORY_LIMIT, Entry, EntryKind, Record
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.core.units import plural
 
@@ -38,18 +38,7 @@ def with_entry(record: Record, kind: EntryKind, now: datetime, *, gate: str = ""
     """
     what = _WORDS.get(kind, "{kind} {gate}" if gate else "{kind}").format(kind=kind, gate=gate)
     fields = {"what": what, "revision": record.current, **fields}
-    return _appended(record, Entry(now, kind=kind, gate=gate, **fields))
-
-
-def noted(record: Record, what: str, now: datetime, *, by: str = "", why: str = "") -> Record:
-    """Return the record with a new history entry about the current revision.
-
-    `what` is the event, such as a pause. `by` is the user who caused it, and `why` is the reason.
-    """
-    return _appended(record, schema_1.with_facts(Entry(now, what, record.current, by, why)))
-
-
-def _appended(record: Record, entry: Entry) -> Record:
+    entry = Entry(now, kind=kind, gate=gate, **fields)
     history = (*record.history, evolve(entry, why=_shortened(entry.why, WHY_MAX)))
     older = (_compacted(old) for old in history[:-HISTORY_LIMIT] if old.kind not in _DETAILS)
     return evolve(record, history=(*older, *history[-HISTORY_LIMIT:])[-LIMIT:])

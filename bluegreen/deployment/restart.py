@@ -20,26 +20,19 @@ from bluegreen.engine.job.signals import StopSignal
 from bluegreen.engine.job.state import RolloutState
 from bluegreen.errors import CommandError, driver_words
 
-ACCEPT_S: Final = 60.0
-"""How long, in seconds, a supervisor may take to notice a restart. One from an earlier version never does."""
-
 
 class RestartGoal:
     """Ends a wait when the rollout's latest restart has ended, and its extra replicas have stopped."""
 
     def __init__(self, store: StateStore) -> None:
         self._store = store
-        self._began = now_s()
 
     def ending(self, state: RolloutState) -> Ending:
         """Return the exit code and its reason. The code is None while the restart is in progress."""
         restart = restarts.load(self._store)
         due = _due_restart_at(state.observation.rollout)
         if (restart.pending and not restart.accepted) or due not in ("", restart.restart_at):
-            if age_s(self._began) < ACCEPT_S:
-                return NOT_DONE
-            cause = f"the supervisor ({driver_words(state.driver)}) has not acted on the restart"
-            return Ending(Exit.BACKEND, f"{cause}: if it runs an earlier version of bluegreen, stop and start it")
+            return NOT_DONE
         replicas = self._store.replicas()
         old = sum(map(restart.is_old, replicas))
         if restart.pending:

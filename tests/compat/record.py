@@ -1,4 +1,4 @@
-"""Records what a released commit offered and stored, in `tests/compat/released/COMMIT`.
+"""Records what a released commit stored, in `tests/compat/released/COMMIT`.
 
     make programs
     .venv/bin/python -m tests.compat.record COMMIT
@@ -6,20 +6,13 @@
 Run it once per release, as root, before the package changes: it refuses to record code that differs from COMMIT. If the
 package has changed already, run it in a worktree of COMMIT and copy the folder. No existing file is overwritten.
 
-    names.json          the names in `public_names.txt`, the members of its classes, and their parameters
-    commands.json       commands and their options
     records.json.gz     stored records, and the values that they load as
     manifests.json.gz   manifests, their stored rollouts, and the values that both load as
-    decisions.pickle.gz the arguments and the result of `decide`, for one decision of each kind in random releases
     machine.tar.gz      the state directory of one machine in mid-release (see `scenario.py`)
     cluster.json        the objects of the controller and of the command in mid-release
     situations.json     releases stopped in many situations (see `situations.py`): what each means, and how it continues
     situations.tar.gz   their states, each in a state directory, in a ConfigMap and in a Rollout's status
     chart.tgz           the Helm chart
-
-`programs/` is not generated. It holds pytest files that use the release as its manual describes. They must not depend
-on the wording of messages, on a known fault, or on an exact value from a seeded simulation. A program named
-`controller.py` gets a test cluster.
 """
 
 import argparse
@@ -27,16 +20,24 @@ import gzip
 import json
 import subprocess
 import tempfile
+from collections.abc import Mapping
+from datetime import datetime
+from enum import EnumType
 from pathlib import Path
+from types import NoneType, UnionType
+from typing import Union, get_args, get_origin
 
+import attrs
 from hypothesis import HealthCheck, given, settings
 
 import bluegreen
-from bluegreen import codec
+from bluegreen import Record, codec
+from bluegreen.core.record import EntryKind
 from bluegreen.manifests import load
 from tests.cluster import programs
-from tests.compat import record_decisions, record_situations, record_state, surface
+from tests.compat import record_situations, record_state, surface
 from tests.compat.releases import RELEASED
+from tests.compat.simulation import START
 from tests.testing import soak
 from tests.testing.strategies.manifests import manifests
 
@@ -47,11 +48,8 @@ SEEDS = 400
 def main():
     """Write the files that the release's folder does not have yet."""
     recorders = {
-        "names.json": _names,
-        "commands.json": surface.commands,
         "records.json.gz": _records,
         "manifests.json.gz": _manifests,
-        "decisions.pickle.gz": record_decisions.sample,
         "machine.tar.gz": record_state.machine,
         "cluster.json": record_state.cluster,
         "situations.json": record_situations.descriptions,
@@ -62,7 +60,7 @@ def main():
     parser.add_argument("commit", help="the released commit")
     parser.add_argument("--only", action="append", choices=recorders, help="record only this file; can be repeated")
     arguments = parser.parse_args()
-    commit = _git("rev-parse", "--verify", "--quiet", f"{arguments.commit}^{{commit}}").stdout[:7]
+    commit = _git("rev-parse", "--verify", "--quiet", f"{arguments.commit}^{{commit}}").stdout[:8]
     if not commit:
         parser.error(f"{arguments.commit} is not a commit")
     if _git("diff", "--quiet", commit, "--", "bluegreen", "deploy").returncode:
@@ -84,19 +82,34 @@ def _chart():
         return package.read_bytes()
 
 
-def _names():
-    places = surface.names(CHECKOUT)
-    return {name: how for place in places for name, how in surface.described(place).items()}
-
-
 def _records():
-    """Records as releases of all kinds left them, each with something that those before it do not have."""
+    """Return records of random releases, and then made-up ones for the fields and values that are too rare in those."""
     kept = _Kept()
     for seed in range(SEEDS):
         trace, _ = soak.play_and_check(soak.draw_scenario(seed))
         for record in {id(one.truth.record): one.truth.record for one in trace.moments if one.truth.record}.values():
             kept.add(codec.dump_record(record), means=surface.whole(record))
+    for choice in range(len(EntryKind)):  # the largest enum
+        record = _filled(Record, choice)
+        kept.add(codec.dump_record(record), means=surface.whole(record))
     return kept.examples
+
+
+def _filled(kind, choice):
+    """Return a value of this type with every field set. `choice` selects a member of each enum and union."""
+    if attrs.has(kind):
+        fields = attrs.fields(attrs.resolve_types(kind))
+        return kind(**{field.alias: _filled(field.type, choice) for field in fields})
+    if get_origin(kind) is tuple:
+        return (_filled(get_args(kind)[0], choice),)
+    if get_origin(kind) is Mapping:
+        return {"key": "text"}
+    if get_origin(kind) in (Union, UnionType):
+        members = [member for member in get_args(kind) if member is not NoneType]
+        return _filled(members[choice % len(members)], choice)
+    if isinstance(kind, EnumType):
+        return list(kind)[choice % len(kind)]
+    return {bool: choice % 2 == 0, int: 7, float: 0.5, datetime: START}.get(kind, "text")
 
 
 def _manifests():

@@ -13,7 +13,9 @@ from attrs import Factory, asdict, define, evolve
 
 from bluegreen import Engine, codec
 from bluegreen.backends import memory
-from bluegreen.backends.memory.objects import MemoryRevision, Replica
+from bluegreen.backends.memory.objects import MemoryRevision, Replica, revision_of
+from bluegreen.controller.status.client_requests import apply_client_requests
+from bluegreen.core import commands
 from bluegreen.core.record import EntryKind
 from bluegreen.core.snapshot import NOTHING, ApprovalDecision, DependencyState, Outcome
 from bluegreen.engine.clock import Clock
@@ -186,6 +188,16 @@ class Simulation:
     async def step_approve(self, gate):
         await self._engine().approve(self.world.record.current, gate=gate, by="operator")
 
+    async def step_abort_queued(self):
+        """Abort the revision that waits to start, as a job does when it is stopped."""
+        record = self.world.record
+        await self._save(commands.abort_queued(record, record.queued, "job", interrupted=True))
+
+    async def step_stale_request(self):
+        """Record an abort that one of Argo's clients has requested for another revision."""
+        body = {"metadata": {}, "status": {"currentPodHash": "stale", "abort": True}}
+        await self._save(apply_client_requests(body, self.world.record, now()))
+
     async def step_approver(self, name, gate):
         """Add a verified approval, as a RolloutApproval object does."""
         record = self.world.record
@@ -206,9 +218,16 @@ class Simulation:
     async def step_capacity(self, replicas):
         self.world.set_capacity(int(replicas))
 
+    async def step_unready(self, image, count, seconds):
+        self.world.fail(revision_of(self.rollout.with_image(image).template), int(count), for_s=float(seconds))
+
     async def step_refuse_switches(self):
         """Make the router's writes fail until the end of the next `run`."""
         self.world.refuse("layer service point", times=1000)
+
+    async def _save(self, record):
+        stored = self.world.stored
+        await self.backend.records.save(record, stored.rollout, if_version=stored.version)
 
     def _engine(self):
         return Engine(self.rollout, self.backend, observers=[self._observe], clock=Clock(wall=now))

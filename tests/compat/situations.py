@@ -5,17 +5,29 @@ from attrs import Factory, frozen
 from tests.compat.stores import PLACES
 
 NOTES = [
-    "after/revisions",
-    "after/versions",
-    "capacity/freed",
-    "images/attempt",
-    "retirement/due",
-    "retirement/unfit",
-    "time/deadline",
-    "time/retained/",
-    "unserved/",
+    "called_off",
+    "deadline_time",
+    "due_hooks",
+    "failed",
+    "findings",
+    "freed",
+    "hold",
+    "images",
+    "incarnation",
+    "interrupted",
+    "is_return",
+    "move",
+    "needs",
+    "preview_hooks",
+    "queued",
+    "restrictions",
+    "skips_on_abort",
+    "stable_order",
+    "timer_starts",
+    "unfit",
+    "unserved",
 ]
-"""The kinds of note in `Record.layers`. A name that ends with a slash is followed by a revision."""
+"""The fields of `Record` that some state in every place must have. Schema 1 kept such facts in `Record.layers`."""
 PHASES = ["Degraded", "Healthy", "Paused", "Progressing", "Promoting"]
 APPROVALS = {
     "machine": ["operator", "rerun"],
@@ -41,10 +53,13 @@ class Situation:
     places: tuple = PLACES
 
 
+def webhook(name, **fields):
+    return {"name": name, "webhook": {"url": "https://hooks.example/shop"}, **fields}
+
+
 def hooks(**names):
     """Return a policy with a webhook for each of the space-separated names at each hook point."""
-    webhook = {"url": "https://hooks.example/shop"}
-    return {"hooks": {point: [{"name": name, "webhook": webhook} for name in names[point].split()] for point in names}}
+    return {"hooks": {point: [webhook(name) for name in names[point].split()] for point in names}}
 
 
 MANUAL = {"autoPromotionEnabled": False}
@@ -52,6 +67,8 @@ ANALYSIS = {"templates": [{"templateName": "errors"}]}
 PRE_ANALYSIS = {"prePromotionAnalysis": ANALYSIS}
 POST_ANALYSIS = {"postPromotionAnalysis": ANALYSIS}
 CONTRACT = hooks(afterRetirement="contract vacuum")
+MIGRATION = hooks(beforePreview="migrate", onAbort="revert")
+ALWAYS = {"hooks": {"afterPromotion": [webhook("purge", always=True)]}}
 TWO_APPROVERS = {"approvals": [{"gate": "business", "minApprovals": 2, "deadlineSeconds": 60, "onDeadline": "abort"}]}
 
 SITUATIONS = {
@@ -70,7 +87,7 @@ SITUATIONS = {
         "A revision was aborted before it was created, and another is declared. The onAbort hook gets the old image.",
         "image shop:v2, run 5, command abort, image shop:v3",
         ["run 60"],
-        policy=hooks(beforePreview="migrate", onAbort="revert"),
+        policy=MIGRATION,
     ),
     "promoted-early": Situation(
         "An operator promoted the revision while it was starting. That ends one pause, and not the next release's.",
@@ -228,5 +245,59 @@ SITUATIONS = {
         ["run 30", "command abort, run 60"],
         POST_ANALYSIS,
         {"onFailure": "freeze"},
+    ),
+    "previous-held": Situation(
+        "The live revision has lost replicas, and has had them back for 20 seconds. The previous one stays for 60.",
+        "image shop:v2, run 5, unready shop:v2 3 10, run 30",
+        ["run 35", "run 60"],
+        {"scaleDownDelaySeconds": 15},
+    ),
+    "queued-behind-hook": Situation(
+        "A third revision was declared while the hook of the second runs. Its own hook starts only after that one.",
+        "image shop:v2, run 2, image shop:v3, run 2",
+        ["run 3", "run 40"],
+        policy=MIGRATION,
+    ),
+    "queued-called-off": Situation(
+        "The revision that waits for a hook was aborted. It never starts, and runs no hook.",
+        "image shop:v2, run 2, image shop:v3, run 2, abort_queued",
+        ["run 40"],
+        policy=MIGRATION,
+    ),
+    "called-off": Situation(
+        "A stopped job aborted its revision before that could start. No onAbort hook runs, and a retry releases it.",
+        "image shop:v2, run 2, image shop:v3, run 2, abort_queued, run 20",
+        ["run 20", "command retry, run 40"],
+        policy=MIGRATION,
+    ),
+    "always-hook-running": Situation(
+        "Traffic has been rolled back, and the always hook for that move is running. It runs once for each move.",
+        "image shop:v2, run 20, command abort, run 3",
+        ["run 30", "image shop:v3, run 30"],
+        {"scaleDownDelaySeconds": 600},
+        ALWAYS,
+    ),
+    "full-promotion-after-hook": Situation(
+        "An aborted revision is promoted fully. Its beforePreview hook has passed before, and does not run again.",
+        "image shop:slow, run 15, command abort, run 50, command promote_full, run 2",
+        ["run 40"],
+        policy=hooks(beforePreview="migrate"),
+    ),
+    "window-closed": Situation(
+        "The revision waits for a window that opens two minutes after the start.",
+        "image shop:v2, run 5",
+        ["run 20", "run 100"],
+        policy={"windows": [{"kind": "deny", "from": "2026-01-01T00:00:30Z", "to": "2026-01-01T00:02:00Z"}]},
+    ),
+    "stale-request": Situation(
+        "A client requested the abort of another revision. The history says so, and the release still waits.",
+        "image shop:v2, run 5, stale_request",
+        ["run 10", "command promote, run 20"],
+        MANUAL,
+    ),
+    "live-revision-down": Situation(
+        "The only revision has no available replica, until they come back.",
+        "unready shop:v1 4 20, run 5",
+        ["run 40"],
     ),
 }

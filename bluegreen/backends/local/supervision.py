@@ -48,7 +48,7 @@ async def supervised(
 
     If `listen` is empty, only the `gateways` serve the rollout, and the proxy is not started.
     """
-    taken = await proxy.listens_on()
+    taken = await proxy.caddy.listens_on()
     proxy.is_used = bool(listen or taken)
     if listen:
         _check_free(proxy, {slot: address for slot, address in listen.items() if address not in taken})

@@ -143,30 +143,16 @@ def carry_out_requests(
     return record, results
 
 
-def argo_fields(request: CommandRequest, record: Record) -> dict[str, Any]:
-    """Return the status fields with which Argo's clients make the same request. Empty if they cannot make it."""
-    fields = {"abort": {"abort": True}, "retry": {"abort": False}, "promote-full": {"promoteFull": True}}
-    if request.command in fields:
-        return fields[request.command]
-    pause = _pause(record)
-    if pause is None:
-        return {}
-    if request.command == "promote":
-        resumes = pause.gate == PROMOTION or pause.reason == INCONCLUSIVE
-    else:
-        resumes = request.command == "approve" and pause.gate == request.gate and pause.reason != INCONCLUSIVE
-    return {"pauseConditions": None} if resumes else {}
-
-
 def _pending(declared: Object, record: Record, now: datetime, rollout: Rollout | None) -> list[_Pending]:
-    """Return the requests of both forms in the order to apply them. A field that repeats a condition is left out."""
+    """Return the requests of both forms in the order to apply them."""
     status = status_in(declared)
     revision = RevisionId(status.get("currentPodHash", ""))
     requests = list(requests_in(declared))
-    written = [item for request in requests if request.is_for(record) for item in argo_fields(request, record).items()]
     fields = list(_requests(declared, status, record))
-    if ("abort", False) in written and status.get("abort") and ("abort", commands.abort) not in fields:
-        fields.append(("abort", commands.abort))  # it was set again after a retry, and so matches the record
+    if any(request.command == "retry" and request.is_for(record) for request in requests):
+        # That client has set `abort` to false. If it is true again, it matches the record, and is still a new request.
+        others = [(field, command) for field, command in fields if field != "abort"]
+        fields = [("abort", commands.abort)] if status.get("abort") else others
     pending = [
         _Pending(
             request.command or "request",
@@ -178,11 +164,10 @@ def _pending(declared: Object, record: Record, now: datetime, rollout: Rollout |
         for request in requests
     ]
     for field, command in fields:
-        if (field, status.get(field)) not in written:
-            by = _client(declared, field)
-            aborts = command is commands.abort
-            apply = partial(_apply_field, command, revision, by, now)
-            pending.insert(len(pending) if aborts else len(pending) - len(requests), _Pending(field, by, apply, aborts))
+        by = _client(declared, field)
+        aborts = command is commands.abort
+        apply = partial(_apply_field, command, revision, by, now)
+        pending.insert(len(pending) if aborts else len(pending) - len(requests), _Pending(field, by, apply, aborts))
     return pending
 
 

@@ -4,7 +4,7 @@ Only the controller writes the record. Argo's status fields cannot carry a gate,
 CRD drops any other field. So each request is a status condition of its own, with JSON as its message. The controller
 removes the condition in the write that records the result.
 
-A client also sets Argo's field for the same request if there is one, which an older controller acts on.
+A retry also sets Argo's field `abort` to false. Otherwise a later abort by one of Argo's clients would change nothing.
 """
 
 from __future__ import annotations

@@ -16,7 +16,7 @@ DESCRIPTION_MAX: Final = 500
 
 
 def cleaned_description(text: str) -> str:
-    """Return free text as one printable line of limited length. Older versions cannot load a window with other text."""
+    """Return free text as one printable line of limited length."""
     if not text.isprintable():
         visible = (char for char in text if unicodedata.category(char) != "Cf")  # a soft hyphen splits no word
         text = " ".join("".join(char if char.isprintable() else " " for char in visible).split())

@@ -35,7 +35,7 @@ STOP_TEXTS: Final = {
     Exit.INTERRUPTED: "the job that applied the revision was cancelled",
     Exit.TERMINATED: "the job that applied the revision was terminated",
 }
-"""The reasons with which a stopped job aborts. In a record of schema 1, only these words mark such an abort."""
+"""The reasons with which a stopped job aborts."""
 STALE_S: Final = 10.0
 """The age, in seconds, above which an observation is too old for a report. The backend has failed since then."""
 _UNCONFIRMED: Final = (

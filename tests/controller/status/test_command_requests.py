@@ -5,7 +5,7 @@ import json
 import pytest
 from attrs import evolve
 
-from bluegreen.controller.status.client_requests import apply_client_requests, argo_fields
+from bluegreen.controller.status.client_requests import apply_client_requests
 from bluegreen.controller.status.command_requests import REQUEST_PREFIX, CommandRequest, request_types
 from bluegreen.controller.status.record_condition import as_stored
 from bluegreen.core.record import Degraded, Paused, PauseReason
@@ -21,7 +21,7 @@ def with_requests(play, *commands, **fields):
     for number, command in enumerate(commands):
         known = {"revision": play.memory.current, "attempt": play.memory.attempt, "by": "ann"}
         request = CommandRequest(str(number), command, **(known | fields))
-        argo = argo_fields(request, play.memory) if request.is_for(play.memory) else {}
+        argo = {"abort": False} if command == "retry" and request.is_for(play.memory) else {}
         body = patched(body, conditions=[*body["status"]["conditions"], request.condition(play.now)], **argo)
     return body
 
@@ -43,10 +43,9 @@ def aborted():
     return play
 
 
-def test_a_request_in_both_forms_is_recorded_once_with_its_reason_and_an_unverified_name():
+def test_a_request_is_recorded_once_with_its_reason_and_an_unverified_name():
     play = waiting()
     body = with_requests(play, "abort", reason="errors")
-    assert body["status"]["abort"] is True
     assert reconcile(play, body) == [("Aborted", "ann (unverified)", "errors")]
     play.go(10)
     assert reconcile(play, with_requests(play, "retry")) == [("Retried", "ann (unverified)", "")]
@@ -54,6 +53,18 @@ def test_a_request_in_both_forms_is_recorded_once_with_its_reason_and_an_unverif
     assert reconcile(play, with_requests(play, "promote")) == [("Promoted", "ann (unverified)", "")]
     play.go(60)
     assert set(play.live().values()) == {V2}
+
+
+@pytest.mark.parametrize(
+    ("command", "field", "live"), [("abort", {"abort": True}, V1), ("promote", {"pauseConditions": None}, V2)]
+)
+def test_a_request_that_argos_field_repeats_takes_effect_once(command, field, live):
+    play = waiting()
+    entries = reconcile(play, patched(with_requests(play, command), **field))
+    assert [what == "Ignored" for what, _, _ in entries] == [False, True]
+    assert not play.memory.history[-1].request.refused
+    play.go(60)
+    assert set(play.live().values()) == {live}
 
 
 def test_a_promotion_can_be_requested_before_the_pause():
@@ -90,7 +101,7 @@ def test_an_abort_of_argos_plugin_cancels_a_retry_that_waits():
     assert play.memory.request is None
 
 
-def test_an_abort_that_an_older_controller_left_behind_does_not_block_a_retry():
+def test_a_repeated_abort_does_not_block_a_retry():
     play = aborted()
     assert [what for what, _, _ in reconcile(play, with_requests(play, "abort", "retry"))] == ["Ignored", "Retried"]
 

@@ -168,8 +168,3 @@ def test_a_restore_promotes_nothing_and_finds_the_stable_revision_by_its_mark(ma
 def test_only_a_missing_object_can_be_restored() -> None:
     with pytest.raises(scripts.ScriptError, match="cannot restore v1"):
         told("> somebody restores v1")
-
-
-def test_a_script_may_expect_the_older_wording_of_a_passed_check() -> None:
-    script = "> check\n  19:00  the eight invariants hold\n"
-    assert scripts.play(read(Path("a.txt"), script)).endswith("  the eight invariants hold\n")

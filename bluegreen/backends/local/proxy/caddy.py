@@ -63,16 +63,9 @@ class Caddy:
             return None
         files = ProxyMemory(running.pid)
         try:
-            if not files.home():
-                return None
+            return files if files.home() else None
         except OSError:
             return None
-        # A Caddy that was configured to read the route files, as earlier versions do, has bound a new admin socket.
-        bound = f"/proc/{running.pid}/cwd/admin.sock"
-        with suppress(OSError):
-            if not os.path.samefile(bound, files.admin_socket) and ownership.listener_of(bound) == running:
-                return None
-        return files
 
     def is_controllable(self, running: Process) -> bool:
         """Return False for a Caddy that is shutting down, or that depends on a folder that was deleted or replaced."""

@@ -85,7 +85,7 @@ class ProxyMemory:
     @contextmanager
     def _opened(self, number: int, flags: int) -> Generator[int]:
         path = f"/proc/{self._pid}/fd/{number}"
-        if not os.readlink(path).startswith(f"/memfd:{_NAME}"):  # in an older proxy, it may be a client's connection
+        if not os.readlink(path).startswith(f"/memfd:{_NAME}"):  # without them, it may be a client's connection
             raise FileNotFoundError(f"{path} is not an in-memory file of a proxy")
         file = os.open(path, flags | os.O_CLOEXEC)
         try:

@@ -30,7 +30,7 @@ _LATER_COLUMNS: Final = (
     ("revisions", "was_ready", "INTEGER NOT NULL DEFAULT 1"),
     ("replicas", "output", "TEXT NOT NULL DEFAULT ''"),
 )
-"""Columns that earlier versions lack. Each default applies to existing rows and to rows that those versions write."""
+"""Columns that earlier versions lack. Each default applies to existing rows."""
 _COUNT_WRITES: Final = "".join(
     f"CREATE TRIGGER IF NOT EXISTS count_{event}_{table} AFTER {event} ON {table} BEGIN "
     "INSERT INTO writes VALUES (1, 1) ON CONFLICT (id) DO UPDATE SET count = count + 1; END;"

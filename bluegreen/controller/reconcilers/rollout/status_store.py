@@ -197,11 +197,7 @@ class StatusStore:
 
     async def _write(self, status: dict[str, Any], record: Record | None, version: str) -> None:
         conditions = [condition for condition in status["conditions"] if condition["type"] != RECORD]
-        if record is not None and request_types({"status": status}):
-            # A client withdraws a request that outlasts a change of the record, as an older controller has skipped it.
-            # So changes that are only in memory stay there until the write that records the request.
-            conditions.append(condition_of(self.record_json, self._now()))
-        elif record is not None:
+        if record is not None:
             text, _ = self._parsed = as_stored(record)
             conditions.append(condition_of(text, self._now()))
         status = {**status, "conditions": conditions}

@@ -252,17 +252,6 @@ async def test_a_proxy_that_has_lost_its_route_files_is_replaced(machine: Machin
     assert await machine.answer() == "v2"
 
 
-async def test_a_proxy_that_an_earlier_version_has_reconfigured_follows_the_route_files(machine: Machine) -> None:
-    caddy = await machine.serve_v2()
-    await machine.proxy().caddy.replace(caddy_config(machine.listen))
-    shutil.copy(machine.backup / "proxy" / "active", machine.folder / "proxy")
-    proxy = machine.proxy()
-    await proxy.start(machine.listen)
-    assert (await machine.answer(), proxy.route(Slot.ACTIVE)[0].revision) == ("v1", V1)
-    await switch(proxy, V2)
-    assert (await machine.answer(), proxy.caddy.running()) == ("v2", caddy)
-
-
 async def test_a_wrapper_that_closes_descriptors_gets_a_proxy_that_reads_the_route_files(
     machine: Machine, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
