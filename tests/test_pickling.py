@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any, get_args
 
 import pytest
+from tests.manual.public_names import public_names
 
 from bluegreen import Degraded, Phase, release
 from bluegreen.backends.local import place
@@ -20,7 +21,6 @@ from bluegreen.manifests import ManifestError, read_text
 from bluegreen.notifications.templates import TemplateError
 from bluegreen.testing.simulator import simulate
 from bluegreen.testing.verification import verify
-from tests.manual.public_names import public_names
 from tests.support.engines import Told, driving, virtual
 from tests.support.worlds import V2, Says, rollout
 

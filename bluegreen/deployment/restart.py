@@ -5,10 +5,9 @@ from __future__ import annotations
 import textwrap
 import time
 from contextlib import closing
-from typing import Final
 
 from bluegreen.backends.local.state import restarts
-from bluegreen.backends.local.state.store import StateStore, age_s, now_s
+from bluegreen.backends.local.state.store import StateStore
 from bluegreen.core.spec import Rollout
 from bluegreen.deployment.follow import run_or_follow
 from bluegreen.deployment.progress import ProgressOutput

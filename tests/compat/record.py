@@ -35,7 +35,7 @@ from bluegreen import Record, codec
 from bluegreen.core.record import EntryKind
 from bluegreen.manifests import load
 from tests.cluster import programs
-from tests.compat import record_situations, record_state, surface
+from tests.compat import record_situations, record_state, values
 from tests.compat.releases import RELEASED
 from tests.compat.simulation import START
 from tests.testing import soak
@@ -88,10 +88,10 @@ def _records():
     for seed in range(SEEDS):
         trace, _ = soak.play_and_check(soak.draw_scenario(seed))
         for record in {id(one.truth.record): one.truth.record for one in trace.moments if one.truth.record}.values():
-            kept.add(codec.dump_record(record), means=surface.whole(record))
+            kept.add(codec.dump_record(record), means=values.whole(record))
     for choice in range(len(EntryKind)):  # the largest enum
         record = _filled(Record, choice)
-        kept.add(codec.dump_record(record), means=surface.whole(record))
+        kept.add(codec.dump_record(record), means=values.whole(record))
     return kept.examples
 
 
@@ -122,7 +122,7 @@ def _manifests():
     @given(manifests())
     def collect(text):
         rollout = load(text)
-        kept.add(codec.dump_rollout(rollout), means=surface.whole(rollout), manifest=text)
+        kept.add(codec.dump_rollout(rollout), means=values.whole(rollout), manifest=text)
 
     collect()
     return kept.examples

@@ -8,7 +8,7 @@ from bluegreen.backends.kubernetes.client.kinds import ROLLOUT
 from bluegreen.backends.local import LocalRecords
 from bluegreen.backends.local.state.state_dir import place as place_in
 from bluegreen.controller.reconcilers.rollout.status_records import read_only_records
-from tests.compat import scenario, surface
+from tests.compat import scenario, values
 
 PLACES = ("machine", "configmap", "status")
 
@@ -47,9 +47,9 @@ def raw_record(folder, place):
 
 def public_fields(stored):
     """Return every field of the rollout and the record, except the notes, whose place depends on the schema."""
-    record = surface.whole(stored.record)
+    record = values.whole(stored.record)
     record["layers"] = [entry for entry in record["layers"] if is_route(entry["name"])]
-    return {"record": record, "rollout": surface.whole(stored.rollout)}
+    return {"record": record, "rollout": values.whole(stored.rollout)}
 
 
 def is_route(name):

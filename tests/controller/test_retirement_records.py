@@ -55,7 +55,7 @@ def test_a_revision_stays_unfit_and_keeps_its_needs_after_argo_has_managed_the_r
     needs = (DependencyNeed(V2, "after/api", version="2"),)
     before = evolve(play.memory, needs=needs)
     record = latest_record(declared(play.rollout, status), play.rollout, before, play.now)
-    assert (record.needs, record.due_hooks, record.schema) == (needs, None, before.schema)
+    assert (record.needs, record.due_hooks) == (needs, None)
     assert record.attempt > play.memory.attempt
     assert GATE in unfit_reason(record, V1)
 

@@ -7,7 +7,8 @@ from bluegreen import Healthy, Record
 from bluegreen.backends.memory import NEVER
 from bluegreen.codec import dump_record
 from bluegreen.core import commands
-from bluegreen.core.history import note_declaration, noted
+from bluegreen.core.history import note_declaration, with_entry
+from bluegreen.core.record import EntryKind
 from bluegreen.core.spec import LocalSpec, Rollout
 from tests.support.worlds import START, V1, V2, Play, healthy, rollout
 
@@ -81,7 +82,7 @@ def test_however_long_it_lives_the_record_stays_small() -> None:
     play = lived(60, revision_history_limit=50)
     record = play.memory
     for _ in range(200):
-        record = noted(record, "Aborted", play.now, by="ann", why="x" * 100_000)
+        record = with_entry(record, EntryKind.ABORTED, play.now, by="ann", why="x" * 100_000)
     assert len(record.history) == 100
     assert len(dump_record(play.memory)) < 20_000
     assert len(dump_record(record)) < 60_000

@@ -18,6 +18,7 @@ from bluegreen.core.spec import OnFailure
 from bluegreen.core.undo import is_exempt, outcome
 from bluegreen.errors import CommandError, IllegalCommand
 from bluegreen.views.rollout import view_of
+from tests.support.schema_1 import migrated
 from tests.support.worlds import V1, V2, V3, V4, Does, Play, Says, at_once, healthy, hooking, released, rev
 
 V2_FAILS = Says("verify", lambda release, _: No("errors") if release.revision == V2 else Yes(""), Stage.POST_PROMOTION)
@@ -301,7 +302,7 @@ def test_the_history_of_a_record_of_schema_1_gives_the_same_facts(seed):
         with suppress(CommandError):
             random_step(play, choices)
         play.go(choices.choice([0, 1, 40]))
-        old, new = evolve(play.memory, schema=1), play.memory
+        old, new = migrated(play.memory), play.memory
         assert (old.stable_order, old.failed, old.is_return) == (new.stable_order, new.failed, new.is_return)
 
 
@@ -310,15 +311,15 @@ def test_a_record_of_schema_1_shows_a_return_from_a_revision_whose_attempt_never
     for image in ("v3", "v2"):
         before = play.rollout
         play.apply(image)
-        play.record = note_declaration(evolve(play.memory, schema=1), before, play.rollout, rev(image), "ann", play.now)
+        play.record = migrated(note_declaration(play.memory, before, play.rollout, rev(image), "ann", play.now))
     refusal(play)
 
 
 def test_a_record_of_schema_1_without_history_knows_only_the_previous_revision():
     play = after("v2", "v3", wait_s=1)
-    old = evolve(play.memory, schema=1, history=())
+    old = migrated(evolve(play.memory, history=()))
     assert old.stable_order == (V2, V3)
-    assert stable_before(evolve(old, previous=None).stable_order) is None
+    assert stable_before(migrated(evolve(old, previous=None)).stable_order) is None
 
 
 def waits(play: Play) -> Waits:

@@ -10,7 +10,6 @@ from typing import Any, Final
 
 import attrs
 import yaml
-
 from tests.manual.public_names import ROOT, Name, members
 
 FOLDER: Final = ROOT / "docs/reference/api"

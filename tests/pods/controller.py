@@ -52,10 +52,10 @@ class Controller:
         """Install the chart and image of a released commit, or else the checkout's, without waiting for the pods."""
         self._helm("install", "--create-namespace", *self._chart(release))
 
-    def change_version(self, release: str = "") -> None:
-        """Run `helm upgrade` to a released commit, or else to the checkout. Wait until all earlier pods are gone."""
+    def change_version(self) -> None:
+        """Run `helm upgrade` to the checkout. Wait until all earlier pods are gone."""
         earlier = {pod["metadata"]["uid"] for pod in self._pods()}
-        self._helm("upgrade", *self._chart(release))
+        self._helm("upgrade", *self._chart(""))
 
         def replaced() -> bool:
             return earlier.isdisjoint(pod["metadata"]["uid"] for pod in self._pods())

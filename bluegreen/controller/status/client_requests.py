@@ -143,16 +143,25 @@ def carry_out_requests(
     return record, results
 
 
+def argo_fields(request: CommandRequest, record: Record) -> dict[str, bool]:
+    """Return the status fields that a client sets together with the request.
+
+    The controller gives priority to a Rollout whose `abort` is true. And unless a retry sets that field to false, a
+    later abort by one of Argo's clients would not change the object.
+    """
+    fields = {"abort": {"abort": True}, "retry": {"abort": False}}
+    return fields.get(request.command, {}) if request.is_for(record) else {}
+
+
 def _pending(declared: Object, record: Record, now: datetime, rollout: Rollout | None) -> list[_Pending]:
-    """Return the requests of both forms in the order to apply them."""
+    """Return the requests of both forms in the order to apply them. A field that repeats a condition is left out."""
     status = status_in(declared)
     revision = RevisionId(status.get("currentPodHash", ""))
     requests = list(requests_in(declared))
+    written = [item for request in requests for item in argo_fields(request, record).items()]
     fields = list(_requests(declared, status, record))
-    if any(request.command == "retry" and request.is_for(record) for request in requests):
-        # That client has set `abort` to false. If it is true again, it matches the record, and is still a new request.
-        others = [(field, command) for field, command in fields if field != "abort"]
-        fields = [("abort", commands.abort)] if status.get("abort") else others
+    if ("abort", False) in written and status.get("abort") and ("abort", commands.abort) not in fields:
+        fields.append(("abort", commands.abort))  # it was set again after a retry, and so matches the record
     pending = [
         _Pending(
             request.command or "request",
@@ -164,10 +173,11 @@ def _pending(declared: Object, record: Record, now: datetime, rollout: Rollout |
         for request in requests
     ]
     for field, command in fields:
-        by = _client(declared, field)
-        aborts = command is commands.abort
-        apply = partial(_apply_field, command, revision, by, now)
-        pending.insert(len(pending) if aborts else len(pending) - len(requests), _Pending(field, by, apply, aborts))
+        if (field, status.get(field)) not in written:
+            by = _client(declared, field)
+            aborts = command is commands.abort
+            apply = partial(_apply_field, command, revision, by, now)
+            pending.insert(len(pending) if aborts else len(pending) - len(requests), _Pending(field, by, apply, aborts))
     return pending
 
 

@@ -3,8 +3,6 @@
 Only the controller writes the record. Argo's status fields cannot carry a gate, a reason or a user's name, and Argo's
 CRD drops any other field. So each request is a status condition of its own, with JSON as its message. The controller
 removes the condition in the write that records the result.
-
-A retry also sets Argo's field `abort` to false. Otherwise a later abort by one of Argo's clients would change nothing.
 """
 
 from __future__ import annotations

@@ -1,12 +1,10 @@
 """`Engines` on a cluster, and the operator from the manual."""
 
 import asyncio
-import json
 import os
 import subprocess
 import sys
 from contextlib import asynccontextmanager, contextmanager
-from datetime import UTC, datetime, timedelta
 
 import pytest
 import yaml
@@ -17,7 +15,6 @@ from bluegreen.backends import kubernetes
 from bluegreen.backends.kubernetes import DriverLease, lease
 from bluegreen.backends.kubernetes.client.errors import NotFound
 from bluegreen.backends.kubernetes.client.kinds import CONFIG_MAP, HASH_LABEL, LEASE, POD, REPLICA_SET, SERVICE
-from bluegreen.backends.kubernetes.configmap_records import stored_in
 from bluegreen.backends.kubernetes.rbac_manifest import RIGHTS, rules_of
 from bluegreen.core.spec import RouterSpec
 from bluegreen.engine.engine import driver_of
@@ -26,7 +23,6 @@ from examples.custom_controller import SHOP
 from tests.backends.kubernetes import shop
 from tests.backends.kubernetes.embedding import QUICK, allow, declared, names_of
 from tests.backends.kubernetes.test_examples import image_behind, served
-from tests.compat.releases import REFUSAL, SCHEMA_1_RELEASE, command_of
 from tests.manual.markdown import ROOT
 from tests.manual.programs import shop_operator
 from tests.support.waiting import until
@@ -134,32 +130,6 @@ async def test_the_cli_sends_its_command_to_an_idle_operator_and_rolls_back_with
     await api.patch(LEASE, namespace, "bluegreen-shop", {"spec": lease.lease_spec("dead", 120)})
     assert (await run(cluster, namespace, *CLI, "undo", "shop")).returncode == 0
     await serves(api, namespace, "shop:v1")
-
-
-@pytest.mark.nightly
-async def test_the_released_cli_respects_an_idle_lease_and_wakes_its_holder(cluster, api, namespace, tmp_path):
-    released = command_of(SCHEMA_1_RELEASE)
-    spec = {
-        "selector": {"matchLabels": shop.LABELS},
-        "template": declared(namespace).template,
-        "strategy": {"blueGreen": {"activeService": "shop"}},
-    }
-    manifest = {"apiVersion": "argoproj.io/v1alpha1", "kind": "Rollout", "metadata": {"name": "shop"}, "spec": spec}
-    (tmp_path / "shop.yaml").write_text(json.dumps(manifest))
-    await shop.expose(api, namespace, "shop")
-    done = await run(cluster, namespace, *released, "run", "-f", tmp_path / "shop.yaml")
-    assert done.returncode == 0, done
-    async with engines_of(cluster.kubeconfig) as engines:
-        await engines.apply(stored_in(await api.get(CONFIG_MAP, namespace, "bluegreen-shop")).rollout)
-        await lease_lasts(api, namespace, 120)
-        renewed = f"{datetime.now(UTC) - timedelta(seconds=39):%Y-%m-%dT%H:%M:%S.%fZ}"
-        await api.patch(LEASE, namespace, "bluegreen-shop", {"spec": {"renewTime": renewed}})
-        before = cluster.writes("outsider", namespace)
-        done = await run(cluster, namespace, *released, "set", "image", "shop", "shop=shop:v2")
-        assert lease.identity() in done.stdout, done
-        assert REFUSAL in done.stderr  # the new release has raised the record's schema
-        await serves(api, namespace, "shop:v2")
-        assert set(cluster.writes("outsider", namespace) - before) == {("patch", "configmaps")}
 
 
 async def test_an_owner_keeps_its_rollout_until_it_is_deleted_and_nothing_is_recreated(cluster, api, namespace):

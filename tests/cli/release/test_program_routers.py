@@ -12,6 +12,7 @@ from bluegreen.backends import memory
 from bluegreen.core.spec import RouterSpec
 from bluegreen.errors import BackendError
 from tests.cli.in_memory import Machine, MemoryRollout, play
+from tests.support.schema_1 import migrated
 
 BOTH = (RouterSpec(), RouterSpec("webhook", "edge"))
 
@@ -92,20 +93,32 @@ def test_a_router_that_is_removed_under_serve_is_not_taken_for_a_programs(tmp_pa
     play(scenario(), machine)
 
 
-@pytest.mark.parametrize("dropped_by", ["policy", "schema 1", "program"])
+@pytest.mark.parametrize("dropped_by", ["policy", "program"])
 def test_a_router_that_was_dropped_holds_no_command(dropped_by, tmp_path):
     machine = Machine(tmp_path)
 
     async def scenario():
         world = await released_by_program(machine, is_declared=dropped_by == "policy")
         before = world.live()
-        if dropped_by == "schema 1":
-            world.stored = evolve(world.stored, record=evolve(world.stored.record, schema=1))
-        elif dropped_by == "program":
+        if dropped_by == "program":
             assert (await deploy_async(world.stored.rollout, backend=memory.backend_for(world))).ok
         result = await machine("run", "-f", machine.write(image="shop:v3", autoPromotionEnabled=False))
         assert (result.code, "router edge" in result.text) == (4, dropped_by != "program")
         assert (await machine("promote", "shop")).code == 0
         assert world.live() != before
+
+    play(scenario(), machine)
+
+
+def test_a_router_that_a_record_of_schema_1_has_kept_after_its_removal_holds_no_command(tmp_path):
+    machine = Machine(tmp_path)
+
+    async def scenario():
+        world = await released_by_program(machine)
+        record = world.stored.record
+        layers = tuple(evolve(route, on="retired") if route.name == "edge" else route for route in record.layers)
+        world.stored = evolve(world.stored, record=migrated(evolve(record, layers=layers)))
+        assert (await machine("undo", "shop")).code == 0
+        assert world.live() == {"service": record.previous}
 
     play(scenario(), machine)

@@ -5,7 +5,7 @@ import json
 import pytest
 from attrs import evolve
 
-from bluegreen.controller.status.client_requests import apply_client_requests
+from bluegreen.controller.status.client_requests import apply_client_requests, argo_fields
 from bluegreen.controller.status.command_requests import REQUEST_PREFIX, CommandRequest, request_types
 from bluegreen.controller.status.record_condition import as_stored
 from bluegreen.core.record import Degraded, Paused, PauseReason
@@ -21,7 +21,7 @@ def with_requests(play, *commands, **fields):
     for number, command in enumerate(commands):
         known = {"revision": play.memory.current, "attempt": play.memory.attempt, "by": "ann"}
         request = CommandRequest(str(number), command, **(known | fields))
-        argo = {"abort": False} if command == "retry" and request.is_for(play.memory) else {}
+        argo = argo_fields(request, play.memory)
         body = patched(body, conditions=[*body["status"]["conditions"], request.condition(play.now)], **argo)
     return body
 
@@ -46,6 +46,7 @@ def aborted():
 def test_a_request_is_recorded_once_with_its_reason_and_an_unverified_name():
     play = waiting()
     body = with_requests(play, "abort", reason="errors")
+    assert body["status"]["abort"] is True
     assert reconcile(play, body) == [("Aborted", "ann (unverified)", "errors")]
     play.go(10)
     assert reconcile(play, with_requests(play, "retry")) == [("Retried", "ann (unverified)", "")]
@@ -56,15 +57,15 @@ def test_a_request_is_recorded_once_with_its_reason_and_an_unverified_name():
 
 
 @pytest.mark.parametrize(
-    ("command", "field", "live"), [("abort", {"abort": True}, V1), ("promote", {"pauseConditions": None}, V2)]
+    ("command", "field"), [("promote-full", {"promoteFull": True}), ("promote", {"pauseConditions": None})]
 )
-def test_a_request_that_argos_field_repeats_takes_effect_once(command, field, live):
+def test_a_request_that_argos_field_repeats_takes_effect_once(command, field):
     play = waiting()
     entries = reconcile(play, patched(with_requests(play, command), **field))
     assert [what == "Ignored" for what, _, _ in entries] == [False, True]
     assert not play.memory.history[-1].request.refused
     play.go(60)
-    assert set(play.live().values()) == {live}
+    assert set(play.live().values()) == {V2}
 
 
 def test_a_promotion_can_be_requested_before_the_pause():

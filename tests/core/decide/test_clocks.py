@@ -14,8 +14,8 @@ from bluegreen.backends.memory import NEVER
 from bluegreen.core import commands
 from bluegreen.core.decide import decide
 from bluegreen.core.gates import No, OnDeadline, Stage, WaitUntil
-from bluegreen.core.history import noted
-from bluegreen.core.record import Reason, Record
+from bluegreen.core.history import with_entry
+from bluegreen.core.record import EntryKind, Reason, Record
 from bluegreen.core.spec import Hook, HookPoint
 from tests.support.backend_clock import shift_backend_clock
 from tests.support.worlds import START, V1, V2, Play, Says, healthy, released
@@ -126,7 +126,7 @@ def test_whatever_the_clocks_said_nothing_is_further_away_than_its_own_delay(
     play.seconds -= back_s
     play.world._clock = lambda: play.seconds + back_s
     play.restart()
-    play.record = noted(play.memory, "Resumed", play.now + timedelta(seconds=ahead_s), by="ann")
+    play.record = with_entry(play.memory, EntryKind.RESUMED, play.now + timedelta(seconds=ahead_s), by="ann")
     decision = play.settle()
     until = getattr(play.memory.phase, "until", None)
     latest = play.now + timedelta(seconds=LONGEST_S)

@@ -14,6 +14,7 @@ from bluegreen.core.release_variables import container_images, expand_variables,
 from bluegreen.core.snapshot import Unobserved
 from bluegreen.core.spec import Hook, HookPoint, RevisionId
 from tests.core.decide.test_hooks import AFTER, BEFORE, BEFORE_PREVIEW, ON_ABORT, fail_at, hook, key, releasing
+from tests.support.schema_1 import migrated
 from tests.support.worlds import V1, V2, Play, healthy, template
 
 WEBHOOK = Hook("step", BEFORE_PREVIEW, "webhook", {"url": "http://127.0.0.1/"})
@@ -100,7 +101,7 @@ def test_the_images_of_a_referenced_workload_come_from_the_backend() -> None:
 
 def as_an_earlier_version_left_it(play: Play) -> None:
     """Remove the note about images from the record, and start another engine."""
-    play.record = evolve(play.memory, schema=1, images=None)
+    play.record = migrated(play.memory)
     play.restart()
 
 

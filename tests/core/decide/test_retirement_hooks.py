@@ -13,6 +13,7 @@ from bluegreen.core.snapshot import Observed, Unobserved
 from bluegreen.core.spec import OnDeadline, OnHookFailure
 from bluegreen.errors import IllegalCommand, SpecError
 from tests.core.decide.test_hooks import AFTER_RETIREMENT, BEFORE_PREVIEW, fail_at, hook
+from tests.support.schema_1 import migrated
 from tests.support.worlds import START, V1, V2, V3, Play, Says, healthy, rollout, template
 
 DROP = hook(AFTER_RETIREMENT, "drop")
@@ -367,7 +368,7 @@ def test_a_custom_gate_runs_before_the_hooks(answer, expected):
 
 @pytest.mark.parametrize("text", ["{", "[1]", '{"a": 1}'])
 def test_an_unreadable_note_counts_as_empty(text):
-    assert unfit_reason(evolve(healthy().memory, schema=1, layers=(LayerMemory("retirement/unfit", text),)), V1) == ""
+    assert unfit_reason(migrated(evolve(healthy().memory, layers=(LayerMemory("retirement/unfit", text),))), V1) == ""
 
 
 def test_the_hook_cannot_hold_for_ever():

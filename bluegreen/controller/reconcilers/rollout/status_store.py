@@ -20,7 +20,6 @@ from bluegreen.controller.declaration.object_names import NAMES
 from bluegreen.controller.declaration.policy_defaults import DEFAULTS
 from bluegreen.controller.reconcilers.rollout.spec_resolver import ResolvedSpec
 from bluegreen.controller.status import RECORD, WARNINGS, invalid, restarts, status_of
-from bluegreen.controller.status.command_requests import request_types
 from bluegreen.controller.status.kstatus import other_types, status_for_kind
 from bluegreen.controller.status.parser import conditions_in
 from bluegreen.controller.status.phase import with_note

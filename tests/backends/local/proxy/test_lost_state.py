@@ -166,7 +166,7 @@ async def test_the_same_proxy_serves_every_request_and_is_adopted(machine: Machi
         assert machine.proxy(folder).route(Slot.ACTIVE)[0].revision == V2
         folder.mkdir(parents=True, exist_ok=True)
         proxy = machine.proxy(folder)
-        assert await proxy.listens_on() == set(machine.listen.values())
+        assert await proxy.caddy.listens_on() == set(machine.listen.values())
         await proxy.start(machine.listen)
         assert (folder / "proxy" / "active").read_text().split()[2] == V2
         assert set(seen.bodies) == {"v2"}

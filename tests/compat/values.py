@@ -1,15 +1,9 @@
-"""What people can use of the bluegreen that is imported: names with their parameters, commands with their options.
+"""Compares the values that a release has recorded with those that this version loads."""
 
-It runs with the released version, to write `released/` (see `record.py`), and with this one, to compare.
-"""
-
-import inspect
 from datetime import datetime
 from enum import Enum
 
 import attrs
-
-VARIADIC = (inspect.Parameter.VAR_POSITIONAL, inspect.Parameter.VAR_KEYWORD)
 
 
 def whole(value):
