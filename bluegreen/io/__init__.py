@@ -1,1 +1,1 @@
-"""General-purpose I/O helpers for HTTP requests, HTTP proxies and processes. They contain no rollout logic."""
+"""General-purpose I/O helpers for HTTP requests, HTTP proxies, processes and files. They contain no rollout logic."""

@@ -32,6 +32,7 @@ def parse_env_file(content: bytes, path: Path) -> dict[str, str]:
 
 
 def _decode(content: bytes, path: Path) -> str:
+    """Decode by the byte order mark, or else as UTF-8. A guessed encoding could change a secret."""
     encoding = "utf-16" if content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)) else "utf-8-sig"
     try:
         text = content.decode(encoding)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import codecs
 import csv
 import io
 import re
@@ -11,6 +10,8 @@ from pathlib import Path
 from typing import Final, TypeAlias
 
 from attrs import field, frozen
+
+from bluegreen.io.text import NotText, decode_text
 
 FILE_MAX: Final = 256 * 1024 * 1024
 """Maximum size of a CSV file, in bytes."""
@@ -42,26 +43,20 @@ def shown(cell: str) -> str:
 
 @frozen
 class CsvText:
-    """The content of a CSV file, which can be read several times."""
+    """The content of a CSV file, which can be read several times.
+
+    `content` is UTF-8, because a string takes two or four bytes for each character if it has a single `€` or emoji.
+    """
 
     content: bytes = field(repr=False)
-    encoding: str
 
     @classmethod
     def read(cls, path: Path) -> CsvText:
-        """Read a file and detect its encoding. Raises `CsvProblem` if it is unreadable, too large or not text."""
-        content = io.BytesIO()
+        """Read and decode a file. Raises `CsvProblem` if it is unreadable, too large or not text."""
         try:
-            with path.open("rb") as file:
-                while content.tell() <= FILE_MAX and (block := file.read(1024 * 1024)):
-                    content.write(block)
-        except (OSError, ValueError) as error:
-            reason = getattr(error, "strerror", None) or "invalid path"
-            raise CsvProblem(0, f"cannot read the file: {reason}", "check the path") from None
-        if content.tell() > FILE_MAX:
-            message = f"the file is larger than {FILE_MAX // 2**20} MiB"
-            raise CsvProblem(0, message, "export a shorter period or fewer series")
-        return cls(content.getvalue(), _encoding(content.getvalue()))
+            return cls(decode_text(_read_bytes(path)).encode())
+        except NotText as error:
+            raise CsvProblem(error.line, str(error), "save it as CSV in UTF-8") from None
 
     def declared_delimiter(self) -> str:
         """Return the delimiter that a first line such as `sep=;` declares, or "" if there is no such line."""
@@ -70,42 +65,33 @@ class CsvText:
 
     def rows(self, delimiter: str) -> Iterator[Row]:
         """Yield the rows, without comments and empty rows. Raises `CsvProblem` for a quote that is not closed."""
-        lines = (
-            "" if _COMMENT.match(line) or _SEPARATOR_LINE.fullmatch(line) else line.lstrip("\ufeff")
-            for line in self._lines()
-        )
+        lines = ("" if _COMMENT.match(line) or _SEPARATOR_LINE.fullmatch(line) else line for line in self._lines())
         rows = _split(lines, delimiter)
         return _aws_rows(rows) if delimiter == "\t" else rows
 
     def _lines(self) -> Iterator[str]:
-        with io.TextIOWrapper(io.BytesIO(self.content), self.encoding) as lines:
+        with io.TextIOWrapper(io.BytesIO(self.content), "utf-8") as lines:
             for number, line in enumerate(iter(lambda: lines.readline(LINE_MAX + 2), ""), 1):
                 if len(line) > LINE_MAX + 1:
                     raise CsvProblem(number, f"the line has more than {LINE_MAX:,} characters", "export fewer series")
                 yield line.rstrip("\x1a")  # some Windows programs end a file with this character
 
 
-def _encoding(content: bytes) -> str:
-    if content.startswith((b"PK\x03\x04", b"\xd0\xcf\x11\xe0", b"\x1f\x8b")):
+def _read_bytes(path: Path) -> bytes:
+    content = io.BytesIO()
+    try:
+        with path.open("rb") as file:
+            while content.tell() <= FILE_MAX and (block := file.read(1024 * 1024)):
+                content.write(block)
+    except (OSError, ValueError) as error:
+        reason = getattr(error, "strerror", None) or "invalid path"
+        raise CsvProblem(0, f"cannot read the file: {reason}", "check the path") from None
+    if content.tell() > FILE_MAX:
+        message = f"the file is larger than {FILE_MAX // 2**20} MiB"
+        raise CsvProblem(0, message, "export a shorter period or fewer series")
+    if content.getvalue().startswith((b"PK\x03\x04", b"\xd0\xcf\x11\xe0", b"\x1f\x8b")):
         raise CsvProblem(0, "the file is a workbook or an archive, not text", "unpack it, or save it as CSV")
-    start = content[:200]
-    if start.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
-        candidates = ["utf-16"]
-    elif start.count(0) > len(start) // 4:
-        candidates = ["utf-16-le" if start[1::2].count(0) > start[::2].count(0) else "utf-16-be"]
-    else:
-        candidates = ["utf-8-sig"] if start.startswith(codecs.BOM_UTF8) else ["utf-8", "cp1252"]
-    line = 1
-    for encoding in candidates:
-        try:
-            text = content.decode(encoding)
-        except UnicodeDecodeError as error:
-            line = error.object[: error.start].count(b"\n") + 1
-            continue
-        if "\0" not in text:
-            return encoding
-        line = text.count("\n", 0, text.index("\0")) + 1
-    raise CsvProblem(line, "the file is not text in UTF-8, UTF-16 or Windows-1252", "save it as CSV in UTF-8")
+    return content.getvalue()
 
 
 def _split(lines: Iterable[str], delimiter: str) -> Iterator[Row]:

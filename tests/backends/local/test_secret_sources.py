@@ -13,6 +13,7 @@ from bluegreen.backends.local.declare.sources import SecretSources
 from bluegreen.backends.local.state.declarations import SecretCopies
 from bluegreen.errors import PermanentBackendError, SpecError
 from tests.backends.local.support import active_url
+from tests.support.encodings import LINE_ENDS, saved
 
 TEXT = """# The shop's settings
 PLAIN=pa$$word
@@ -37,15 +38,21 @@ VALUES = {
 VALUE = "hunter2-value"
 
 
-@pytest.mark.parametrize(
-    "content",
-    [TEXT.encode(), TEXT.replace("\n", "\r\n").encode(), codecs.BOM_UTF8 + TEXT.encode(), TEXT.encode("utf-16")],
-    ids=["plain", "crlf", "bom", "utf-16"],
-)
-async def test_an_env_file_is_read_however_it_was_saved(tmp_path, content):
-    (tmp_path / "shop.env").write_bytes(content)
+@pytest.mark.parametrize("line_end", LINE_ENDS)
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8 with a mark", "utf-16-le", "utf-16-be"])
+async def test_an_env_file_is_read_however_it_was_saved(tmp_path, encoding, line_end):
+    (tmp_path / "shop.env").write_bytes(saved(TEXT, encoding, line_end))
     secrets = local.DirectorySecrets(tmp_path)
     assert {key: await secrets.read("shop", key) for key in VALUES} == VALUES
+
+
+@pytest.mark.parametrize("codec", ["cp1252", "utf-16-le", "utf-32"])
+async def test_the_encoding_of_an_env_file_is_never_guessed(tmp_path, codec):
+    (tmp_path / "shop.env").write_bytes(f"KEY={VALUE}-grün-€\n".encode(codec))
+    with pytest.raises(PermanentBackendError, match=r"shop\.env") as raised:
+        await local.DirectorySecrets(tmp_path).read("shop", "KEY")
+    assert "UTF-8" in raised.value.remedy
+    assert VALUE not in "".join(traceback.format_exception(raised.value))
 
 
 async def test_a_byte_order_mark_is_not_part_of_a_value(tmp_path):

@@ -2,10 +2,11 @@
 
 import codecs
 import contextlib
+import gzip
 from pathlib import Path
 
 import pytest
-from hypothesis import given
+from hypothesis import example, given
 from hypothesis import strategies as st
 
 from bluegreen.migrations import Dialect, MigrationError
@@ -13,14 +14,13 @@ from bluegreen.migrations.files import formats
 from bluegreen.migrations.files.batch import read_batch
 from bluegreen.migrations.files.decoding import decode
 from tests.migrations.files.support import ADD, DROP, PRINTED, failures, failures_in, write
+from tests.support.encodings import ENCODINGS, LINE_ENDS, saved
 
 TEXT = f"{ADD}-- caf\xe9\n{DROP}"
 SAVED = {
-    **{name: TEXT.encode(name) for name in ("utf-8-sig", "utf-16", "utf-16-le", "utf-16-be", "utf-32", "latin-1")},
-    "big-endian mark": codecs.BOM_UTF16_BE + TEXT.encode("utf-16-be"),
-    "crlf": TEXT.replace("\n", "\r\n").encode(),
-    "cr": TEXT.replace("\n", "\r").encode(),
+    "latin-1": TEXT.encode("latin-1"),
     "concatenated": f"{ADD}\n".encode("utf-8-sig") + DROP.encode("utf-8-sig"),
+    "concatenated with latin-1": f"{ADD}-- caf\xe9\n".encode("latin-1") + DROP.encode("utf-8-sig"),
     "colors": TEXT.replace("ALTER", "\x1b[33mALTER\x1b[0m").encode(),
     "end-of-file mark": f"{TEXT}\x1a".encode(),
 }
@@ -36,15 +36,53 @@ DJANGO = {
 }
 
 
+def dropped_columns(data):
+    report = read_batch(write({"change.sql": data}), Dialect.POSTGRES).check()
+    return [(finding.line, finding.subject) for finding in report.failures() if finding.rule == "drop-column"]
+
+
+@pytest.mark.parametrize("line_end", LINE_ENDS)
+@pytest.mark.parametrize("encoding", ENCODINGS)
+@pytest.mark.parametrize("column", ["note", "größe_€", "ÀÉÎÕÜ"])
+def test_every_encoding_gives_the_same_name_on_the_same_line(column, encoding, line_end):
+    text = f'-- charset=windows-1252\nALTER TABLE t DROP "{column}";\n'
+    assert dropped_columns(saved(text, encoding, line_end)) == [(2, f"t.{column}")]
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "windows-1252"])
+def test_the_last_bytes_of_a_large_file_can_decide_its_encoding(encoding):
+    comments = f"-- {'x' * 100_000}\n" * 101  # the library has another path for more than 10 MB
+    assert dropped_columns(saved(f'{comments}ALTER TABLE t DROP "é";', encoding)) == [(102, "t.é")]
+
+
+@given(st.text(st.characters(codec="utf-8", exclude_characters="\0\r\x1a\x1b\ufeff")))
+@example("")
+@example("é")
+@example("ï»¿")
+def test_valid_utf_8_is_never_read_as_another_encoding(text):
+    assert decode(text.encode(), "a.sql") == text
+
+
 @pytest.mark.parametrize("data", SAVED.values(), ids=SAVED)
-def test_every_encoding_gives_the_same_finding_on_the_same_line(data):
+def test_what_editors_and_terminals_add_does_not_change_a_finding(data):
     assert failures_in(data) == [(3, "drop-column")]
 
 
-@pytest.mark.parametrize(("data", "cause"), [(b"SELECT 1;\n\0", ":2: .*NUL"), (TEXT.encode("utf-16")[:-1], "UTF-16")])
-def test_a_file_that_is_not_text_is_rejected_with_the_cause(data, cause):
-    with pytest.raises(MigrationError, match=cause):
+@pytest.mark.parametrize(
+    ("data", "line"),
+    [
+        pytest.param(b"SELECT 1;\n\0", 2, id="nul"),
+        pytest.param(TEXT.encode("utf-16")[:-1], 1, id="truncated utf-16"),
+        pytest.param(TEXT.encode("utf-16-le"), 1, id="utf-16 without a mark"),
+        pytest.param(f"-- 削除、\n{DROP}".encode("shift-jis"), 0, id="shift-jis"),
+        pytest.param(gzip.compress(b"", mtime=0), 1, id="gzip"),
+    ],
+)
+def test_a_file_that_is_not_text_is_rejected_with_its_name_and_a_remedy(data, line):
+    with pytest.raises(MigrationError) as raised:
         failures_in(data)
+    assert (raised.value.file, raised.value.line) == ("change.sql", line)
+    assert "UTF-8" in raised.value.remedy
 
 
 @pytest.mark.parametrize(

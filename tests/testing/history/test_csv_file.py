@@ -15,6 +15,7 @@ from bluegreen.testing.history import csv_file, csv_rows
 from bluegreen.testing.history.csv_file import read_csv
 from bluegreen.testing.history.series import MetricHistory
 from bluegreen.testing.simulator import Recorded
+from tests.support.encodings import ENCODINGS, LINE_ENDS, saved
 
 T = 1706695200.0
 """2024-01-31T10:00:00Z."""
@@ -160,9 +161,17 @@ def test_the_times_and_values_of_get_metric_data_are_paired(read: Read) -> None:
     assert samples(history) == {"m1 CPU": [(0, 1), (60, 2)], "m2 CPU": [(60, 3)]}
 
 
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-16-le", "utf-16-be", "cp1252"])
-def test_each_encoding_keeps_names_and_units(read: Read, encoding: str) -> None:
-    assert samples(read("time\tcafé €\r\n1706695200\t5 µs\r\n".encode(encoding))) == {"café €": [(0, 5e-6)]}
+@pytest.mark.parametrize("line_end", LINE_ENDS)
+@pytest.mark.parametrize("encoding", ENCODINGS)
+@pytest.mark.parametrize("name", ["café €", "ÀÉÎÕÜ"])
+def test_each_encoding_keeps_names_and_units(read: Read, name: str, encoding: str, line_end: str) -> None:
+    assert samples(read(saved(f"time\t{name}\n1706695200\t5 µs\n", encoding, line_end))) == {name: [(0, 5e-6)]}
+
+
+@pytest.mark.parametrize("first", ["utf-8 with a mark", "windows-1252"])
+def test_concatenated_files_keep_all_their_rows(read: Read, first: str) -> None:
+    content = saved("time,café\n1706695200,1\n", first) + saved("1706695260,2\n", "utf-8 with a mark")
+    assert samples(read(content)) == {"café": [(0, 1), (60, 2)]}
 
 
 @pytest.mark.parametrize(
@@ -332,7 +341,7 @@ def test_each_assumption_has_a_note(read: Read, content: str, note: str) -> None
         ("METRICDATARESULTS\tm1\nTIMESTAMPS\t1706695200\nTIMESTAMPS\t1706695260\nVALUES\t1\n", 3, "has no value"),
         ("time,value\n", 1, "the file has no data"),
         ("1\n2\n", 1, "expected rows with a time and a value"),
-        (b"time,value\n1706695200,1\n\x81", 3, "not text"),
+        (b"time,value\n1706695200,1\n\0", 3, "NUL"),
     ],
 )
 def test_bad_or_ambiguous_input_names_the_file_and_line(read: Read, content: str, line: int, message: str) -> None:
@@ -344,7 +353,10 @@ def test_bad_or_ambiguous_input_names_the_file_and_line(read: Read, content: str
     assert problem.remedy
 
 
-@pytest.mark.parametrize(("content", "message"), [(b"", "has no data"), (b"PK\x03\x04", "workbook or an archive")])
+@pytest.mark.parametrize(
+    ("content", "message"),
+    [(b"", "has no data"), (b"PK\x03\x04", "workbook or an archive"), (b"1706695200,1\n\x81", "UTF-8")],
+)
 def test_a_file_that_is_no_table_is_an_error(read: Read, content: bytes, message: str) -> None:
     with pytest.raises(SpecError, match=rf"data\.csv: the file .*{message}"):
         read(content)
