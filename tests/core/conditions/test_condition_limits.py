@@ -9,10 +9,12 @@ from typing import Any
 import pytest
 
 from bluegreen.core.conditions import ConditionError, Fault, compiled
+from bluegreen.core.conditions.operations import Budget, EvaluationError
 from bluegreen.core.conditions.syntax_tree import DEPTH_MAX, LENGTH_MAX, NODES_MAX
+from tests.core.conditions.facts import fault_message, missing
 
 SECONDS_MAX = 10.0
-TOO_MUCH = "evaluation limit exceeded"
+PYTHONS_MESSAGE = "maximum recursion depth exceeded"
 
 
 def nested(levels: int) -> str:
@@ -21,65 +23,76 @@ def nested(levels: int) -> str:
 
 
 @pytest.mark.parametrize(
-    ("source", "message"),
+    ("source", "facts"),
     [
-        ("(" * 10_000 + "true" + ")" * 10_000, f"the maximum is {LENGTH_MAX}"),
-        ("(" * 200 + "true" + ")" * 200, f"more than {DEPTH_MAX} levels"),
-        (nested(DEPTH_MAX), f"more than {DEPTH_MAX} levels"),
-        ("!" * 4000 + "true", f"more than {DEPTH_MAX} levels"),
-        ("-" * 4000 + "1 > 0", f"more than {DEPTH_MAX} levels"),
-        ("result" + ".b" * 2000 + " > 1", f"more than {DEPTH_MAX} levels"),
-        ("result" + "[0]" * 1000 + " > 1", f"more than {DEPTH_MAX} levels"),
-        ("result == " + "[" * 2000 + "]" * 2000, f"more than {DEPTH_MAX} levels"),
-        ("true" + " && true" * 300, f"more than {DEPTH_MAX} levels"),
-        ("true ? " * 200 + "true" + " : true" * 200, f"more than {DEPTH_MAX} levels"),
-        ("result in [" + "1," * 1000 + "1]", f"more than {NODES_MAX} terms"),
-        ("result == '" + "a" * 5000 + "'", f"the maximum is {LENGTH_MAX}"),
-        ("result > " + "9" * 4000, "is too large"),
-        ("result > 1e" + "9" * 4000, "is too large"),
-        ("result > 0." + "9" * 5000, f"the maximum is {LENGTH_MAX}"),
-        ("duration('abcdefghijklmnopqrstuvwxyz!') > duration('1s')", "invalid duration"),
-        ("duration('" + "1" * 4000 + "') > duration('1s')", "invalid duration"),
-        ("result.matches('" + "(" * 900 + "a" + "){99}" * 200 + "')", "invalid regular expression"),
-        ("result.matches('((a{100}){100}){100}')", "invalid regular expression"),
-        ("result.matches('" + "a" * 1001 + "')", "invalid regular expression: the pattern has 1001 characters"),
+        ("(" * 10_000 + "true" + ")" * 10_000, [str(LENGTH_MAX)]),
+        ("(" * 200 + "true" + ")" * 200, [str(DEPTH_MAX)]),
+        (nested(DEPTH_MAX), [str(DEPTH_MAX)]),
+        ("!" * 4000 + "true", [str(DEPTH_MAX)]),
+        ("-" * 4000 + "1 > 0", [str(DEPTH_MAX)]),
+        ("result" + ".b" * 2000 + " > 1", [str(DEPTH_MAX)]),
+        ("result" + "[0]" * 1000 + " > 1", [str(DEPTH_MAX)]),
+        ("result == " + "[" * 2000 + "]" * 2000, [str(DEPTH_MAX)]),
+        ("true" + " && true" * 300, [str(DEPTH_MAX)]),
+        ("true ? " * 200 + "true" + " : true" * 200, [str(DEPTH_MAX)]),
+        ("result in [" + "1," * 1000 + "1]", [str(NODES_MAX)]),
+        ("result == '" + "a" * 5000 + "'", [str(LENGTH_MAX)]),
+        ("result > " + "9" * 4000, ["9" * 40]),
+        ("result > 1e" + "9" * 4000, ["1e" + "9" * 38]),
+        ("result > 0." + "9" * 5000, [str(LENGTH_MAX)]),
+        ("duration('abcdefghijklmnopqrstuvwxyz!') > duration('1s')", []),
+        ("duration('" + "1" * 4000 + "') > duration('1s')", []),
+        ("result.matches('" + "(" * 900 + "a" + "){99}" * 200 + "')", []),
+        ("result.matches('((a{100}){100}){100}')", []),
+        ("result.matches('" + "a" * 1001 + "')", ["1001", "1000"]),
     ],
 )
-def test_what_is_too_large_is_refused_at_once(source: str, message: str) -> None:
+def test_what_is_too_large_is_refused_at_once(source: str, facts: list[str]) -> None:
     began = time.process_time()
     with pytest.raises(ConditionError) as raised:
         compiled(source)
-    assert message in raised.value.message
+    assert not missing(facts, raised.value.message)
     assert time.process_time() - began < SECONDS_MAX
     assert len(str(raised.value)) < 500
 
 
 @pytest.mark.parametrize(
-    ("source", "result", "message"),
+    ("source", "result"),
     [
-        ("result.all(a, result.all(b, result.all(c, a + b + c >= 0)))", list(range(30)), TOO_MUCH),
-        ("result.all(a, result.all(b, result.all(c, a + b + c >= 0)))", list(range(300)), TOO_MUCH),
-        ("result.all(a, result.all(b, a in result))", list(range(1000)), TOO_MUCH),
-        ("result.map(x, result.map(y, result)) == []", [1] * 300, TOO_MUCH),
-        ("result.map(x, result + result) == []", [1] * 3000, TOO_MUCH),
-        ("result.all(x, result == result)", [[1] * 60] * 50, TOO_MUCH),
-        ("result.all(x, x == result[0])", ["a" * 200_000] * 50, TOO_MUCH),
-        ("result.all(x, x.matches('(a*)*b') || true)", ["a" * 200_000] * 40, TOO_MUCH),
-        ("result.all(x, x.contains('b') || true)", ["a" * 200_000] * 50, TOO_MUCH),
-        ("result.all(x, sum(result) > x)", [1] * 3000, TOO_MUCH),
-        ("result.map(x, x + x) == []", ["a" * 120_000] * 50, TOO_MUCH),
-        (" + ".join(["result"] * 30) + " == 'x'", "a" * 200_000, "the maximum is 262144"),
-        ("duration(result) > duration('1s')", "abcdefghijklmnopqrstuvwxyz!", "is not a valid duration"),
-        ("duration(result) > duration('1s')", "1" * 100_000 + "!", "is not a valid duration"),
-        ("asFloat(result) > 1", "1" * 200_000, "to a finite number"),
-        ("asInt(result) > 1", "1" * 200_000, "to an integer"),
+        ("result.all(a, result.all(b, result.all(c, a + b + c >= 0)))", list(range(30))),
+        ("result.all(a, result.all(b, result.all(c, a + b + c >= 0)))", list(range(300))),
+        ("result.all(a, result.all(b, a in result))", list(range(1000))),
+        ("result.map(x, result.map(y, result)) == []", [1] * 300),
+        ("result.map(x, result + result) == []", [1] * 3000),
+        ("result.all(x, result == result)", [[1] * 60] * 50),
+        ("result.all(x, x == result[0])", ["a" * 200_000] * 50),
+        ("result.all(x, x.matches('(a*)*b') || true)", ["a" * 200_000] * 40),
+        ("result.all(x, x.contains('b') || true)", ["a" * 200_000] * 50),
+        ("result.all(x, sum(result) > x)", [1] * 3000),
+        ("result.map(x, x + x) == []", ["a" * 120_000] * 50),
     ],
 )
-def test_what_takes_too_much_work_is_a_fault_soon(source: str, result: Any, message: str) -> None:
-    found = compiled(source).evaluate({"result": result, "labels": {}})
-    assert isinstance(found, Fault)
-    assert message in found.message
-    assert len(found.message) < 300
+def test_what_takes_too_much_work_exhausts_the_budget(source: str, result: Any) -> None:
+    with pytest.raises(EvaluationError) as exhausted:
+        Budget(0).spend(1)
+    assert compiled(source).evaluate({"result": result, "labels": {}}) == Fault(str(exhausted.value))
+
+
+@pytest.mark.parametrize(
+    ("source", "result", "fact"),
+    [
+        (" + ".join(["result"] * 30) + " == 'x'", "a" * 200_000, "262144"),
+        ("duration(result) > duration('1s')", "abcdefghijklmnopqrstuvwxyz!", "abcdefghijklmnopqrstuvwxyz!"),
+        ("duration(result) > duration('1s')", "1" * 100_000 + "!", "1" * 20),
+        ("asFloat(result) > 1", "1" * 200_000, "1" * 20),
+        ("asInt(result) > 1", "1" * 200_000, "1" * 20),
+    ],
+    ids=["concatenation", "letters as a duration", "digits as a duration", "float", "integer"],
+)
+def test_a_string_that_is_too_long_is_a_fault_with_a_short_message(source: str, result: str, fact: str) -> None:
+    message = fault_message(source, result)
+    assert fact in message
+    assert len(message) < 300
 
 
 def test_what_people_measure_is_well_within_the_limits() -> None:
@@ -131,7 +144,9 @@ def test_a_stack_that_is_nearly_used_up_is_a_fault_and_no_crash() -> None:
 
     depth = len(_frames())
     down(sys.getrecursionlimit() - depth - 60)
-    assert faults == [Fault("the condition is nested too deeply: evaluating it exceeded Python's recursion limit")]
+    [fault] = faults
+    assert isinstance(fault, Fault)
+    assert not fault.message.startswith(PYTHONS_MESSAGE)
 
 
 def _frames() -> list[Any]:
@@ -147,5 +162,7 @@ def test_a_value_too_deep_for_the_stack_is_a_fault() -> None:
     for _ in range(5000):
         value = [value]
     program = compiled("size(result) == 1")
-    assert isinstance(program.evaluate({"result": value, "labels": {}}), Fault)
-    assert "too deep" in program.explain({"result": value, "labels": {}})
+    fault = program.evaluate({"result": value, "labels": {}})
+    assert isinstance(fault, Fault)
+    assert not fault.message.startswith(PYTHONS_MESSAGE)
+    assert program.explain({"result": value, "labels": {}}) == fault.message

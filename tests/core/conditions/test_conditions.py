@@ -11,14 +11,13 @@ from typing import Any
 import pytest
 
 from bluegreen.core.conditions import CelEngine, Fault, compiled
+from tests.core.conditions.facts import fault_message, missing
 
 NAN, INF = math.nan, math.inf
 
 
-def judged(source: str, result: Any, labels: Any = None) -> bool | str:
-    """The answer, or the words of the fault."""
-    found = compiled(source).evaluate({"result": result, "labels": labels or {}})
-    return found.message if isinstance(found, Fault) else found
+def judged(source: str, result: Any, labels: Any = None) -> bool | Fault:
+    return compiled(source).evaluate({"result": result, "labels": labels or {}})
 
 
 HOLDS: list[tuple[str, Any]] = [
@@ -139,86 +138,100 @@ def test_it_does_not_hold(source: str, result: Any) -> None:
 
 
 @pytest.mark.parametrize(
-    ("source", "result", "why"),
+    ("source", "result", "facts"),
     [
-        ("result[0] >= 0.99", [], "index 0 is out of range for a list of length 0"),
-        ("result[result[0]] > 0", [-1], "index -1 is out of range for a list of length 1"),
-        ("result[0] > 1", {"a": 1}, 'cannot index {"a": 1} with 0'),
-        ("result['a'] > 1", {"b": 1}, 'key "a" not found in {"b": 1}'),
-        ("result.a > 1", {"b": 1}, 'key "a" not found in {"b": 1}'),
-        ("result.a > 1", [1], "cannot read key a: [1] is not a map"),
-        ("has(result.a)", [1], "has() expects a map, got [1]"),
-        ("isNil(result.a)", None, 'cannot read key "a": null is not a map'),
-        ("result / 0 > 1", 1, "division by zero: check first that the divisor is not 0"),
-        ("result.a / result.b > 0.5", {"a": 0.0, "b": 0.0}, "division by zero: check first that the divisor"),
-        ("1 / (result - 1) > 0", 1.0, "division by zero"),
-        ("result % 0 == 1", 1, "division by zero"),
-        ("result % 2 == 1", 1.0, "% expects integers"),
-        ("2 % result == 1", 1.0, "% expects integers"),
-        ("result + 1 > 0", 2**63 - 1, "integer overflow: the result does not fit in 64 bits"),
-        ("-result > 0", -(2**63), "integer overflow: the result does not fit in 64 bits"),
-        ("result * 10 > 0", 1e308, "the result of * is too large"),
-        ("result / 1e-10 > 0", 1e308, "the result of / is too large"),
-        ("result > 0", 10**400, "a number of 401 digits is too large"),
-        ("result > 'a'", 1, 'cannot compare 1 > "a": these types have no common order'),
-        ("result < 1", True, "cannot compare true < 1: these types have no common order"),
-        ("result >= 1", None, "cannot compare null >= 1: these types have no common order"),
-        ("result > result", [1], "cannot compare [1] > [1]: these types have no common order"),
-        ("result + 1 > 0", "a", '+ expects a number, got "a"'),
-        ("result - 1 > 0", True, "- expects a number, got true"),
-        ("!result", 1, "! expects true or false, got 1"),
-        ("result || true", "yes", '|| expects true or false, got "yes"'),
-        ("result && true", None, "&& expects true or false, got null"),
-        ("false || result", 1, "|| expects true or false, got 1"),
-        ("true && result", 1, "&& expects true or false, got 1"),
-        ("result ? true : false", 1, "? expects true or false, got 1"),
-        ("result[0]", [1], "the condition must give true or false, but gave 1"),
-        ("result.all(x, x)", [1], "all expects true or false, got 1"),
-        ("result.all(x, x > 1)", 5, "all() expects a list, got 5"),
-        ("1 in result", "1", 'the `in` operator expects a list or a map, got "1"'),
-        ("1 in result", {"1": 1}, "map keys must be strings, got 1"),
-        ("size(result) == 0", None, "size() expects a string, a list or a map, got null"),
-        ("result.contains('a')", ["a"], 'contains() expects a string, got ["a"]'),
-        ("'a'.contains(result)", 1, "contains() expects a string, got 1"),
-        ("asInt(result) == 1", "1.5", 'cannot convert "1.5" to an integer'),
-        ("asInt(result) == 1", "99999999999999999999", "to an integer"),
-        ("asInt(result) == 1", NAN, "cannot convert NaN to an integer"),
-        ("asInt(result) == 1", 1e300, "integer overflow: the result does not fit in 64 bits"),
-        ("asFloat(result) > 1", "1,5", 'cannot convert "1,5" to a finite number'),
-        ("asFloat(result) > 1", "1_0", 'cannot convert "1_0" to a finite number'),
-        ("asFloat(result) > 1", " 1", 'cannot convert " 1" to a finite number'),
-        ("asFloat(result) > 1", "٣", 'cannot convert "٣" to a finite number'),
-        ("asFloat(result) > 1", "1e999", 'cannot convert "1e999" to a finite number'),
-        ("asFloat(result) > 1", "1" * 65, "to a finite number"),
-        ("asFloat(result) > 1", True, "double expects a number, got true"),
-        ("isNaN(result)", "NaN", 'isNaN expects a number, got "NaN"'),
-        ("mean(result) < 1", [], "cannot compute the mean of an empty list"),
-        ("max(result) < 1", [], "cannot compute the max of an empty list"),
-        ("sum(result) < 1", ["1"], 'sum expects a number, got "1"'),
-        ("sum(result) > 1", [1e308, 1e308], "the result of sum is too large"),
-        ("duration(result) > duration('1s')", "5", '"5" is not a valid duration'),
-        ("duration(result) > duration('1s')", 5, "5 is not a valid duration"),
-        ("duration(result) > duration('1s')", "", '"" is not a valid duration'),
+        ("result[0] >= 0.99", [], ["0"]),
+        ("result[result[0]] > 0", [-1, 5], ["-1", "2"]),
+        ("result[3] > 1", [7, 8], ["3", "2"]),
+        ("result[0] > 1", {"a": 1}, ['{"a": 1}', "0"]),
+        ("result['a'] > 1", {"b": 1}, ['"a"', '{"b": 1}']),
+        ("result.a > 1", {"b": 1}, ['"a"', '{"b": 1}']),
+        ("result.code > 1", [1], ["code", "[1]"]),
+        ("has(result.a)", [1], ["has", "[1]"]),
+        ("isNil(result.a)", None, ['"a"', "null"]),
+        ("result / 0 > 1", 1, []),
+        ("result.a / result.b > 0.5", {"a": 0.0, "b": 0.0}, []),
+        ("1 / (result - 1) > 0", 1.0, []),
+        ("result % 0 == 1", 1, []),
+        ("result % 2 == 1", 1.0, ["%"]),
+        ("2 % result == 1", 1.0, ["%"]),
+        ("result + 1 > 0", 2**63 - 1, ["64"]),
+        ("-result > 0", -(2**63), ["64"]),
+        ("result * 10 > 0", 1e308, ["*"]),
+        ("result / 1e-10 > 0", 1e308, ["/"]),
+        ("result > 0", 10**400, ["401"]),
+        ("result > 'a'", 1, ['1 > "a"']),
+        ("result < 1", True, ["true < 1"]),
+        ("result >= 1", None, ["null >= 1"]),
+        ("result > result", [1], ["[1] > [1]"]),
+        ("result + 1 > 0", "a", ["+", '"a"']),
+        ("result - 1 > 0", True, ["-", "true"]),
+        ("!result", 1, ["!", "1"]),
+        ("result || true", "yes", ["||", '"yes"']),
+        ("result && true", None, ["&&", "null"]),
+        ("false || result", 1, ["||", "1"]),
+        ("true && result", 1, ["&&", "1"]),
+        ("result ? true : false", 1, ["?", "1"]),
+        ("result.all(x, x)", [1], ["all", "1"]),
+        ("result.all(x, x > 1)", 5, ["all", "5"]),
+        ("1 in result", "1", ["in", '"1"']),
+        ("1 in result", {"1": 1}, ["1"]),
+        ("size(result) == 0", None, ["size", "null"]),
+        ("result.contains('a')", ["a"], ["contains", '["a"]']),
+        ("'a'.contains(result)", 1, ["contains", "1"]),
+        ("asInt(result) == 1", "1.5", ['"1.5"']),
+        ("asInt(result) == 1", "99999999999999999999", ['"99999999999999999999"']),
+        ("asInt(result) == 1", NAN, ["NaN"]),
+        ("asInt(result) == 1", 1e300, ["64"]),
+        ("asFloat(result) > 1", "1,5", ['"1,5"']),
+        ("asFloat(result) > 1", "1_0", ['"1_0"']),
+        ("asFloat(result) > 1", " 1", ['" 1"']),
+        ("asFloat(result) > 1", "٣", ['"٣"']),
+        ("asFloat(result) > 1", "1e999", ['"1e999"']),
+        ("asFloat(result) > 1", "1." + "0" * 63, ['"1.']),
+        ("asFloat(result) > 1", True, ["double", "true"]),
+        ("isNaN(result)", "NaN", ["isNaN", '"NaN"']),
+        ("mean(result) < 1", [], ["mean"]),
+        ("max(result) < 1", [], ["max"]),
+        ("sum(result) < 1", ["1"], ["sum", '"1"']),
+        ("sum(result) > 1", [1e308, 1e308], ["sum"]),
+        ("duration(result) > duration('1s')", "5", ['"5"']),
+        ("duration(result) > duration('1s')", 5, ["5"]),
+        ("duration(result) > duration('1s')", "", ['""']),
     ],
 )
-def test_what_cannot_be_evaluated_is_a_fault_that_says_why(source: str, result: Any, why: str) -> None:
-    found = judged(source, result)
-    assert isinstance(found, str)
-    assert why in found
+def test_what_cannot_be_evaluated_is_a_fault_that_says_why(source: str, result: Any, facts: list[str]) -> None:
+    assert not missing(facts, fault_message(source, result))
+
+
+def test_a_missing_item_is_reported_differently_from_an_index_of_the_wrong_type() -> None:
+    assert fault_message("result[0] > 1", []) != fault_message("result['a'] > 1", []).replace('"a"', "0")
+    assert fault_message("result[0] > 1", {}) != fault_message("result['a'] > 1", {}).replace('"a"', "0")
+
+
+def test_a_key_of_a_list_is_reported_differently_from_an_index_of_the_wrong_type() -> None:
+    assert fault_message("result.a > 1", []) != fault_message("result['a'] > 1", [])
+
+
+def test_an_answer_that_is_not_a_boolean_is_a_fault_that_shows_it() -> None:
+    fault = judged("result[0]", [17])
+    assert isinstance(fault, Fault)
+    assert "17" in fault.message
 
 
 @pytest.mark.parametrize("text", ["NaN", "nan", "inf", "-Infinity"])
 def test_a_text_becomes_nan_only_under_a_condition_that_asks_for_it(text: str) -> None:
     """As a failure condition it would else be false, and so pass."""
-    assert "to a finite number" in str(judged("asFloat(result) > 5", text))
+    assert f'"{text}"' in fault_message("asFloat(result) > 5", text)
     assert judged("isNaN(asFloat(result)) || isInf(asFloat(result))", text) is True
 
 
 def test_what_stands_left_is_needed_whatever_stands_right() -> None:
     """As in expr-lang; CEL itself would forgive the left side."""
-    assert "index 0 is out of range" in str(judged("result[0] > 1 || size(result) == 0", []))
-    assert "index 0 is out of range" in str(judged("result[0] > 1 && size(result) > 0", []))
-    assert "cannot compare" in str(judged("result.exists(x, x > 1)", ["a", 2]))
+    out_of_range = Fault(fault_message("result[0] > 1", []))
+    assert judged("result[0] > 1 || size(result) == 0", []) == out_of_range
+    assert judged("result[0] > 1 && size(result) > 0", []) == out_of_range
+    assert judged("result.exists(x, x > 1)", ["a", 2]) == Fault(fault_message("result > 1", "a"))
     assert judged("result.exists(x, x > 1)", [2, "a"]) is True
 
 

@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 
 from bluegreen.core.conditions import compiled
+from tests.core.conditions.facts import fault_message, missing
 
 
 @pytest.mark.parametrize(
@@ -31,8 +32,6 @@ from bluegreen.core.conditions import compiled
         ("size(result) > 0 ? result[0] > 5 : size(result) == 1", [6], "6 > 5"),
         ("size(result) > 0 ? result[0] > 5 : size(result) == 1", [], "0 != 1"),
         ("result.good / result.all > 0.99", {"good": 96, "all": 100}, "0.96 <= 0.99"),
-        ("result >= 0.99", math.nan, "NaN >= 0.99 is false"),
-        ("result != 1", math.nan, "NaN != 1 is true"),
         ("result < 1", math.inf, "+Inf >= 1"),
         ("result == true", False, "false != true"),
         ("result == null", None, "null == null"),
@@ -40,12 +39,22 @@ from bluegreen.core.conditions import compiled
         ("isNaN(result)", math.nan, "NaN"),
         ("result.all(x, x > 1)", [1, 2], "[1, 2]"),
         ("true", {"a": 1}, '{"a": 1}'),
-        ("result[0] > 1", [], "index 0 is out of range for a list of length 0"),
-        ("size(result) == 0 || result > 5", "abc", 'cannot compare "abc" > 5: these types have no common order'),
     ],
 )
 def test_the_part_that_decided_is_shown(source: str, result: Any, words: str) -> None:
     assert compiled(source).explain({"result": result, "labels": {}}) == words
+
+
+@pytest.mark.parametrize(
+    ("source", "facts"), [("result >= 0.99", ["NaN >= 0.99", "false"]), ("result != 1", ["NaN != 1", "true"])]
+)
+def test_a_comparison_with_nan_is_shown_as_written_with_its_answer(source: str, facts: list[str]) -> None:
+    assert not missing(facts, compiled(source).explain({"result": math.nan, "labels": {}}))
+
+
+@pytest.mark.parametrize(("source", "result"), [("result[0] > 1", []), ("size(result) == 0 || result > 5", "abc")])
+def test_a_fault_is_explained_by_its_message(source: str, result: Any) -> None:
+    assert compiled(source).explain({"result": result, "labels": {}}) == fault_message(source, result)
 
 
 def test_a_long_value_is_shown_in_brief() -> None:

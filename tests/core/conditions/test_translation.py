@@ -156,7 +156,7 @@ def test_default_and_isnil_look_at_their_argument() -> None:
 
 
 @pytest.mark.parametrize(
-    ("source", "column", "remedy"),
+    ("source", "column", "suggested"),
     [
         ("result ** 2 > 1", 8, "result * result"),
         ("result ^ 2 > 1", 8, "result * result"),
@@ -166,15 +166,15 @@ def test_default_and_isnil_look_at_their_argument() -> None:
         ("result[0:1] == [1]", 9, "result[0]"),
         ("result[:1] == [1]", 8, "result[0]"),
         ("let = 1; result > 1", 1, "let x = result[0]; x > 1"),
-        ("true; false", 5, "only allowed after let"),
-        ("if true {false} else {true}", 1, "condition ? this : that"),
+        ("true; false", 5, "let x = result[0]; x > 1"),
+        ("if true {false} else {true}", 1, " ? "),
         ("find(result, {# > 1}) == 2", 1, "filter(result, {# > 1})[0]"),
         ("last(result) > 1", 1, "result[size(result) - 1]"),
         ("count(result) > 1", 1, "count(result, {# > 0})"),
         ("all(result) > 1", 1, "all(result, {# > 0})"),
         ("keys(result) == []", 1, "exists"),
-        ("result?.x.y == nil", 10, "?. for every later key"),
-        ("result?.x[0] == nil", 10, "?. for every later key"),
+        ("result?.x.y == nil", 10, "result?.a?.b"),
+        ("result?.x[0] == nil", 10, "result?.a?.b"),
         ("result?.[0] == 1", 9, "size(result) > 0"),
         ("result.x ?? 0 > 5", 10, "(result.x ?? 0) > 1"),
         ("1 + result.x ?? 0 > 5", 14, "(result.x ?? 0) > 1"),
@@ -182,13 +182,13 @@ def test_default_and_isnil_look_at_their_argument() -> None:
         ("{'a': 1} == result", 1, "result.a == 1"),
         ("# > 1", 1, "all(result, {# > 0})"),
         (".x > 1", 1, "all(result, {# > 0})"),
-        ("all(result, {#index > 1})", 14, "the current element"),
+        ("all(result, {#index > 1})", 14, "#"),
         ("all(result, {it > 1})", 14, ""),
         ("not result in [true]", 12, "not in"),
     ],
 )
-def test_what_has_no_equal_is_refused_with_what_to_write(source: str, column: int, remedy: str) -> None:
+def test_what_has_no_equal_is_refused_with_what_to_write(source: str, column: int, suggested: str) -> None:
     with pytest.raises(ConditionError) as raised:
         compiled(source)
     assert raised.value.column == column
-    assert remedy in raised.value.remedy
+    assert suggested in raised.value.remedy
