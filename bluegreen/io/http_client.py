@@ -11,7 +11,7 @@ import json
 from collections.abc import AsyncGenerator, Container, Mapping
 from contextlib import asynccontextmanager
 from enum import Enum, auto
-from typing import Any
+from typing import Any, Final
 
 import aiohttp
 from attrs import frozen
@@ -21,6 +21,9 @@ from bluegreen.errors import BackendError
 from bluegreen.io.connect_errors import connect_failure
 from bluegreen.io.proxy_environment import proxy_for
 from bluegreen.io.retry_after import retry_after_s
+
+_HEADER_BYTES_MAX: Final = 64 * 1024
+"""aiohttp's own limit of 8 KiB for one header is too low for an application's cookies or security policy."""
 
 
 @frozen
@@ -135,6 +138,34 @@ class HttpClient:
             raise  # also an OSError, but `response_timeout` reports it
         except (aiohttp.ClientError, OSError, ValueError) as error:
             raise _failure(place, error) from None  # the original message may contain the URL
+
+
+def single_attempt_session(user_agent: str) -> aiohttp.ClientSession:
+    """Return a session for requests that test an application, such as probes. It has no timeout and uses no proxy.
+
+    It sends each request once, keeps no cookies, and neither requests nor decodes compression.
+    """
+    return aiohttp.ClientSession(
+        headers={"User-Agent": user_agent},
+        skip_auto_headers=("Accept-Encoding", "Content-Type"),
+        auto_decompress=False,
+        cookie_jar=aiohttp.DummyCookieJar(),
+        timeout=aiohttp.ClientTimeout(),
+        max_line_size=_HEADER_BYTES_MAX,
+        max_field_size=_HEADER_BYTES_MAX,
+        max_headers=256,
+        middlewares=(_send_once,),
+    )
+
+
+async def _send_once(request: aiohttp.ClientRequest, send: aiohttp.ClientHandlerType) -> aiohttp.ClientResponse:
+    """Replace the errors after which aiohttp would repeat a request, and so hide the failure. It has no such option."""
+    try:
+        return await send(request)
+    except aiohttp.ClientConnectorError:
+        raise
+    except (aiohttp.ClientOSError, aiohttp.ServerDisconnectedError) as error:
+        raise aiohttp.ClientConnectionResetError from error
 
 
 @asynccontextmanager

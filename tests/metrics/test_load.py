@@ -1,6 +1,8 @@
 """`load` against real servers: what it counts, when it sends, and where it never goes."""
 
 import asyncio
+import socket
+import struct
 import time
 from collections import Counter
 from collections.abc import AsyncGenerator, Mapping
@@ -14,6 +16,7 @@ from bluegreen.core.spec import RevisionId
 from bluegreen.errors import BackendError, PermanentBackendError
 from bluegreen.metrics import Context
 from bluegreen.metrics.load import Load
+from bluegreen.metrics.load.__main__ import main
 from bluegreen.testing.conformance import metrics
 from tests.metrics.servers.running import free_port
 from tests.metrics.weather import served
@@ -71,6 +74,19 @@ async def test_every_request_is_counted_with_its_status() -> None:
     assert seen["success"] == 0.75
     assert seen["rps"] == pytest.approx(200, rel=0.5)
     assert 0 < seen["p50"] <= seen["p90"] <= seen["p99"] <= seen["p999"] <= seen["max"] < 5000
+
+
+async def test_one_slow_response_in_a_hundred_shows_in_the_maximum_but_not_in_p99() -> None:
+    numbers = iter(range(1, 101))
+
+    async def handler(_request: web.Request) -> web.Response:
+        await asyncio.sleep(60 if next(numbers) == 100 else 0)
+        return web.Response()
+
+    async with served(handler) as base:
+        seen = await send(base, {"timeout": "2s"})
+    assert seen["errors"] == {"timeout": 1}
+    assert seen["p99"] < 2000 <= seen["p999"] == seen["max"]
 
 
 async def test_what_was_expected_is_a_success_and_nothing_else() -> None:
@@ -216,6 +232,107 @@ async def test_an_answer_that_breaks_off_is_no_answer_and_is_not_asked_for_again
     assert len(asked) == seen["count"] == 50
     assert seen["statuses"] == {"200": 50 - seen["errors"]["reset"]}
     assert seen["errors"]["reset"] >= 20
+
+
+@pytest.mark.parametrize("method", ["GET", "PUT", "POST"])
+@pytest.mark.parametrize("reset", [False, True])
+async def test_a_request_on_a_kept_connection_that_is_dropped_fails_and_is_sent_once(method: str, reset: bool) -> None:
+    requests: list[bytes] = []
+
+    async def drop_the_second(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        requests.append(await reader.readuntil(b"\r\n\r\n"))
+        writer.write(b"HTTP/1.1 204 No Content\r\n\r\n")
+        requests.append(await reader.readuntil(b"\r\n\r\n"))
+        writer.get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", reset, 0))
+
+    async with raw(drop_the_second) as base:
+        seen = await send(base, {"rate": 100, "duration": "100ms", "connections": 1, "method": method})
+    assert (seen["statuses"], seen["errors"], seen["success"]) == ({"204": 5}, {"reset": 5}, 0.5)
+    assert len(requests) == 10
+
+
+async def test_a_request_has_only_the_declared_and_the_default_headers() -> None:
+    requests: list[list[tuple[str, str]]] = []
+
+    async def handler(request: web.Request) -> web.Response:
+        requests.append(sorted((name.lower(), value) for name, value in request.headers.items()))
+        return web.Response(headers={"Set-Cookie": "session=1"})
+
+    query = {
+        "rate": 20,
+        "duration": "100ms",
+        "connections": 1,
+        "headers": {"Host": "shop.test", "Authorization": "default"},
+        "paths": [{"method": "POST", "body": "text", "headers": {"authorization": "own"}}],
+    }
+    async with served(handler) as base:
+        await send(base.replace("127.0.0.1", "user:password@localhost"), query)  # aiohttp keeps no cookie of an IP
+    expected = [
+        ("accept", "*/*"),
+        ("authorization", "own"),
+        ("content-length", "4"),
+        ("host", "shop.test"),
+        ("user-agent", "bluegreen-load"),
+    ]
+    assert requests == [expected, expected]
+
+
+@pytest.mark.parametrize(
+    ("response", "statuses", "errors"),
+    [
+        (b"HTTP/1.1 200 OK\r\nContent-Encoding: gzip\r\n\r\nnot gzip", {"200": 1}, {}),
+        (b"HTTP/1.1 200 OK\r\nX: " + b"x" * 60_000 + b"\r\n" + b"Y: y\r\n" * 200 + b"\r\n", {"200": 1}, {}),
+        (b"SSH-2.0-OpenSSH_9\r\n\r\n", {}, {"invalid": 1}),
+    ],
+    ids=["the body is not decoded", "large headers", "not HTTP"],
+)
+async def test_unusual_responses(response: bytes, statuses: dict[str, int], errors: dict[str, int]) -> None:
+    async def answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        await reader.readuntil(b"\r\n\r\n")
+        writer.write(response)
+
+    async with raw(answer) as base:
+        seen = await send(base, {"rate": 1})
+    assert (seen["statuses"], seen["errors"]) == (statuses, errors)
+
+
+async def test_an_endless_body_is_a_timeout() -> None:
+    async def answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        await reader.readuntil(b"\r\n\r\n")
+        writer.write(b"HTTP/1.1 200 OK\r\n\r\n")
+        while True:
+            writer.write(b"x" * 65536)
+            await writer.drain()
+            await asyncio.sleep(0.001)
+
+    async with raw(answer) as base:
+        seen = await send(base, {"rate": 1, "timeout": "200ms"})
+    assert (seen["statuses"], seen["errors"]) == ({}, {"timeout": 1})
+
+
+async def test_idle_connections_to_other_replicas_count_towards_the_limit() -> None:
+    """With one connection for two replicas, each request must close the connection of the request before it."""
+    used: list[asyncio.StreamWriter] = []
+
+    async def answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        while await reader.readuntil(b"\r\n\r\n"):
+            used.append(writer)
+            writer.write(b"HTTP/1.1 204 No Content\r\n\r\n")
+
+    async with raw(answer) as first, raw(answer) as second:
+
+        async def addresses(_revision: RevisionId) -> tuple[str, ...]:
+            return first.removeprefix("http://"), second.removeprefix("http://")
+
+        query = {"revision": "abc", "rate": 50, "duration": "200ms", "connections": 1, "timeout": "30s"}
+        await Load(Context("shop", addresses=addresses)).measure(query)
+    assert (len(used), len(set(used))) == (10, 10)
+
+
+def test_the_command_rejects_a_url_without_a_scheme(capsys: pytest.CaptureFixture[str]) -> None:
+    with pytest.raises(SystemExit, match="2"):
+        main([f"127.0.0.1:{free_port()}"])
+    assert "http://" in capsys.readouterr().err
 
 
 async def test_it_follows_no_redirect_and_no_proxy_of_the_environment(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import AsyncGenerator
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, closing, suppress
 
 import pytest
 
@@ -17,9 +17,9 @@ async def serving(responses: dict[str, str]) -> AsyncGenerator[tuple[int, list[s
     requests: list[str] = []
 
     async def answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        requests.append((await reader.readuntil(b"\r\n\r\n")).decode())
-        writer.write(responses[requests[-1].split()[1]].replace("PORT", str(port)).encode())
-        writer.close()
+        with closing(writer), suppress(asyncio.IncompleteReadError):
+            requests.append((await reader.readuntil(b"\r\n\r\n")).decode())
+            writer.write(responses[requests[-1].split()[1]].replace("PORT", str(port)).encode())
 
     async with await asyncio.start_server(answer, "127.0.0.1", 0) as server:
         port = server.sockets[0].getsockname()[1]
@@ -82,7 +82,7 @@ async def test_nine_redirects_pass_with_the_declared_headers_and_ten_fail() -> N
     async with serving({**chain, "/0": response(200)}) as (port, requests):
         assert await probe(HttpGet("/9", headers=(("host", "shop.test"),)), port) == ""
         assert [request.lower().count("host: ") for request in requests] == [1] * 10
-        assert "host: shop.test\r\n" in requests[-1]
+        assert "host: shop.test\r\n" in requests[-1].lower()
         assert (await probe(HttpGet("/10"), port)).endswith("stopped after 10 redirects")
 
 
@@ -92,16 +92,38 @@ async def test_nine_redirects_pass_with_the_declared_headers_and_ten_fail() -> N
         ("HTTP/1.0 200 OK\n\nbody", ""),
         ("HTTP/1.1 103 Early Hints\r\n\r\n" + response(200), ""),
         ("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n", ""),
-        ("", "the connection was closed without a response"),
-        ("HTTP/1.1 200 OK\r\n", "the connection was closed in the middle of the response"),
-        ("+PONG\r\n", "the response is not HTTP/1.1"),
+        ("HTTP/1.1 200 OK\r\nContent-Encoding: gzip\r\nContent-Length: 9\r\n\r\nshort", ""),
+        pytest.param(response(200, "x" * 60_000), "", id="large"),
+        ("", "closed"),
+        ("HTTP/1.1 200 OK\r\n", "closed"),
+        ("+PONG hunter2\r\n", "not valid HTTP"),
         (response(302, "http://[/"), "redirected to an invalid URL"),
-        pytest.param(response(200, "x" * 70_000), "a header of the response is too long", id="long"),
+        pytest.param(response(200, "x" * 70_000), "too large", id="long"),
     ],
 )
 async def test_unusual_responses_pass_or_say_what_is_wrong(raw: str, failure: str) -> None:
-    async with serving({"/a%20b?c=%C3%A9": raw}) as (port, _):
-        assert (await probe(HttpGet("/a b?c=é"), port)).partition(": ")[2] == failure
+    async with serving({"/a%20b?c=%C3%A9": raw}) as (port, requests):
+        reported = await probe(HttpGet("/a b?c=é"), port)
+    assert failure in reported if failure else reported == ""
+    assert "hunter2" not in reported
+    assert len(requests) == 1, "a second attempt could hide a failure"
+
+
+async def test_a_request_is_sent_as_declared_and_not_through_a_proxy(monkeypatch: pytest.MonkeyPatch) -> None:
+    path = "/a/../%7e%2f?b=%2f"
+    async with serving({}) as (proxy, _), serving({path: response(200)}) as (port, requests):
+        monkeypatch.setenv("http_proxy", f"http://127.0.0.1:{proxy}")
+        assert await probe(HttpGet(path, headers=(("X", "1"), ("X", "2"))), port) == ""
+    defaults = {f"Host: 127.0.0.1:{port}", "User-Agent: bluegreen-probe", "Accept: */*", "Connection: close"}
+    assert set(requests[0].strip().splitlines()) == {f"GET {path} HTTP/1.1", "X: 1", "X: 2", *defaults}
+
+
+async def test_an_invalid_header_is_neither_sent_nor_shown() -> None:
+    async with serving({}) as (port, requests):
+        failure = await probe(HttpGet(headers=(("Authorization", "hunter2\n"),)), port)
+    assert requests == []
+    assert "httpHeaders" in failure
+    assert "hunter2" not in failure
 
 
 def read(**probes: object):
