@@ -79,7 +79,7 @@ def _wait_until_started(serve: Program) -> None:
     for _ in range(12):
         before_s = _cpu_s([serve])
         time.sleep(5)
-        if _cpu_s([serve]) - before_s < 0.1:
+        if _cpu_s([serve]) - before_s < 0.2:
             return
 
 

@@ -64,7 +64,7 @@ class LocalRecords:
         return version
 
     async def changed(self) -> None:
-        """Wait until the stored record is newer than the one last loaded. A write is noticed within 0.1 seconds."""
+        """Wait until the stored record is newer than the one last loaded."""
         seen = self._seen.wait()
         while self._version() == seen:
             await self._watch.changed()

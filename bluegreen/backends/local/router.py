@@ -92,7 +92,7 @@ class LocalRouter:
         """Wait until a route file may have changed since `seen` was read, or Caddy has exited."""
         with FileWatch(self._proxy.route_files()) as files:
             running = self._proxy.caddy.running()
-            if running is None or files.changed.done():
+            if running is None:
                 return await asyncio.sleep(IDLE_POLL_S)
             if all(self._proxy.route(slot)[1] == seen.token(slot) for slot in Slot if self._reports(slot)):
                 exit_wait = asyncio.create_task(exited(running))

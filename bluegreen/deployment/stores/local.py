@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import AsyncGenerator, AsyncIterator, Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import AsyncGenerator, AsyncIterator, Collection, Iterable, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager, asynccontextmanager
 from datetime import datetime
 from pathlib import Path
@@ -207,10 +207,9 @@ class LocalRolloutStore(RolloutStore):
             if local.is_half_deleted(place) or not local.is_doomed(place)
         ]
 
-    def watched_paths(self) -> Iterator[Path]:
-        state_dir = local.place(self._state_dir, "any").state_dir
-        yield state_dir  # first, so that a folder that is created during the listing is not missed
-        yield from state_dir.glob("*.*/")
+    def watched_paths(self) -> Iterable[Path]:
+        # A rollout's folder is an entry of this directory, and changes when a file in it is created or removed.
+        return [local.place(self._state_dir, "any").state_dir]
 
     async def calendars(self) -> LocalCalendarStore:
         return LocalCalendarStore(self._state_dir)

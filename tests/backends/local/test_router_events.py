@@ -1,4 +1,4 @@
-"""The local router wakes an idle engine without polling."""
+"""The local router wakes an idle engine."""
 
 import asyncio
 from pathlib import Path

@@ -16,9 +16,7 @@ from bluegreen.backends.local.state.database import Database, connect
 from bluegreen.io.file_watch import FileWatch
 
 POLL_S = 0.1
-"""Seconds between checks while a commit may be in progress, or if the files cannot be watched."""
-FIRST_CHECK_S = 0.02
-"""Seconds from a write to the first check, which is enough for most commits to finish."""
+"""Seconds between checks while a commit may be in progress."""
 COMMIT_S = 2.0
 """Seconds after a write during which the database is polled. After that, the interval between checks doubles."""
 RESYNC_S = 120.0
@@ -62,19 +60,17 @@ class DatabaseWatch:
         """Wait until the database has been written to since `mark()` was last called, or for `timeout_s` seconds.
 
         SQLite writes a transaction to its `-wal` file, waits for the disk, and only then makes it visible through
-        shared memory, which raises no event. So each write is followed by checks at growing intervals.
+        shared memory, which changes no file's metadata. So each write is followed by checks at growing intervals.
         """
         seen = self._seen.wait()
         with suppress(TimeoutError):
             async with asyncio.timeout(timeout_s):
                 while self._version() == seen:
                     with FileWatch([self._path, self._wal]) as files:
-                        is_polling = files.changed.done()
                         while not files.changed.done():
                             if self._version() != seen:
                                 return
                             await asyncio.wait([files.changed], timeout=self._next_check_s())
-                    await asyncio.sleep(POLL_S if is_polling else FIRST_CHECK_S)
 
     def close(self) -> None:
         """Release the watch's database connection."""

@@ -1,8 +1,8 @@
 """Waiting for writes to a rollout's database and logs."""
 
 import asyncio
-import errno
 import shutil
+import sqlite3
 import time
 from collections.abc import Iterator
 from contextlib import closing, suppress
@@ -46,24 +46,26 @@ async def waiting(watch: DatabaseWatch) -> asyncio.Task[None]:
     return task
 
 
-@pytest.mark.parametrize("inotify", [True, False])
-async def test_a_write_ends_the_wait(
-    place: local.Place, watch: DatabaseWatch, monkeypatch: pytest.MonkeyPatch, inotify: bool
-) -> None:
-    def unavailable(*_arguments: object) -> int:
-        raise OSError(errno.ENOSYS, "no inotify")
-
-    if inotify:
-        monkeypatch.setattr(watch, "_next_check_s", lambda: 3600)
-    else:
-        monkeypatch.setattr(file_watch, "_call", unavailable)
+async def test_a_write_ends_the_wait(place: local.Place, watch: DatabaseWatch, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(watch, "_next_check_s", lambda: 3600)
     with closing(StateStore(place)) as store:
         task = await waiting(watch)
         store.use_port(61000)
         await asyncio.wait_for(task, 60)
 
 
-async def test_a_commit_that_becomes_visible_after_its_last_event_is_noticed(
+async def test_a_commit_that_stays_in_the_write_ahead_log_ends_the_wait(
+    place: local.Place, watch: DatabaseWatch
+) -> None:
+    task = await waiting(watch)
+    with closing(sqlite3.connect(place.database, isolation_level=None)) as connection:
+        before = place.database.read_bytes()
+        connection.execute("UPDATE stored SET version = 'new'")
+        await asyncio.wait_for(task, 60)
+        assert place.database.read_bytes() == before
+
+
+async def test_a_commit_that_becomes_visible_after_its_last_write_is_noticed(
     watch: DatabaseWatch, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     task = await waiting(watch)
