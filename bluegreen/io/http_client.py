@@ -140,7 +140,9 @@ class HttpClient:
             raise _failure(place, error) from None  # the original message may contain the URL
 
 
-def single_attempt_session(user_agent: str) -> aiohttp.ClientSession:
+def single_attempt_session(
+    user_agent: str, response_class: type[aiohttp.ClientResponse] = aiohttp.ClientResponse
+) -> aiohttp.ClientSession:
     """Return a session for requests that test an application, such as probes. It has no timeout and uses no proxy.
 
     It sends each request once, keeps no cookies, and neither requests nor decodes compression.
@@ -155,6 +157,7 @@ def single_attempt_session(user_agent: str) -> aiohttp.ClientSession:
         max_field_size=_HEADER_BYTES_MAX,
         max_headers=256,
         middlewares=(_send_once,),
+        response_class=response_class,
     )
 
 
