@@ -22,7 +22,7 @@ from attrs import define, field
 
 from bluegreen import Engine, Healthy, Rollout
 from bluegreen.backends import local
-from bluegreen.backends.local.proxy.caddy import binary
+from bluegreen.backends.local.proxy import executable
 from bluegreen.core.spec import JSON, BlueGreen, LocalSpec, RolloutPolicy
 from tests.backends.local.support import APP
 from tests.metrics.servers.running import free_port
@@ -173,7 +173,9 @@ async def measure_caddy() -> Figures:
         file = Path(folder, "caddy.json")
         file.write_text(json.dumps(_bare_config(listen, admin, ports[0])))
         async with _apps((ports[0], ports[1])), ClientSession() as session:
-            caddy = subprocess.Popen([binary(), "run", "--config", file], cwd=folder, stderr=subprocess.DEVNULL)
+            caddy = subprocess.Popen(
+                [executable.choose(), "run", "--config", file], cwd=folder, stderr=subprocess.DEVNULL
+            )
             try:
                 await asyncio.sleep(1)
                 async with _measured(f"http://127.0.0.1:{listen}/", folder) as (traffic, figures):

@@ -24,7 +24,7 @@ class BluegreenError(Exception):
 
 
 def _restore(kind: type[BluegreenError], args: tuple[object, ...]) -> BluegreenError:
-    """Create an exception without calling its constructor. Pickles refer to this function by name."""
+    """Create an exception without calling its constructor."""
     error = kind.__new__(kind)
     error.args = args
     return error

@@ -9,9 +9,6 @@ from attrs import frozen
 
 from bluegreen.cli.exit_codes import Exit
 
-ANY_COMMAND: Final = (Exit.INTERNAL, Exit.BAD_INPUT, Exit.BACKEND, Exit.INTERRUPTED, Exit.TERMINATED)
-"""The exit codes that any command can return."""
-
 
 @frozen
 class CommandEnd:

@@ -41,7 +41,7 @@ _TEXT_MAX = 64
 
 
 class UnitError(BluegreenError, ValueError):
-    """Raised for an invalid duration, quantity or IntOrString value. `remedy` suggests a fix."""
+    """Raised for an invalid duration or quantity. `remedy` suggests a fix."""
 
     def __init__(self, message: str, remedy: str = "") -> None:
         self.remedy = remedy
@@ -129,16 +129,6 @@ def _quantity_remedy(text: str) -> str:
         decimal = "k" if suffix == "K" else suffix
         return f"write {number}{decimal} (powers of 1000) or {number}{suffix}i (powers of 1024)"
     return "use a value such as 500m, 2 or 512Mi"
-
-
-def int_or_string(value: JSON) -> int | str:
-    """Validate and return a Kubernetes IntOrString: an integer, or a string such as a port name or a percentage.
-
-    Raises `UnitError` for any other value, including `true` and 1.5.
-    """
-    if isinstance(value, bool) or not isinstance(value, int | str):
-        raise UnitError("expected an integer or a string")
-    return value
 
 
 def plural(count: int, noun: str, spec: str = "") -> str:

@@ -4,7 +4,6 @@
     load_all(path)                 all rollouts
     read(path), read_text(text)    all rollouts, with warnings and notes; `read` can also run a backend's checks
     read_objects(objects)          the same, for objects from an API server
-    read_analysis(path, args)      the analysis that AnalysisTemplates define, without a rollout
     read_run(object)               the analysis of an AnalysisRun from an API server
 
 Guarantees
@@ -41,7 +40,7 @@ import os
 from collections.abc import Container, Iterable, Mapping, Sequence
 
 from bluegreen.core.spec import JSON, Analysis, Rollout
-from bluegreen.core.units import UnitError, duration_s, int_or_string, quantity
+from bluegreen.core.units import UnitError, duration_s, quantity
 from bluegreen.manifests.assemble import Loaded, assemble, assemble_analysis
 from bluegreen.manifests.link import Check, CheckAround
 from bluegreen.manifests.syntax.files import StrPath, from_paths, from_text
@@ -56,13 +55,11 @@ __all__ = [
     "ManifestProblem",
     "UnitError",
     "duration_s",
-    "int_or_string",
     "load",
     "load_all",
     "load_path",
     "quantity",
     "read",
-    "read_analysis",
     "read_objects",
     "read_run",
     "read_text",
@@ -139,20 +136,6 @@ def read_objects(
         if source := from_text(json.dumps(obj, ensure_ascii=False), name, problems):
             sources.append(source)
     return assemble("the objects", sources, problems, check=check, elsewhere=elsewhere)
-
-
-def read_analysis(path: StrPath, args: Mapping[str, str], *more: StrPath) -> Analysis:
-    """Load one analysis from all AnalysisTemplates in the given paths, without a rollout.
-
-    A path is a file, a directory, or `-` for standard input. `args` override the values of the templates' arguments. It
-    is an error to pass an argument that is a secret or that no template declares, or to leave an argument without a
-    value.
-
-    An AnalysisRun is read as a template. The metric settings of a RolloutPolicy apply. Other documents are ignored.
-    """
-    problems = ProblemList()
-    paths = (path, *more)
-    return assemble_analysis(_names(paths), from_paths(paths, problems), args, problems)
 
 
 def read_run(one: Mapping[str, JSON]) -> Analysis:

@@ -22,7 +22,6 @@ from bluegreen.core.spec import (
 )
 from bluegreen.errors import SpecError
 from bluegreen.metrics.context import Context
-from bluegreen.metrics.function import Function
 from bluegreen.metrics.providers import Providers
 from tests.support.engines import virtual
 from tests.support.worlds import Says, rollout
@@ -66,8 +65,8 @@ INVALID = {
 }
 
 
-def engine_for(world: World, **own) -> Engine:
-    providers = Providers(Context(rollout="shop"), {"orders": lambda: 12, "pair": lambda a, b: 1, **own})
+def engine_for(world: World) -> Engine:
+    providers = Providers(Context(rollout="shop"), {"orders": lambda: 12, "pair": lambda a, b: 1})
     return Engine(rollout(), backend_for(world, metrics=providers))
 
 
@@ -87,13 +86,12 @@ def test_an_invalid_rollout_that_was_stored_still_opens() -> None:
 @pytest.mark.parametrize(
     "declared", [measured("stock"), measured("prometheus2"), measured("function", {"name": "stock"})]
 )
-@pytest.mark.parametrize("own", [{}, {"function": Function({})}])
-async def test_only_a_process_that_measures_needs_the_provider(declared: Rollout, own) -> None:
-    engine = engine_for(World(declared), **own)
+async def test_only_a_process_that_measures_needs_the_provider(declared: Rollout) -> None:
+    engine = engine_for(World(declared))
     await engine.apply(declared)
     for context in (engine, engine.tasks):
         async with context:
-            with pytest.raises(SpecError, match=r"no metric (provider|function) named|unknown function"):
+            with pytest.raises(SpecError, match=r"no metric (provider|function) named"):
                 await engine.apply(declared)
 
 

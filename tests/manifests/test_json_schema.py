@@ -18,7 +18,7 @@ from bluegreen.cli.program import program
 from bluegreen.controller.install import argo_crds, bluegreen_crds
 from bluegreen.core.snapshot import Slot
 from bluegreen.core.spec import RouterSpec
-from bluegreen.manifests import ManifestError, load_path, read_analysis, read_text
+from bluegreen.manifests import ManifestError, load_path, read_text
 from bluegreen.manifests.analysis.metric import METRIC
 from bluegreen.manifests.analysis.provider_options import PROVIDER_TYPES
 from bluegreen.manifests.json_schema import SPECS
@@ -29,6 +29,7 @@ from bluegreen.manifests.syntax.problems import ProblemList
 from bluegreen.plugins import METRICS, ROUTERS, find, installed
 from bluegreen.ports.abilities import check_of
 from bluegreen.ports.options import OptionReader
+from tests.manifests.standalone_analysis import read_analysis
 from tests.manual.markdown import PAGES, ROOT, blocks
 
 MINIMAL = (ROOT / "examples/minimal.yaml").read_text()

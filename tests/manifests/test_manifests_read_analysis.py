@@ -7,8 +7,9 @@ from typing import Any
 import pytest
 
 from bluegreen.core.spec import Analysis, Arg, Metric, OnNoData, SecretKeyRef
-from bluegreen.manifests import ManifestError, read_analysis, read_run
+from bluegreen.manifests import ManifestError, read_run
 from tests.manifests.plugged import plug
+from tests.manifests.standalone_analysis import read_analysis
 
 TEMPLATE = """
 apiVersion: argoproj.io/v1alpha1

@@ -9,7 +9,7 @@ import yaml
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
-from bluegreen.manifests import UnitError, duration_s, int_or_string, quantity
+from bluegreen.manifests import UnitError, duration_s, quantity
 from bluegreen.manifests.syntax.scalars import AmbiguousScalar, scalar_value
 
 
@@ -91,14 +91,6 @@ def test_megabytes_are_told_both_spellings() -> None:
     with pytest.raises(UnitError) as caught:
         quantity("512MB")
     assert caught.value.remedy == "write 512M (powers of 1000) or 512Mi (powers of 1024)"
-
-
-def test_an_int_or_string_is_either() -> None:
-    assert int_or_string(80) == 80
-    assert int_or_string("25%") == "25%"
-    for value in (True, 1.5, None, object()):
-        with pytest.raises(UnitError):
-            int_or_string(value)
 
 
 @pytest.mark.parametrize(

@@ -116,9 +116,6 @@ def lease_rules(lease_name: str) -> Sequence[Object]:
     ]
 
 
-OWN_NAMESPACE: Final = lease_rules(NAME)
-"""The rules for the default Lease."""
-
 _VIEW: Final[Rights] = dict.fromkeys(
     (
         *(*_ROLLOUTS, ROLLOUT_POLICY, ANALYSIS_TEMPLATE, CLUSTER_ANALYSIS_TEMPLATE, ANALYSIS_RUN, EXPERIMENT),

@@ -1,8 +1,8 @@
-"""The protocols for compiled conditions and condition engines, and their errors."""
+"""The protocol for compiled conditions, and their errors."""
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Mapping
 from typing import Protocol
 
 from attrs import frozen
@@ -87,12 +87,4 @@ class Program(Protocol):
 
     def explain(self, variables: Mapping[str, JSON]) -> str:
         """Explain briefly why the condition is true or false: `0.962 < 0.99` for `result[0] >= 0.99`. Never raises."""
-        ...
-
-
-class ConditionEngine(Protocol):
-    """Compiles the source of a condition into a `Program` that can be evaluated."""
-
-    def compile(self, source: str, variables: Collection[str]) -> Program:
-        """Compile a condition that may use `variables`. Raises `ConditionError` if the static checks fail."""
         ...

@@ -10,8 +10,6 @@ from bluegreen.core.snapshot import Everything, Nothing, Observed, RouterState, 
 from bluegreen.core.spec import RevisionId
 from bluegreen.testing.trace import Landed, Trace, Turn
 
-HEAL_LIMIT_S = 60
-"""The maximum number of seconds that an engine may wait to correct a router that another process keeps changing."""
 SKEW_S = 1.0
 """The tolerated clock skew between two engines, in seconds.
 

@@ -4,12 +4,11 @@ from typing import Any
 
 from bluegreen.backends import memory
 from bluegreen.core.spec import BlueGreen, Rollout
-from bluegreen.metrics.function import Function
 
 
 async def test_it_has_no_real_provider_and_sees_providers_that_are_added_later() -> None:
     own: dict[str, Any] = {}
     async with memory.connect(Rollout("shop", BlueGreen("shop")), metrics=own) as backend:
         assert (list(backend.metrics), backend.hooks) == ([], None)
-        own["function"] = Function({})
-        assert list(backend.metrics) == ["function"]
+        own["orders"] = lambda: 12
+        assert list(backend.metrics) == ["orders"]

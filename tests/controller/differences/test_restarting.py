@@ -7,7 +7,7 @@ import yaml
 from attrs import evolve
 
 from bluegreen.backends.kubernetes.client.kinds import LEASE, Kind
-from bluegreen.controller.install.rbac import OWN_NAMESPACE
+from bluegreen.controller.install.rbac import NAME, lease_rules
 from bluegreen.controller.manager import ManagerOptions, run_manager
 from tests.controller.world import RBAC, World, beside
 
@@ -19,7 +19,7 @@ async def test_the_controller_restarts(world: World, access: Path, tmp_path: Pat
     config["contexts"][0]["context"]["namespace"] = world.namespace  # where its Lease is
     role = {"apiGroup": RBAC, "kind": "Role", "name": "home"}
     accounts = {"apiGroup": RBAC, "kind": "Group", "name": "system:serviceaccounts:default"}
-    await world.make(Kind(f"{RBAC}/v1", "Role", "roles"), "home", rules=OWN_NAMESPACE)
+    await world.make(Kind(f"{RBAC}/v1", "Role", "roles"), "home", rules=lease_rules(NAME))
     await world.make(Kind(f"{RBAC}/v1", "RoleBinding", "rolebindings"), "home", roleRef=role, subjects=[accounts])
     (tmp_path / "kubeconfig").write_text(yaml.safe_dump(config))
     own = evolve(world, instance=world.namespace)

@@ -12,12 +12,12 @@ from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import Any
 
-from bluegreen.backends.local.proxy import executable, memory, ownership
+from bluegreen.backends.local.proxy import memory, ownership
 from bluegreen.backends.local.proxy.memory import ProxyMemory
 from bluegreen.backends.local.proxy.sockets import listening_in_namespace, listening_sockets
 from bluegreen.backends.local.runtime import process
 from bluegreen.backends.local.runtime.process import Process, base_environment
-from bluegreen.backends.local.state import logs
+from bluegreen.backends.local.state import log_files, logs
 from bluegreen.core.outages import PROXY_STOPPED_ERROR
 from bluegreen.core.spec import JSON
 from bluegreen.errors import BackendError
@@ -27,11 +27,6 @@ log = logging.getLogger("bluegreen")
 START_TIMEOUT_S = 10.0
 REQUEST_TIMEOUT_S = 5.0
 POLL_S = 0.02
-
-
-def binary() -> Path:
-    """Return the Caddy executable that a new rollout would use. Raises `PermanentBackendError` if there is none."""
-    return executable.choose()
 
 
 class Caddy:
@@ -119,7 +114,7 @@ class Caddy:
         for stale in self.folder.glob("*.sock"):
             stale.unlink()
         output = self.folder / "caddy.log"
-        logs.rotate(output)
+        log_files.rotate(output)
         home = str(self.folder)
         env = {**base_environment(), "HOME": home, "XDG_CONFIG_HOME": home, "XDG_DATA_HOME": home}
         launcher = [sys.executable, "-I", "-S", memory.__file__] if in_memory else []

@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-import asyncio
 import re
-from collections.abc import AsyncIterator, Callable, Iterator
+from collections.abc import Callable
 from pathlib import Path
 
 from attrs import frozen
@@ -12,13 +11,11 @@ from attrs import frozen
 from bluegreen.backends.local.state.log_files import (
     BLOCK_BYTES,
     last_bytes,
-    next_lines,
     older_log,
     size_of,
     times_path,
     unrotated,
 )
-from bluegreen.backends.local.state.log_files import rotate as rotate
 from bluegreen.backends.local.state.state_dir import Place
 from bluegreen.core.spec import RevisionId
 
@@ -50,11 +47,6 @@ def replica_logs(place: Place, revision: RevisionId | None = None) -> list[Repli
     return sorted(logs, key=lambda log: (log.revision, log.number))
 
 
-def tail(path: Path, lines: int) -> list[str]:
-    """Return the last `lines` lines of a file, reading at most its last 64 KiB. A missing file has no lines."""
-    return last_bytes(path, BLOCK_BYTES).decode(errors="replace").splitlines()[-lines:] if lines > 0 else []
-
-
 def last_line(path: Path, mask: Callable[[str], str] = str) -> str:
     """Return a log's last non-blank line, or "". Control characters are removed, and it is cut to 200 characters."""
     return last_lines(path, 0, 1, BLOCK_BYTES, mask).strip()[:200]
@@ -83,30 +75,3 @@ def remove(place: Place, revision: RevisionId) -> None:
         for path in (log.path, older_log(log.path)):
             path.unlink(missing_ok=True)
             times_path(path).unlink(missing_ok=True)
-
-
-async def follow(
-    place: Place, revision: RevisionId | None = None, *, lines: int = 10, poll_s: float = 0.2
-) -> AsyncIterator[tuple[ReplicaLog, str]]:
-    """Yield the last `lines` lines of each log, then every new line until cancelled. New replicas are included."""
-    offsets: dict[Path, int] = {}
-    first = True
-    while True:
-        for log in replica_logs(place, revision):
-            if log.path not in offsets:
-                offsets[log.path] = size_of(log.path) if first else 0
-                for line in tail(log.path, lines) if first else ():
-                    yield log, line
-            for line in _new_lines(log.path, offsets):
-                yield log, line
-        first = False
-        await asyncio.sleep(poll_s)
-
-
-def _new_lines(path: Path, offsets: dict[Path, int]) -> Iterator[str]:
-    end = size_of(path)
-    if end < offsets[path]:
-        offsets[path] = 0  # the log was truncated
-    while block := b"".join(next_lines(path, offsets[path], end, complete_only=True)):
-        offsets[path] += len(block)
-        yield from block.decode(errors="replace").splitlines()

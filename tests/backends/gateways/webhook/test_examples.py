@@ -14,7 +14,7 @@ import pytest
 from aiohttp import ClientError, ClientSession, TCPConnector, web
 
 from bluegreen.backends.gateways.webhook import Webhook
-from bluegreen.backends.local.proxy.caddy import binary
+from bluegreen.backends.local.proxy import executable
 from bluegreen.core.snapshot import Foreign, Slot, Target
 from bluegreen.core.spec import RevisionId
 from bluegreen.errors import BackendError, PermanentBackendError
@@ -60,7 +60,7 @@ async def running_caddy(folder: Path, port: int, rules: str = "") -> AsyncGenera
     (folder / "Caddyfile").write_text(
         (folder / "Caddyfile").read_text().replace(":0 {", f"http://127.0.0.1:{ready} {{")
     )
-    command = [str(binary()), "run", "--config", str(folder / "Caddyfile")]
+    command = [str(executable.choose()), "run", "--config", str(folder / "Caddyfile")]
     async with Server(command, f"http://127.0.0.1:{ready}", folder, env={"HOME": str(folder)}):
         for route_port in ports.values():  # Caddy starts its servers one at a time, in random order
             await until(partial(accepts_connections, route_port))

@@ -12,8 +12,9 @@ from pathlib import Path
 
 import pytest
 
+from bluegreen.backends.local.proxy import executable
 from bluegreen.backends.local.proxy.addresses import check_free
-from bluegreen.backends.local.proxy.caddy import Caddy, binary
+from bluegreen.backends.local.proxy.caddy import Caddy
 from bluegreen.backends.local.proxy.ownership import ARGUMENTS
 from bluegreen.backends.local.proxy.proxy import Proxy
 from bluegreen.backends.local.proxy.route_store import RouteStore
@@ -42,7 +43,7 @@ async def other_caddy(folder: Path, env: dict[str, str], *wrapper: str) -> Async
     """Run a Caddy in `folder`, with the arguments that bluegreen uses. Yield its process and its port."""
     port = free_port()
     configured(folder, port)
-    argv = [*wrapper, str(binary()), *ARGUMENTS]
+    argv = [*wrapper, str(executable.choose()), *ARGUMENTS]
     started = process.spawn(argv, {**base_environment(), **env}, folder=folder, log=folder / "log")
 
     async def is_listening() -> bool:
@@ -72,7 +73,7 @@ async def test_a_switch_that_is_being_saved_while_the_proxy_starts_is_served(
 
     try:
         with routes.locked():
-            starting = asyncio.create_task(caddy.start(binary(), in_memory=True))
+            starting = asyncio.create_task(caddy.start(executable.choose(), in_memory=True))
             await until(has_read_the_routes_or_waits)
             routes.save(Slot.ACTIVE, switch)
         await starting

@@ -17,7 +17,7 @@ async def test_a_request_that_crashes_the_program_ends_one_replica_and_not_one_a
         await point(backend, state.id)
         async with http.get(active_url(rollout, "/exit/3")) as reply:
             assert reply.status == 502
-        logs = [line for log in local.replica_logs(local.place(state_dir, "shop")) for line in local.tail(log.path, 99)]
+        logs = "".join(log.path.read_text() for log in local.replica_logs(local.place(state_dir, "shop")))
         assert logs.count("told to exit 3") == 1
         async with http.get(active_url(rollout)) as reply:
             assert await reply.text() == "v1"

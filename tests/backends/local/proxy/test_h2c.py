@@ -8,7 +8,8 @@ import pytest
 from attrs import evolve
 
 from bluegreen.backends import local
-from bluegreen.backends.local.proxy.caddy import Caddy, binary
+from bluegreen.backends.local.proxy import executable
+from bluegreen.backends.local.proxy.caddy import Caddy
 from bluegreen.codec import dump_rollout, load_rollout
 from bluegreen.core.record import Healthy
 from bluegreen.core.spec import Rollout, Service, ServicePort
@@ -37,7 +38,7 @@ def h2c_only(make_rollout: MakeRollout, folder: Path, version: str, *, resets_ge
     server = {"listen": ["127.0.0.1:{env.PORT}"], "protocols": ["h2c"], "routes": routes}
     config = folder / f"{version}.json"
     config.write_text(json.dumps({"admin": {"disabled": True}, "apps": {"http": {"servers": {"shop": server}}}}))
-    command = [str(binary()), "run", "--config", str(config)]
+    command = [str(executable.choose()), "run", "--config", str(config)]
     container = {"command": command, "readinessProbe": {"tcpSocket": {"port": 8080}, "periodSeconds": 1}}
     env = dict.fromkeys(("XDG_CONFIG_HOME", "XDG_DATA_HOME"), str(folder / version))
     return with_h2c(make_rollout(version, env=env, container=container, pod={"terminationGracePeriodSeconds": 60}))

@@ -11,10 +11,9 @@ from pathlib import Path
 import pytest
 from aiohttp import ClientError, ClientSession
 
+from bluegreen.backends.local.proxy import executable, unknown_replicas
 from bluegreen.backends.local.proxy import proxy as proxy_module
-from bluegreen.backends.local.proxy import unknown_replicas
 from bluegreen.backends.local.proxy.addresses import check_free
-from bluegreen.backends.local.proxy.caddy import binary
 from bluegreen.backends.local.proxy.memory import SELECTORS
 from bluegreen.backends.local.proxy.proxy import Proxy
 from bluegreen.backends.local.proxy.routes import caddy_config
@@ -68,7 +67,7 @@ class Machine:
         if reads_files:
             proxy.caddy.folder.mkdir()
             proxy.caddy.save_config(caddy_config(self.listen))
-            await proxy.caddy.start(binary())
+            await proxy.caddy.start(executable.choose())
             storage = proxy.caddy.folder / "caddy"
             await until(lambda: (storage / "last_clean.json").exists() and not list(storage.glob("locks/*")))
         await proxy.start(self.listen)
@@ -267,7 +266,7 @@ async def test_a_wrapper_that_closes_descriptors_gets_a_proxy_that_reads_the_rou
     machine: Machine, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     wrapper = machine.root / "caddy"
-    code = f"import os, sys; os.closerange(3, 200); os.execv({str(binary())!r}, sys.argv)"
+    code = f"import os, sys; os.closerange(3, 200); os.execv({str(executable.choose())!r}, sys.argv)"
     wrapper.write_text(f"#!{sys.executable}\n{code}\n")
     wrapper.chmod(0o700)
     monkeypatch.setenv("BLUEGREEN_CADDY", str(wrapper))

@@ -178,13 +178,13 @@ async def test_the_orphans_of_a_dead_leader_are_found_and_a_stranger_s_session_i
 ) -> None:
     started = shell("sleep 60 & echo $! > child; wait")
     child = int(await written(tmp_path / "child"))
-    assert set(process.session(started)) == {started.pid, child}
-    assert process.session(Process(started.pid, "another start")) == []
+    assert {member.pid for member in processes.session_members(started)} == {started.pid, child}
+    assert list(processes.session_members(Process(started.pid, "another start"))) == []
     process.kill(Process(started.pid, "another start"))
     assert process.alive(started)
     os.kill(started.pid, signal.SIGKILL)
     await ended(started)
-    assert process.session(started) == [child]
+    assert [member.pid for member in processes.session_members(started)] == [child]
     process.kill(started)
     await until(lambda: not process.adopt(child))
 

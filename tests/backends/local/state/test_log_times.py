@@ -9,8 +9,9 @@ import pytest
 
 from bluegreen.backends.local import Place, place, read_lines
 from bluegreen.backends.local.state import log_times
+from bluegreen.backends.local.state.log_files import rotate
 from bluegreen.backends.local.state.log_times import LogKeeper, LogLine
-from bluegreen.backends.local.state.logs import log_path, rotate
+from bluegreen.backends.local.state.logs import log_path
 from bluegreen.core.spec import RevisionId
 from tests.support.waiting import until
 
