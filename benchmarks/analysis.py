@@ -6,7 +6,8 @@ import time
 from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
 
-from bluegreen.core.analysis import RunContext, advance, compare, definition_of
+from bluegreen.core.analysis.comparison import compare
+from bluegreen.core.analysis.run import RunContext, advance, definition_of
 from bluegreen.core.conditions import compiled
 from bluegreen.core.runs import AnalysisRun
 from bluegreen.core.snapshot import Outcome

@@ -12,7 +12,7 @@ from concurrent.futures import ProcessPoolExecutor
 from datetime import UTC, datetime
 from pathlib import Path
 
-from bluegreen.core.analysis import RunContext, advance
+from bluegreen.core.analysis.run import RunContext, advance
 from bluegreen.core.runs import AnalysisRun
 from bluegreen.core.snapshot import Outcome
 from bluegreen.core.spec import Analysis, Metric, RevisionId

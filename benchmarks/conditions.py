@@ -7,7 +7,8 @@ from collections.abc import Callable
 
 from cel_expr_python import cel  # type: ignore[import-untyped]
 
-from bluegreen.core.conditions import VARIABLES, CelEngine
+from bluegreen.core.conditions import VARIABLES
+from bluegreen.core.conditions.engine import CelEngine
 from bluegreen.core.spec import JSON
 
 SECONDS = 0.5

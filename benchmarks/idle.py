@@ -23,6 +23,7 @@ import yaml
 from benchmarks.programs import Program
 from bluegreen.backends import local
 from bluegreen.backends.local.proxy.caddy import Caddy
+from bluegreen.backends.local.state.state_dir import list_rollouts
 from tests.metrics.servers.running import free_port
 
 APP: Final = Path(__file__).parents[1] / "examples" / "demo" / "app.py"
@@ -57,7 +58,7 @@ def _manifest(name: str) -> str:
 
 async def _proxies(state_dir: Path) -> list[Program]:
     proxies: list[Program] = []
-    for place in local.list_rollouts(state_dir):
+    for place in list_rollouts(state_dir):
         caddy = Caddy(place.folder / "proxy")
         proxies.append(Program(caddy.must_run().pid))
         await caddy.close()
@@ -65,7 +66,7 @@ async def _proxies(state_dir: Path) -> list[Program]:
 
 
 async def _delete_all(state_dir: Path) -> None:
-    await asyncio.gather(*(local.delete(state_dir, place.name) for place in local.list_rollouts(state_dir)))
+    await asyncio.gather(*(local.delete(state_dir, place.name) for place in list_rollouts(state_dir)))
 
 
 def _cpu_s(programs: Sequence[Program]) -> float:
@@ -106,7 +107,7 @@ def main(seconds: float = MEASURE_S, counts: Sequence[int] = (1, 3, 30)) -> None
         try:
             for count in counts:
                 manifest = Path(folder, "rollouts.yaml")
-                numbers = range(len(local.list_rollouts(state_dir)), count)
+                numbers = range(len(list_rollouts(state_dir)), count)
                 manifest.write_text("---\n".join(_manifest(f"app-{number}") for number in numbers))
                 release = [*BLUEGREEN, "run", "-f", str(manifest), f"--state-dir={state_dir}", "--timeout=300"]
                 subprocess.run(release, check=True, stdout=subprocess.DEVNULL)

@@ -13,8 +13,6 @@ from attrs import evolve
 
 from bluegreen.core.gate_names import APPROVAL_GATE_PREFIX, APPROVER_PREFIX
 from bluegreen.core.gates import PROMOTION
-from bluegreen.core.history import note_declaration as note_declaration
-from bluegreen.core.history import noted as noted
 from bluegreen.core.history import with_entry
 from bluegreen.core.hook_runs import due_abort_gates, follows_move
 from bluegreen.core.record import (
@@ -44,9 +42,7 @@ from bluegreen.core.record import (
 from bluegreen.core.retirement import failed_hook, scheduled
 from bluegreen.core.snapshot import WorkloadsState
 from bluegreen.core.spec import HookPoint, RevisionId, Rollout
-from bluegreen.core.undo import UndoChoice as UndoChoice
-from bluegreen.core.undo import choose_undo as choose_undo
-from bluegreen.core.undo import rolled_back
+from bluegreen.core.undo import choose_undo, rolled_back
 from bluegreen.errors import IllegalCommand, Problem, SpecError, StaleCommand
 
 

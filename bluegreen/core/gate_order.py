@@ -67,7 +67,7 @@ def _analysis_gate(name: str, stage: Stage, analysis: Analysis | None) -> tuple[
     if analysis is None:
         return ()
     # Imported on first use: it accounts for a third of the library's import time, and few callers need it at once.
-    from bluegreen.core.analysis import AnalysisGate
+    from bluegreen.core.analysis.gate import AnalysisGate
 
     return (AnalysisGate(name, stage, analysis),)
 

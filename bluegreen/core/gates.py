@@ -25,24 +25,10 @@ from bluegreen.core.release_variables import image_fields
 from bluegreen.core.runs import AnalysisRun
 from bluegreen.core.snapshot import Key, Outcome
 from bluegreen.core.spec import Hook, HookPoint, OnDeadline, OnHookFailure, RevisionId, Rollout
-from bluegreen.core.spec.check import PROMOTION
+from bluegreen.core.spec.check import PROMOTION as PROMOTION
 from bluegreen.core.units import backoff_s
 
-__all__ = [
-    "PROMOTION",
-    "Answer",
-    "CannotSay",
-    "ClockGate",
-    "Gate",
-    "HookGate",
-    "ManualGate",
-    "No",
-    "OnDeadline",
-    "Release",
-    "Stage",
-    "WaitUntil",
-    "Yes",
-]
+__all__ = ["Answer", "CannotSay", "Gate", "No", "OnDeadline", "Release", "Stage", "WaitUntil", "Yes"]
 
 
 class Stage(StrEnum):

@@ -22,14 +22,15 @@ from typing import TYPE_CHECKING, Any
 if TYPE_CHECKING:
     from bluegreen.engine.driver import Step
     from bluegreen.engine.engine import Engine
-    from bluegreen.engine.release_job import ReleaseReport, ReleaseResult, release
+    from bluegreen.engine.job.report import ReleaseReport, ReleaseResult
+    from bluegreen.engine.release_job import release
 
 __all__ = ["Engine", "ReleaseReport", "ReleaseResult", "Step", "release"]
 
 _MODULE_OF = {
     "Engine": "engine",
-    "ReleaseReport": "release_job",
-    "ReleaseResult": "release_job",
+    "ReleaseReport": "job.report",
+    "ReleaseResult": "job.report",
     "Step": "driver",
     "release": "release_job",
 }

@@ -8,8 +8,8 @@ from datetime import datetime
 
 from attrs import evolve, frozen
 
-from bluegreen.core import commands
 from bluegreen.core.check_gate import has_hold, with_hold, without_hold
+from bluegreen.core.history import note_declaration
 from bluegreen.core.record import Record
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.engine.driver import Driver
@@ -75,9 +75,7 @@ async def declare(
         stored = driver.reader.expect(rollout, stored)
         previous = without_hold(stored.rollout) if stored.rollout else None
         if by and without_hold(rollout) != previous:
-            record = commands.note_declaration(
-                record, previous, without_hold(rollout), revision, by, driver.clock.now()
-            )
+            record = note_declaration(record, previous, without_hold(rollout), revision, by, driver.clock.now())
         if record and is_stable and await _replaces_unstarted(driver, record, previous, rollout):
             record = evolve(record, is_return=True)  # no attempt will start and note it
         if previous:  # a router that only the record names is taken for a Python program's

@@ -15,8 +15,7 @@ from bluegreen.engine.follow import EngineSource, follow
 from bluegreen.engine.job.check import require_arguments
 from bluegreen.engine.job.end_condition import Ending
 from bluegreen.engine.job.job import ROLLBACK_TIMEOUT_S, STOP_GRACE_S, JobOptions, ReleaseJob, with_retries
-from bluegreen.engine.job.report import ReleaseReport as ReleaseReport
-from bluegreen.engine.job.report import ReleaseResult as ReleaseResult
+from bluegreen.engine.job.report import ReleaseReport
 from bluegreen.engine.job.signals import StopSignal, library_signals, remember_signal
 from bluegreen.engine.job.state import RolloutState
 from bluegreen.engine.status import supervisor_of

@@ -19,27 +19,17 @@ from typing import Final
 
 from bluegreen.errors import Problem
 from bluegreen.lint import ingress_paths, load_balancers, workloads
-from bluegreen.lint.allowances import ALLOW, Allowance, allowances_of, allowed_rules
-from bluegreen.lint.part import Part
-from bluegreen.lint.rule import Finding, Hit, Rule
-from bluegreen.lint.surroundings import ObjectIndex, Surroundings, name_of
+from bluegreen.lint.allowances import ALLOW as ALLOW
+from bluegreen.lint.allowances import Allowance as Allowance
+from bluegreen.lint.allowances import allowances_of as allowances_of
+from bluegreen.lint.allowances import allowed_rules as allowed_rules
+from bluegreen.lint.part import Part as Part
+from bluegreen.lint.rule import Finding as Finding
+from bluegreen.lint.rule import Hit, Rule
+from bluegreen.lint.surroundings import ObjectIndex as ObjectIndex
+from bluegreen.lint.surroundings import Surroundings as Surroundings
+from bluegreen.lint.surroundings import name_of as name_of
 from bluegreen.lint.table import RULES
-
-__all__ = [
-    "ALLOW",
-    "KINDS",
-    "RULES",
-    "Allowance",
-    "Finding",
-    "ObjectIndex",
-    "Part",
-    "Rule",
-    "Surroundings",
-    "allowances_of",
-    "allowed_rules",
-    "name_of",
-    "warnings_of",
-]
 
 KINDS: Final = frozenset(
     (*ingress_paths.KINDS, *workloads.KINDS, "DestinationRule", "Namespace", "RolloutPolicy", load_balancers.BINDING)

@@ -40,7 +40,6 @@ import os
 from collections.abc import Container, Iterable, Mapping, Sequence
 
 from bluegreen.core.spec import JSON, Analysis, Rollout
-from bluegreen.core.units import UnitError, duration_s, quantity
 from bluegreen.manifests.assemble import Loaded, assemble, assemble_analysis
 from bluegreen.manifests.link import Check, CheckAround
 from bluegreen.manifests.syntax.files import StrPath, from_paths, from_text
@@ -53,15 +52,10 @@ __all__ = [
     "Loaded",
     "ManifestError",
     "ManifestProblem",
-    "UnitError",
-    "duration_s",
-    "load",
     "load_all",
     "load_path",
-    "quantity",
     "read",
     "read_objects",
-    "read_run",
     "read_text",
 ]
 

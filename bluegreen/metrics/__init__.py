@@ -33,7 +33,7 @@ provider. `graphite` is the shortest. `load` generates requests, and `scrape` re
 
 from __future__ import annotations
 
-from bluegreen.metrics.context import Context, services_of
+from bluegreen.metrics.context import Context
 from bluegreen.metrics.providers import Providers, connect
 
-__all__ = ["Context", "Providers", "connect", "services_of"]
+__all__ = ["Context", "Providers", "connect"]

@@ -9,7 +9,7 @@ from typing import Final
 
 from attrs import evolve, frozen
 
-from bluegreen.core.analysis import AnalysisGate
+from bluegreen.core.analysis.gate import AnalysisGate
 from bluegreen.core.analysis.run import definition_of
 from bluegreen.core.check_gate import check_gate_named
 from bluegreen.core.gate_names import WINDOW_GATE

@@ -11,7 +11,8 @@ from pathlib import Path
 import pytest
 
 from bluegreen.backends import local
-from bluegreen.backends.local.runtime import process
+from bluegreen.backends.local.state.state_dir import Place, list_rollouts
+from bluegreen.io.processes import Process, adopt
 from tests.cli.support import PATIENCE_S, Cli, Manifest
 from tests.metrics.servers.running import free_port
 
@@ -25,7 +26,7 @@ def cli(tmp_path: Path) -> Iterator[Cli]:
         if one.poll() is None:
             one.kill()
         one.communicate(timeout=PATIENCE_S)
-    for place in local.list_rollouts(used.state_dir):
+    for place in list_rollouts(used.state_dir):
         hurry(place)
         asyncio.run(local.delete(used.state_dir, place.name, place.namespace))
     with suppress(ChildProcessError):
@@ -33,12 +34,12 @@ def cli(tmp_path: Path) -> Iterator[Cli]:
             pass
 
 
-def hurry(place: local.Place) -> None:
+def hurry(place: Place) -> None:
     """Kills the replicas at once: a test has no patience for their last words."""
     with closing(sqlite3.connect(place.database)) as database:
         rows = database.execute("SELECT pid, started FROM replicas WHERE pid").fetchall()
     for pid, started in rows:
-        if process.adopt(pid) == process.Process(pid, started):
+        if adopt(pid) == Process(pid, started):
             with suppress(ProcessLookupError):
                 os.killpg(pid, signal.SIGKILL)
 

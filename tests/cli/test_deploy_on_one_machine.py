@@ -11,7 +11,7 @@ import pytest
 from junitparser import JUnitXml
 
 from bluegreen import deploy, deploy_async
-from bluegreen.backends import local
+from bluegreen.backends.local.state.state_dir import list_rollouts
 from tests.cli.support import PATIENCE_S, ROOT, environment
 from tests.support.waiting import until_blocking
 
@@ -115,7 +115,7 @@ def test_a_check_may_terminate_its_child_and_a_deleted_rollout_is_not_ok(cli, ma
     cli("status")
     cli("delete", "shop", "--yes")
     assert (job.wait(PATIENCE_S), job.stdout.read()) == (3, "refused deleted\n")
-    assert local.list_rollouts(cli.state_dir) == []
+    assert list_rollouts(cli.state_dir) == []
 
 
 def test_run_refuses_an_unknown_report_format_and_reports_an_invalid_manifest(cli, manifest, tmp_path):

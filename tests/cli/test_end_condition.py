@@ -11,6 +11,7 @@ from attrs import define, evolve
 
 from bluegreen import Backend, Degraded, Engine, Healthy, Paused, Promoting, Rollout
 from bluegreen.backends import memory
+from bluegreen.backends.memory.objects import revision_of
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.output.screen import Screen
 from bluegreen.core.gates import Answer, CannotSay, Gate, No, Release, Stage, WaitUntil, Yes
@@ -187,14 +188,14 @@ def test_after_an_abort_it_goes_on_until_traffic_is_back_and_the_bad_revision_go
         await driven(world, rollout(AUTOMATIC), Until.RETIRED)
         bad = rollout(AUTOMATIC, "shop:v2")
         await driven(world, bad, Until.PROMOTED)
-        await Engine(bad, memory.backend_for(world)).abort(memory.revision_of(bad.template), by="ann")
+        await Engine(bad, memory.backend_for(world)).abort(revision_of(bad.template), by="ann")
         return (*await driven(world, bad, Until.RETIRED), world)
 
     code, took_s, world = run(main())
     assert code is Exit.DEGRADED
     assert world.record is not None
     assert isinstance(world.record.phase, Degraded)
-    assert world.live() == {"service": memory.revision_of(rollout(AUTOMATIC).template)}
+    assert world.live() == {"service": revision_of(rollout(AUTOMATIC).template)}
     assert [one.wanted for one in world.revisions.values()] == [1, 0]
     assert took_s >= 20
 
@@ -263,7 +264,7 @@ def test_what_is_asked_while_a_driver_leaves_is_not_lost() -> None:
 
     world, ending = run(main())
     assert ending.code is Exit.DEGRADED, "what it was asked for is not live"
-    assert world.live() == {"service": memory.revision_of(rollout(AUTOMATIC, "shop:v2").template)}
+    assert world.live() == {"service": revision_of(rollout(AUTOMATIC, "shop:v2").template)}
 
 
 async def asked_before_it_begins(held_by: int | None) -> bool:

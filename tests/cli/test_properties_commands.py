@@ -12,6 +12,7 @@ from hypothesis import event, given
 from hypothesis import strategies as st
 
 from bluegreen.backends import memory
+from bluegreen.backends.memory.objects import revision_of
 from bluegreen.cli.exit_codes import Exit
 from tests.cli.in_memory import Machine, Said, play
 
@@ -123,7 +124,7 @@ class Session:
             assert live.available >= rollout.replicas, about
         if said.code is Exit.OK and rollout.replicas and step.what != "abort":
             assert live is not None, about
-            assert live.id == memory.revision_of(rollout.template), about
+            assert live.id == revision_of(rollout.template), about
             assert step.what not in ("run", "set image") or step.image in str(live.template), about
         if said.code is Exit.OK and step.until != "promoted" and step.what not in ("abort", "status"):
             assert "shop: Healthy" in said.text, about

@@ -8,9 +8,10 @@ import random
 from collections.abc import AsyncGenerator, Callable
 from typing import Any, Final, TypeVar, cast
 
-from bluegreen.backends.kubernetes.client.api import TIMEOUT_S, Api
+from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import AlreadyExists, NotFound
 from bluegreen.backends.kubernetes.client.kinds import Kind, Object
+from bluegreen.backends.kubernetes.client.transport import TIMEOUT_S
 from bluegreen.errors import BackendError, Conflict
 
 NAMESPACE: Final = "bluegreen"

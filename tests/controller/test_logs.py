@@ -9,7 +9,7 @@ import pytest
 import yaml
 
 from bluegreen.backends.kubernetes.client.kinds import DEPLOYMENT, OWN_ROLLOUT, ROLLOUT, Kind
-from bluegreen.controller.install import user_roles
+from bluegreen.controller.install.rbac import user_roles
 from tests.backends.kubernetes.jobs.support import SLEEPS
 from tests.backends.kubernetes.test_cli import bluegreen
 from tests.cluster.cluster import Cluster

@@ -15,7 +15,7 @@ from bluegreen.core.history import note_declaration
 from bluegreen.core.record import HISTORY_LIMIT, Reason, WaiverKind, waiver_kind
 from bluegreen.core.record.stable_order import stable_before
 from bluegreen.core.spec import OnFailure
-from bluegreen.core.undo import is_exempt, outcome
+from bluegreen.core.undo import choose_undo, is_exempt, outcome
 from bluegreen.errors import CommandError, IllegalCommand
 from bluegreen.views.rollout import view_of
 from tests.support.worlds import V1, V2, V3, V4, Does, Play, Says, at_once, healthy, hooking, released, rev
@@ -28,7 +28,7 @@ def workloads(play: Play):
 
 
 def chosen(play: Play, to_revision=None):
-    return commands.choose_undo(play.memory, workloads(play), to_revision).revision.id
+    return choose_undo(play.memory, workloads(play), to_revision).revision.id
 
 
 def undo(play: Play, **options) -> None:
@@ -98,7 +98,7 @@ def test_undo_of_a_release_that_is_not_stable_declares_the_stable_revision_and_n
     if state.startswith("aborted"):
         play.command(commands.abort)
         play.go(5)
-    choice = commands.choose_undo(play.memory, workloads(play))
+    choice = choose_undo(play.memory, workloads(play))
     assert (choice.revision.id, "no traffic moves" in choice.why) == (V2, True)
     undo(play)
     assert chosen(play) == V2
@@ -110,7 +110,7 @@ def test_undo_of_a_release_that_is_not_stable_declares_the_stable_revision_and_n
 
 def test_undo_during_the_checks_after_the_switch_says_that_traffic_moves():
     play = after("v2", gates=(Says("verify", stage=Stage.POST_PROMOTION),))
-    choice = commands.choose_undo(play.memory, workloads(play))
+    choice = choose_undo(play.memory, workloads(play))
     assert (choice.revision.id, "traffic returns" in choice.why) == (V1, True)
 
 

@@ -10,6 +10,7 @@ from hypothesis import strategies as st
 
 from bluegreen import Engine, deploy_async
 from bluegreen.backends import memory
+from bluegreen.backends.memory.objects import revision_of
 from bluegreen.core.gates import No, Yes
 from bluegreen.core.spec import RouterSpec
 from bluegreen.testing import virtual_time
@@ -122,7 +123,7 @@ class Scene:
 
     async def judge(self, job, *, undisturbed):
         await asyncio.sleep(job.starts_s)
-        revision = memory.revision_of(self.shop.with_image(job.image).template)
+        revision = revision_of(self.shop.with_image(job.image).template)
         began = now()
         result, summary = await self.run(job)
         await self.watch("")

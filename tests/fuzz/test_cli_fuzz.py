@@ -14,7 +14,8 @@ from click.testing import CliRunner
 from hypothesis import given
 from hypothesis import strategies as st
 
-from bluegreen.backends.local import DriverLock, LocalRecords, Place, place
+from bluegreen.backends.local import DriverLock, LocalRecords, place
+from bluegreen.backends.local.state.state_dir import Place
 from bluegreen.cli import main
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.program import program

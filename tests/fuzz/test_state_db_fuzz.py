@@ -13,7 +13,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from bluegreen.backends.local import LocalRecords, Place, place
+from bluegreen.backends.local import LocalRecords, place
+from bluegreen.backends.local.state.state_dir import Place
 from bluegreen.backends.local.state.store import StateStore
 from bluegreen.core.spec import RevisionId
 from bluegreen.errors import BackendError, RecordError

@@ -20,9 +20,8 @@ from aiohttp import web
 from attrs import evolve
 
 from bluegreen import Degraded, Healthy, Record, Rollout
-from bluegreen.backends import local
 from bluegreen.codec import dump_rollout
-from bluegreen.core.spec import Hook, HookPoint
+from bluegreen.core.spec import Hook, HookPoint, revision_name
 from tests.backends.local.support import MakeRollout, active_url
 from tests.backends.local.test_kill_drill import POINTS, REPOSITORY, at_points, look
 from tests.hooks.conftest import stop_all
@@ -76,14 +75,14 @@ class World:
 
     def ran(self, rollout: Rollout) -> Counter[str]:
         """How often each hook of the revision ran, by point and attempt."""
-        revision = local.revision_of(rollout.template)
+        revision = revision_name(rollout.template)
         lines = [line.split() for line in self.file.read_text().splitlines()]
         return Counter(f"{words[0].partition('/')[0]} {words[2]}" for words in lines if words[1] == revision)
 
     def told(self, rollout: Rollout) -> int:
         """How many webhooks of the revision happened: how many keys came with it."""
         mine = [one for one in self.server.asked if one.method == "POST"]
-        revision = local.revision_of(rollout.template)
+        revision = revision_name(rollout.template)
         return len({one.headers["Idempotency-Key"] for one in mine if one.body["revision"] == revision})
 
     async def record(self, rollout: Rollout) -> tuple[Record, str]:
@@ -123,7 +122,7 @@ async def ends_well(world: World, rollout: Rollout) -> None:
     assert await world.drive(rollout) == 0
     record, live = await world.record(rollout)
     assert isinstance(record.phase, Healthy)
-    assert live == local.revision_of(rollout.template)
+    assert live == revision_name(rollout.template)
     attempt = record.attempt
     assert world.ran(rollout) == {
         f"{point} {attempt}": 1 for point in ("beforePreview", "beforePromotion", "afterPromotion")
@@ -153,7 +152,7 @@ async def test_a_driver_killed_while_a_hook_is_in_flight_is_continued_by_the_nex
         file = world.file if flying == "command" else state_dir.parent / "asked"
         for number, point in enumerate(points, 1):
             rollout = world.rollout(f"v{number}")
-            word = str(local.revision_of(rollout.template))
+            word = str(revision_name(rollout.template))
             killed = await world.drive(rollout, "--apply", "--in-flight", point, str(file), word)
             assert killed == -signal.SIGKILL
             await ends_well(world, rollout)
@@ -179,14 +178,14 @@ async def test_a_hook_that_fails_and_the_one_that_follows_run_once_wherever_the_
     async with drilled(state_dir, make_rollout) as world, load(active_url(make_rollout()), per_s=50) as seen:
         for number, point in enumerate(("look", "save"), 1):
             rollout = world.rollout(f"v{number}", fails=True)
-            word = f"beforePromotion/step {local.revision_of(rollout.template)}"
+            word = f"beforePromotion/step {revision_name(rollout.template)}"
             killed = await world.drive(rollout, "--apply", "--in-flight", point, str(world.file), word)
             assert killed == -signal.SIGKILL
             assert await world.drive(rollout) == 0
             record, live = await world.record(rollout)
             assert isinstance(record.phase, Degraded)
             assert "exit code 1" in record.phase.message
-            assert live == local.revision_of(world.rollout("v0").template)
+            assert live == revision_name(world.rollout("v0").template)
             points = ("beforePreview", "beforePromotion", "onAbort")
             assert world.ran(rollout) == {f"{point} {record.attempt}": 1 for point in points}
     assert set(seen.bodies) == {"v0"}

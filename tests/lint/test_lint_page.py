@@ -3,7 +3,7 @@
 import re
 from pathlib import Path
 
-from bluegreen.lint import RULES
+from bluegreen.lint.table import RULES
 
 ROOT = Path(__file__).parents[2]
 

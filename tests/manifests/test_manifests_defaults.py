@@ -7,16 +7,8 @@ import yaml
 
 from bluegreen import manifests
 from bluegreen.codec import dump_rollout, load_rollout
-from bluegreen.core.spec import (
-    BlueGreen,
-    OnNoData,
-    PolicySource,
-    PolicyValue,
-    Rollout,
-    RolloutPolicy,
-    policy_values,
-    revision_name,
-)
+from bluegreen.core.spec import BlueGreen, OnNoData, PolicySource, PolicyValue, Rollout, RolloutPolicy, revision_name
+from bluegreen.core.spec.policy_values import policy_values
 from bluegreen.manifests import ManifestError
 
 OWN, NAMESPACE, CLUSTER, BUILT_IN = PolicySource

@@ -9,7 +9,7 @@ import yaml
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
-from bluegreen.manifests import UnitError, duration_s, quantity
+from bluegreen.core.units import UnitError, duration_s, quantity
 from bluegreen.manifests.syntax.scalars import AmbiguousScalar, scalar_value
 
 

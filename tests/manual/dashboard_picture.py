@@ -15,6 +15,7 @@ from tempfile import TemporaryDirectory
 from typing import Any
 
 from bluegreen.backends import local
+from bluegreen.backends.local.state.state_dir import list_rollouts
 from tests.cli.conftest import hurry
 from tests.cli.dashboard.support import LIVE, start_dashboard
 from tests.cli.support import ROOT, Cli, Manifest
@@ -115,7 +116,7 @@ def main() -> None:
             for process in cli.started:
                 process.terminate()
                 process.communicate()
-            for place in local.list_rollouts(cli.state_dir):
+            for place in list_rollouts(cli.state_dir):
                 hurry(place)
                 asyncio.run(local.delete(cli.state_dir, place.name, place.namespace))
 

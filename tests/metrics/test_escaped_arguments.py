@@ -9,7 +9,7 @@ import pytest
 from aiohttp import web
 from attrs import evolve
 
-from bluegreen.core.analysis import RunContext, advance
+from bluegreen.core.analysis.run import RunContext, advance
 from bluegreen.core.spec import Analysis, Arg, Metric
 from bluegreen.manifests import read_run
 from bluegreen.ports.masking import redacted

@@ -10,7 +10,7 @@ import pytest
 import pytest_asyncio
 from aiohttp import web
 
-from bluegreen.core.analysis import judge
+from bluegreen.core.analysis.measurement import judge
 from bluegreen.core.runs import AnalysisPhase
 from bluegreen.core.snapshot import Outcome
 from bluegreen.core.spec import Metric

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 import pytest_asyncio
 
-from bluegreen.core.analysis import judge
+from bluegreen.core.analysis.measurement import judge
 from bluegreen.core.json_values import decoded
 from bluegreen.core.runs import AnalysisPhase, ResultKind
 from bluegreen.core.snapshot import Outcome

@@ -10,7 +10,8 @@ import pytest
 
 from bluegreen.manifests import read_run
 from bluegreen.metrics.fields import Fields
-from bluegreen.metrics.prometheus import Prometheus, duration, moment
+from bluegreen.metrics.prometheus import Prometheus
+from bluegreen.metrics.prometheus.times import duration, moment
 
 NOW = datetime(2026, 1, 1, 12, 0, tzinfo=UTC).timestamp()
 GOOD: dict[str, Any] = {"address": "http://prometheus:9090", "query": "up"}

@@ -15,7 +15,7 @@ import pytest_asyncio
 from attrs import evolve, frozen
 
 from bluegreen.codec import dump_record
-from bluegreen.core.analysis import RunContext, advance
+from bluegreen.core.analysis.run import RunContext, advance
 from bluegreen.core.record import Healthy, Record
 from bluegreen.core.runs import AnalysisPhase, AnalysisRun
 from bluegreen.core.snapshot import Outcome

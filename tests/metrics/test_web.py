@@ -16,7 +16,8 @@ from aiohttp import web
 from bluegreen.errors import BackendError, PermanentBackendError
 from bluegreen.metrics import Context
 from bluegreen.metrics import web as web_provider
-from bluegreen.metrics.web import Web, compiled
+from bluegreen.metrics.web import Web
+from bluegreen.metrics.web.jsonpath_query import compiled
 from bluegreen.ports import NoData, Reading
 from tests.metrics.servers.measuring import Measuring
 from tests.metrics.servers.shop import serving

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from datetime import UTC, datetime, timedelta
 
-from bluegreen.testing.backtest import AnalysisBacktest, Backtest, FailedPeriod, MetricBacktest
+from bluegreen.reports.backtest.content import FailedPeriod, MetricBacktest
+from bluegreen.testing.backtest import AnalysisBacktest, Backtest
 from bluegreen.testing.history.series import TimeSeries
 
 START = datetime(2026, 3, 2, tzinfo=UTC)

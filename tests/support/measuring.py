@@ -9,7 +9,7 @@ from typing import Any
 from attrs import frozen
 
 from bluegreen.core.actions import Measure
-from bluegreen.core.analysis import Progress, RunContext, advance, definition_of
+from bluegreen.core.analysis.run import Progress, RunContext, advance, definition_of
 from bluegreen.core.json_values import encoded
 from bluegreen.core.runs import AnalysisPhase, AnalysisRun, MetricResult
 from bluegreen.core.snapshot import Key, Outcome

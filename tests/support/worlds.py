@@ -9,7 +9,8 @@ from typing import Any, TypeVar
 import attrs
 from attrs import evolve, field, frozen
 
-from bluegreen.backends.memory import World, backend_for, revision_of
+from bluegreen.backends.memory import World, backend_for
+from bluegreen.backends.memory.objects import revision_of
 from bluegreen.core.actions import Action, Cancel, Ensure, Forget, Measure, Point, Prepare, Retire, RunHook, Task
 from bluegreen.core.decide import Decision, decide
 from bluegreen.core.gates import Answer, CannotSay, No, OnDeadline, Release, Stage, Yes

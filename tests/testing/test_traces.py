@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 
 from bluegreen.testing import scripts
+from bluegreen.testing.scripts.runner import difference
 from tests.support.ablations import no_fence
 from tests.support.plants import plant
 
@@ -71,7 +72,7 @@ def test_there_are_enough_of_them() -> None:
 
 def test_a_script_sees_the_outage_that_a_stalled_twin_makes_without_the_fence() -> None:
     with no_fence():
-        played, differs = scripts.difference(LATE)
+        played, differs = difference(LATE)
     assert "+  5:07  A does point edge at v2, late" in differs
     assert "+  5:07  live traffic of edge: v1 -> v2" in differs
     assert "Invariant 3" in played

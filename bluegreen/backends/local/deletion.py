@@ -12,7 +12,7 @@ from pathlib import Path
 from bluegreen.backends.local.proxy.proxy import Proxy
 from bluegreen.backends.local.replicas.orphans import GRACE_S, stop_members
 from bluegreen.backends.local.replicas.replicas import Supervisor
-from bluegreen.backends.local.runtime.process import Process, stop
+from bluegreen.backends.local.runtime.process import stop
 from bluegreen.backends.local.state.access import require_own, stored_processes
 from bluegreen.backends.local.state.inventory import is_lost
 from bluegreen.backends.local.state.lock import DriverLock
@@ -20,6 +20,7 @@ from bluegreen.backends.local.state.members import members_of
 from bluegreen.backends.local.state.state_dir import Place
 from bluegreen.backends.local.state.store import StateStore
 from bluegreen.errors import BluegreenError
+from bluegreen.io.processes import Process
 
 _HOOK_GRACE_S = 5.0
 _PROXY_GRACE_S = 10.0

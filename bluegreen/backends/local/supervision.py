@@ -12,7 +12,7 @@ from contextlib import asynccontextmanager
 
 # Loaded now, so that a rollback still works if the installation is removed while this process runs.
 import bluegreen.backends.local.declare.declarer
-import bluegreen.core.analysis  # noqa: F401
+import bluegreen.core.analysis.gate  # noqa: F401
 from bluegreen.backends.local.gateways import GatewayWatch, uses_proxy
 from bluegreen.backends.local.preflight import LISTEN, LocalPlan, split_address
 from bluegreen.backends.local.proxy.addresses import check_free

@@ -27,7 +27,8 @@ from bluegreen.reports.text import cleaned
 
 if TYPE_CHECKING:  # The library is imported on demand, so that --help starts quickly.
     from bluegreen.manifests import Loaded
-    from bluegreen.testing.backtest import AnalysisBacktest, Backtest, MetricBacktest
+    from bluegreen.reports.backtest.content import MetricBacktest
+    from bluegreen.testing.backtest import AnalysisBacktest, Backtest
 
 _PERIODS_MAX: Final = 5
 """The number of failed periods that the text output lists for one analysis."""

@@ -18,8 +18,8 @@ from bluegreen.cli.options import KUBERNETES, CommonOptions, manifest_option, re
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.render import add_measurements
 from bluegreen.cli.output.screen import Screen
-from bluegreen.core import analysis
 from bluegreen.core.analysis.job_results import JOB
+from bluegreen.core.analysis.run import RunContext, advance, definition_of
 from bluegreen.core.json_values import printable
 from bluegreen.core.runs import AnalysisPhase, AnalysisRun
 from bluegreen.core.spec import Analysis, BlueGreen, RevisionId, Rollout
@@ -102,7 +102,7 @@ async def run_analysis(
     clock = Clock()
     # Nothing is released, so the workloads and routers are in-memory fakes.
     backend = memory.backend_for(memory.World(Rollout(name, BlueGreen(name))), metrics=providers, secrets=secrets)
-    run = AnalysisRun(name, NO_REVISION, 0, clock.now(), definition=analysis.definition_of(declared))
+    run = AnalysisRun(name, NO_REVISION, 0, clock.now(), definition=definition_of(declared))
     try:
         async with Tasks(backend, clock, lambda _outcome: outcome_ready.set()) as tasks:
             tasks.on_obstacle = lambda: _print_obstacles(tasks, screen)
@@ -110,7 +110,7 @@ async def run_analysis(
                 outcome_ready.clear()
                 outcomes = tasks.outcomes()
                 before = run
-                progress = analysis.advance(declared, run, outcomes, analysis.RunContext(NO_REVISION), clock.now())
+                progress = advance(declared, run, outcomes, RunContext(NO_REVISION), clock.now())
                 tasks.acknowledge(outcomes)
                 run = progress.run
                 for line in new_measurements(before, run):

@@ -14,7 +14,8 @@ from bluegreen.cli.output.annotations import annotation, log_line
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.plain import echo, echo_annotations
 from bluegreen.cli.output.screen import Screen
-from bluegreen.core.spec import JSON, PolicyValue, Rollout, policy_values
+from bluegreen.core.spec import JSON, PolicyValue, Rollout
+from bluegreen.core.spec.policy_values import policy_values
 from bluegreen.core.units import plural
 from bluegreen.lint import Part, name_of
 from bluegreen.manifests import Loaded, ManifestError, ManifestProblem

@@ -178,7 +178,7 @@ async def serve(common: CommonOptions, screen: Screen, names: tuple[str, ...]) -
 
 async def _reap(exited: Collection[Process], stop: StopSignal) -> None:
     """Reap the children that no supervisor waits for any more, such as those that `delete` has stopped."""
-    from bluegreen.backends.local.runtime.process import exit_code
+    from bluegreen.io.processes import exit_code
 
     await stop.sleep(REAP_S)
     for process in exited:

@@ -17,7 +17,7 @@ from bluegreen.backends.kubernetes.client.kinds import ANALYSIS_RUN, annotations
 from bluegreen.codec import dump_rollout, load_rollout
 from bluegreen.controller.declaration.fallback_rollout import ClosedAfterGate, ClosedGate
 from bluegreen.controller.status import run_name
-from bluegreen.core.analysis import definition_of
+from bluegreen.core.analysis.run import definition_of
 from bluegreen.core.gates import Stage
 from bluegreen.core.record import Record
 from bluegreen.core.runs import AnalysisRun

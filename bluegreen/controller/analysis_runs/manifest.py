@@ -10,7 +10,7 @@ from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, INSTANCE, Kin
 from bluegreen.backends.kubernetes.owners import owner_reference
 from bluegreen.backends.kubernetes.workloads.revisions import ARGO_REVISION
 from bluegreen.controller.analysis_runs.status import RETENTION
-from bluegreen.core.analysis import RunContext, resolve_args
+from bluegreen.core.analysis.run import RunContext, resolve_args
 from bluegreen.core.runs import AnalysisRun
 from bluegreen.core.spec import Analysis, Metric
 from bluegreen.core.spec.check import POST_ANALYSIS, PRE_ANALYSIS

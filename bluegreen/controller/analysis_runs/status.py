@@ -11,7 +11,7 @@ from datetime import datetime
 from typing import Any, Final
 
 from bluegreen.backends.kubernetes.client.kinds import Object
-from bluegreen.backends.kubernetes.jobs import job_in
+from bluegreen.backends.kubernetes.jobs.metric import job_in
 from bluegreen.controller.status.parser import format_time, parse_time
 from bluegreen.core.runs import AnalysisPhase, AnalysisRun, Measurement, MetricResult
 from bluegreen.core.spec import JSON, Analysis, RevisionId

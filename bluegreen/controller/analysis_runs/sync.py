@@ -30,7 +30,7 @@ from bluegreen.controller.status import run_name
 from bluegreen.controller.status.parser import format_time
 from bluegreen.controller.status.writer import merge_patch
 from bluegreen.core import commands
-from bluegreen.core.analysis import RunContext, definition_of
+from bluegreen.core.analysis.run import RunContext, definition_of
 from bluegreen.core.record import Record
 from bluegreen.core.runs import AnalysisPhase, AnalysisRun
 from bluegreen.core.snapshot import Observed, Snapshot

@@ -20,7 +20,7 @@ from bluegreen.backends.kubernetes.client.kinds import (
 from bluegreen.backends.kubernetes.rollout_client import workload_ref_in
 from bluegreen.backends.kubernetes.workloads.revisions import ARGO_REVISION, read_revisions
 from bluegreen.backends.kubernetes.workloads.workload_ref import KINDS
-from bluegreen.controller.status import RECORD
+from bluegreen.controller.status.conditions import RECORD
 from bluegreen.core.spec import JSON
 
 _LAG_CHECKS: Final = 100

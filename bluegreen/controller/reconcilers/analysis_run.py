@@ -22,7 +22,7 @@ from bluegreen.controller.reconcilers.rollout.engine_lifecycle import Background
 from bluegreen.controller.reconcilers.rollout.next_move import STALE_CACHE_S
 from bluegreen.controller.status.parser import parse_time
 from bluegreen.controller.status.writer import merge_patch
-from bluegreen.core.analysis import RunContext, advance
+from bluegreen.core.analysis.run import RunContext, advance
 from bluegreen.core.runs import AnalysisPhase, AnalysisRun
 from bluegreen.core.snapshot import Outcome
 from bluegreen.core.spec import Analysis, BlueGreen, Rollout

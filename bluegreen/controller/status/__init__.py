@@ -45,8 +45,6 @@ from bluegreen.core.snapshot import Observed, Snapshot, Unobserved
 from bluegreen.core.spec import Rollout
 from bluegreen.core.spec.check import POST_ANALYSIS, PRE_ANALYSIS
 
-__all__ = ["RECORD", "WARNINGS", "invalid", "restarts", "run_name", "status_in", "status_of"]
-
 WORKLOAD_GENERATION: Final = "rollout.argoproj.io/workload-generation"
 """The annotation in which Argo stores the generation of the workload that `workloadRef` refers to."""
 _RUN_SUFFIXES: Final = {PRE_ANALYSIS: "pre", POST_ANALYSIS: "post"}

@@ -11,7 +11,8 @@ from attrs import evolve, frozen
 from bluegreen.core.analysis.counts import Counts, counts_of
 from bluegreen.core.analysis.hidden_failures import has_unjudged_load_errors, with_other_series_first
 from bluegreen.core.analysis.job_results import overriding_verdict, without_ignored_conditions
-from bluegreen.core.conditions import ConditionError, Fault, Program, compiled
+from bluegreen.core.conditions import ConditionError, Fault, compiled
+from bluegreen.core.conditions.ports import Program
 from bluegreen.core.json_values import brief, decoded, not_finite
 from bluegreen.core.runs import AnalysisPhase, ResultKind
 from bluegreen.core.snapshot import Outcome

@@ -17,9 +17,9 @@ from __future__ import annotations
 
 from bluegreen.core.caches import memoized
 from bluegreen.core.conditions.engine import CelEngine
-from bluegreen.core.conditions.ports import ConditionError, Fault, Program
-
-__all__ = ["VARIABLES", "CelEngine", "ConditionError", "Fault", "Program", "compiled"]
+from bluegreen.core.conditions.ports import ConditionError as ConditionError
+from bluegreen.core.conditions.ports import Fault as Fault
+from bluegreen.core.conditions.ports import Program
 
 VARIABLES = ("result", "labels")
 """The variables available in a condition: the result of the measurement, and the labels of its series."""

@@ -18,7 +18,6 @@ from bluegreen.core.spec.analysis import (
     SecretKeyRef,
     SequentialTest,
 )
-from bluegreen.core.spec.check import problems
 from bluegreen.core.spec.dependencies import Dependency
 from bluegreen.core.spec.notify import NotifyRule
 from bluegreen.core.spec.policy import (
@@ -35,7 +34,7 @@ from bluegreen.core.spec.policy import (
     RolloutPolicy,
     RouterSpec,
 )
-from bluegreen.core.spec.policy_values import PolicyValue, policy_values
+from bluegreen.core.spec.policy_values import PolicyValue
 from bluegreen.core.spec.rollout import (
     BlueGreen,
     PodMetadata,
@@ -85,7 +84,5 @@ __all__ = [
     "Window",
     "WindowKind",
     "WorkloadRef",
-    "policy_values",
-    "problems",
     "revision_name",
 ]

@@ -29,6 +29,7 @@ from bluegreen.backends.kubernetes.client.kinds import (
     Kind,
     Object,
 )
+from bluegreen.backends.kubernetes.configmap_records import all_records
 from bluegreen.backends.kubernetes.deleted_services import ServiceCopies
 from bluegreen.backends.kubernetes.name_check import active_services, check_names
 from bluegreen.backends.kubernetes.preflight import object_warnings
@@ -102,7 +103,7 @@ class ClusterRolloutStore(RolloutStore):
 
     async def all(self, namespace: str = "") -> list[RolloutHandle]:
         namespace = namespace or await self.namespace()
-        names = await kubernetes.all_records((await self.connection()).api, namespace)
+        names = await all_records((await self.connection()).api, namespace)
         return [ClusterRollout(self, name, namespace) for name in names]
 
     async def containing(self, name: str) -> RolloutStore:

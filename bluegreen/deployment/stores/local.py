@@ -14,7 +14,9 @@ from bluegreen.backends.local.declare.inputs import check_applied
 from bluegreen.backends.local.declare.sources import SecretSources
 from bluegreen.backends.local.state import access, inventory
 from bluegreen.backends.local.state.declarations import SecretCopies
-from bluegreen.backends.local.state.state_dir import has_state
+from bluegreen.backends.local.state.lock import is_doomed, is_half_deleted
+from bluegreen.backends.local.state.log_times import read_lines
+from bluegreen.backends.local.state.state_dir import Place, has_state, list_rollouts
 from bluegreen.backends.local.workloads import LocalWorkloads
 from bluegreen.core.snapshot import Key
 from bluegreen.core.spec import RevisionId, Rollout
@@ -40,7 +42,7 @@ class LocalRollout(RolloutHandle):
 
     def __init__(
         self,
-        place: local.Place,
+        place: Place,
         secrets: Path | None = None,
         metrics: Mapping[str, MetricSource] | None = None,
         *,
@@ -57,7 +59,7 @@ class LocalRollout(RolloutHandle):
         self._supervised: LocalWorkloads | None = None
 
     @property
-    def place(self) -> local.Place:
+    def place(self) -> Place:
         """The rollout's folder in the state directory."""
         return self._place
 
@@ -147,15 +149,15 @@ class LocalRollout(RolloutHandle):
 
     async def exists(self) -> bool:
         """Return True also if the state is damaged or lost, so that the next step reports the cause."""
-        if local.is_doomed(self._place):
-            return local.is_half_deleted(self._place)
+        if is_doomed(self._place):
+            return is_half_deleted(self._place)
         return has_state(self._place) or inventory.is_lost(self._place)
 
     async def is_being_deleted(self) -> bool:
         """Return True also while this process supervises state that has been replaced. It must connect again."""
         if self._supervised is not None and self._supervised.store.is_replaced():
             return True
-        return local.is_doomed(self._place) or not await self.exists()
+        return is_doomed(self._place) or not await self.exists()
 
     def watched_paths(self) -> Iterable[Path]:
         return [self._place.folder]
@@ -165,13 +167,13 @@ class LocalRollout(RolloutHandle):
 
     async def finish_deletion(self) -> None:
         access.require_writable(self._place)
-        if local.is_doomed(self._place):
+        if is_doomed(self._place):
             await local.delete(self._place.state_dir, self.plain, self.namespace, patience_s=DELETE_S)
 
     async def logs(
         self, revisions: Collection[RevisionId] | None, lines: int | None, since: datetime | None, *, follow: bool
     ) -> AsyncIterator[PrintedLine]:
-        async for line in local.read_lines(self._place, revisions, lines=lines, since=since, follow=follow):
+        async for line in read_lines(self._place, revisions, lines=lines, since=since, follow=follow):
             yield PrintedLine(line.log.revision, f"replica {line.log.number}", line.at, line.text)
 
     def hook_log_location(self, key: Key, incarnation: str = "") -> str:
@@ -191,20 +193,20 @@ class LocalRolloutStore(RolloutStore):
     def __init__(self, state_dir: Path | None, secrets: Path | None) -> None:
         self._state_dir = state_dir
         self._secrets = secrets
-        self._known: set[local.Place] | None = None
+        self._known: set[Place] | None = None
         self.hint = f"{local_option()}, or pass --state-dir"
         self.where = f"state directory {local.place(state_dir, 'any').state_dir}"
 
     async def all(self) -> list[RolloutHandle]:
         """Return the rollouts, including those whose state is damaged, lost or half deleted."""
-        places = {*local.list_rollouts(self._state_dir)}
+        places = {*list_rollouts(self._state_dir)}
         if self._known is None or self._known - places:  # reading the process table takes milliseconds
             places.update(inventory.lost_rollouts(local.place(self._state_dir, "any").state_dir))
         self._known = places
         return [
             LocalRollout(place, self._secrets, self.metrics)
             for place in sorted(places, key=lambda place: (place.namespace, place.name))
-            if local.is_half_deleted(place) or not local.is_doomed(place)
+            if is_half_deleted(place) or not is_doomed(place)
         ]
 
     def watched_paths(self) -> Iterator[Path]:

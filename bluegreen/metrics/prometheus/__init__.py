@@ -21,8 +21,6 @@ from bluegreen.metrics.prometheus.times import duration, moment
 from bluegreen.ports import NoData, Reading
 from bluegreen.ports.options import MISSING
 
-__all__ = ["Prometheus", "duration", "moment"]
-
 TIMEOUT_S: Final = 30.0
 """Default request timeout, in seconds. It is the same as Argo's."""
 ADDRESS_VARIABLE: Final = "ARGO_ROLLOUTS_PROMETHEUS_ADDRESS"

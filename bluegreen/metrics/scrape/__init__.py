@@ -30,8 +30,6 @@ from bluegreen.metrics.scrape.selectors import NotASelector, Selector, selector
 from bluegreen.metrics.scrape.series import Gauge, Increase, Pair, Quantile, Rate, Sample, Series, samples
 from bluegreen.ports import NoData
 
-__all__ = ["Scrape"]
-
 BODY_MAX: Final = 16 * 1024 * 1024
 """Maximum size of one replica's /metrics page, in bytes."""
 SERIES_MAX: Final = 100

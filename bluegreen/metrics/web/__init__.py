@@ -16,8 +16,6 @@ from bluegreen.metrics.http import Access, HttpProvider, HttpRequest, Reply
 from bluegreen.metrics.web.jsonpath_query import compiled
 from bluegreen.ports import NoData, Reading
 
-__all__ = ["Web", "compiled"]
-
 TIMEOUT_S: Final = 10.0
 """Default request timeout, in seconds. It is the same as Argo's."""
 METHODS: Final = ("GET", "POST", "PUT")

@@ -12,22 +12,8 @@ How a backtest proceeds
 tests/testing/backtest/test_against_engine.py must draw the new setting.
 """
 
+from bluegreen.reports.backtest.content import AnalysisBacktest, LeftOutMetric
 from bluegreen.testing.backtest.api import backtest
-from bluegreen.testing.backtest.results import (
-    AnalysisBacktest,
-    Backtest,
-    FailedPeriod,
-    InjectionBacktest,
-    LeftOutMetric,
-    MetricBacktest,
-)
+from bluegreen.testing.backtest.results import Backtest
 
-__all__ = [
-    "AnalysisBacktest",
-    "Backtest",
-    "FailedPeriod",
-    "InjectionBacktest",
-    "LeftOutMetric",
-    "MetricBacktest",
-    "backtest",
-]
+__all__ = ["AnalysisBacktest", "Backtest", "LeftOutMetric", "backtest"]

@@ -14,6 +14,7 @@ from bluegreen.core.spec import Analysis, Rollout
 from bluegreen.core.units import duration_text
 from bluegreen.errors import Problem, SpecError, did_you_mean
 from bluegreen.manifests import Loaded
+from bluegreen.reports.backtest.content import AnalysisBacktest, LeftOutMetric
 from bluegreen.testing.backtest.injection import FORMS, Regression, injected_field, parse_change
 from bluegreen.testing.backtest.periods import (
     Period,
@@ -29,7 +30,7 @@ from bluegreen.testing.backtest.policy import select_analyses
 from bluegreen.testing.backtest.progress import ProgressReporter
 from bluegreen.testing.backtest.recording import SECOND, Recording, microseconds
 from bluegreen.testing.backtest.replay import AnalysisReplay
-from bluegreen.testing.backtest.results import AnalysisBacktest, Backtest, LeftOutMetric
+from bluegreen.testing.backtest.results import Backtest
 from bluegreen.testing.backtest.sources import HistoryReader, NoHistory
 
 _Place: TypeAlias = tuple[str, str]

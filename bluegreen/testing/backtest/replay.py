@@ -15,13 +15,13 @@ from bluegreen.core.analysis.verdict import WORST_FIRST
 from bluegreen.core.runs import AnalysisPhase
 from bluegreen.core.spec import JSON, Metric
 from bluegreen.core.units import duration_text
+from bluegreen.reports.backtest.content import AnalysisBacktest, FailedPeriod, InjectionBacktest, MetricBacktest
 from bluegreen.testing.backtest.counting import MetricReplay
 from bluegreen.testing.backtest.injection import Regression, error_rate, judged_fields
 from bluegreen.testing.backtest.judging import Judge, Verdicts
 from bluegreen.testing.backtest.periods import Period, as_datetime, invalid, time_text
 from bluegreen.testing.backtest.progress import ProgressReporter
 from bluegreen.testing.backtest.recording import SECOND, Recording, microseconds
-from bluegreen.testing.backtest.results import AnalysisBacktest, FailedPeriod, InjectionBacktest, MetricBacktest
 from bluegreen.testing.backtest.signatures import thresholds
 from bluegreen.testing.backtest.smallest import FAILING, smallest_regressions
 from bluegreen.testing.backtest.warnings import metric_warnings

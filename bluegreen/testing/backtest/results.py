@@ -6,12 +6,7 @@ import os
 
 from attrs import frozen
 
-from bluegreen.reports.backtest.content import AnalysisBacktest as AnalysisBacktest
 from bluegreen.reports.backtest.content import BacktestContent
-from bluegreen.reports.backtest.content import FailedPeriod as FailedPeriod
-from bluegreen.reports.backtest.content import InjectionBacktest as InjectionBacktest
-from bluegreen.reports.backtest.content import LeftOutMetric as LeftOutMetric
-from bluegreen.reports.backtest.content import MetricBacktest as MetricBacktest
 
 
 @frozen

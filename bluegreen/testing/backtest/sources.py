@@ -14,7 +14,7 @@ from typing import Any, Final
 from attrs import evolve, field, frozen
 
 from bluegreen.backends.local.secrets import DirectorySecrets
-from bluegreen.core.analysis import RunContext, resolve_args
+from bluegreen.core.analysis.run import RunContext, resolve_args
 from bluegreen.core.placeholders import filled, secret_refs, unfilled
 from bluegreen.core.spec import JSON, Analysis, Metric, RevisionId, Rollout
 from bluegreen.core.spec.check import PRE_ANALYSIS

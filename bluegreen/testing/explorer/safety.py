@@ -12,12 +12,13 @@ from bluegreen.core.record import Record
 from bluegreen.core.retirement import unfit_reason
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.testing.explorer.states import PendingAction, WorldState
-from bluegreen.testing.invariants import INVARIANTS, Broken
+from bluegreen.testing.invariants import INVARIANTS
 from bluegreen.testing.invariants.hold import held_after, hold_problem
 from bluegreen.testing.invariants.promotion import UNPROVEN_FAST_TRACK, skipped_gates_text
-from bluegreen.testing.invariants.trace_queries import Facts
+from bluegreen.testing.invariants.trace_queries import Broken, Facts
 from bluegreen.testing.invariants.traffic import BACK_AFTER_S, EARLY_ROLLBACK
-from bluegreen.testing.trace import Landed, Moment, Trace, TrueLayer, TrueRevision, Truth, Turn
+from bluegreen.testing.trace import Trace, Turn
+from bluegreen.testing.trace.events import Landed, Moment, TrueLayer, TrueRevision, Truth
 
 BY_TURN: Final = (1, 2, 3, 4, 5, 6, 8, 13, 14, 17, 18, 19)
 """The invariants that a single observation and its decision can violate, regardless of history."""

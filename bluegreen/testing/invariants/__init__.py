@@ -35,7 +35,7 @@ from bluegreen.testing.invariants.trace_queries import Broken, Facts
 from bluegreen.testing.invariants.traffic import check_no_router_left_empty, check_traffic_needs_availability
 from bluegreen.testing.trace import Trace
 
-__all__ = ["INVARIANTS", "Broken", "Violation", "check", "violations"]
+__all__ = ["Violation", "check"]
 
 Invariant = Callable[[Facts], Iterator[Broken]]
 

@@ -21,7 +21,8 @@ from bluegreen.testing.invariants.trace_queries import (
     traffic_writes,
 )
 from bluegreen.testing.invariants.traffic import IMMEDIATE_ROLLBACK_FRACTION
-from bluegreen.testing.trace import Moment, Truth, Turn
+from bluegreen.testing.trace import Turn
+from bluegreen.testing.trace.events import Moment, Truth
 
 
 def check_abort_rolls_back(facts: Facts) -> Iterator[Broken]:

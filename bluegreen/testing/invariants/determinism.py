@@ -13,7 +13,8 @@ from bluegreen.core.gates import must_hold
 from bluegreen.core.record import Record
 from bluegreen.core.snapshot import Observed, Unobserved
 from bluegreen.testing.invariants.trace_queries import Broken, Facts
-from bluegreen.testing.trace import Turn, format_action
+from bluegreen.testing.trace import Turn
+from bluegreen.testing.trace.timeline import format_action
 
 DEFAULT_HORIZON = timedelta(days=1)
 """How far into the future to check that an idle engine stays idle, if it has scheduled no wake-up time."""

@@ -17,7 +17,8 @@ from bluegreen.testing.invariants.trace_queries import (
     is_active_point,
     none_cached,
 )
-from bluegreen.testing.trace import Landed, Turn
+from bluegreen.testing.trace import Turn
+from bluegreen.testing.trace.events import Landed
 
 GRACE_S = 30
 """Seconds that a revision must keep running after it loses live traffic, even if a clock jump shortens its delay."""

@@ -8,7 +8,8 @@ from bluegreen.core.actions import Point
 from bluegreen.core.record import RECOVERING, Degraded, Reason, Record
 from bluegreen.core.snapshot import Everything, Nothing, Observed, RouterState, Shown, Slot
 from bluegreen.core.spec import RevisionId
-from bluegreen.testing.trace import Landed, Trace, Turn
+from bluegreen.testing.trace import Trace, Turn
+from bluegreen.testing.trace.events import Landed
 
 SKEW_S = 1.0
 """The tolerated clock skew between two engines, in seconds.

@@ -25,7 +25,7 @@ Modules, in the order in which they process a script
 
 from __future__ import annotations
 
-from bluegreen.testing.scripts.parser import Script, ScriptError, read
-from bluegreen.testing.scripts.runner import Differs, check, difference, play
+from bluegreen.testing.scripts.parser import ScriptError
+from bluegreen.testing.scripts.runner import Differs, check
 
-__all__ = ["Differs", "Script", "ScriptError", "check", "difference", "play", "read"]
+__all__ = ["Differs", "ScriptError", "check"]

@@ -7,8 +7,8 @@ import math
 from collections.abc import Awaitable, Callable
 from typing import Final
 
-from bluegreen.backends.memory import NEVER, World, revision_of
-from bluegreen.backends.memory.objects import MemoryRevision
+from bluegreen.backends.memory import NEVER, World
+from bluegreen.backends.memory.objects import MemoryRevision, revision_of
 from bluegreen.core.spec import JSON, RevisionId
 from bluegreen.errors import BluegreenError
 from bluegreen.ports import Stored

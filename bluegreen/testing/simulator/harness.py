@@ -9,8 +9,8 @@ from typing import Any, Final
 
 from attrs import evolve
 
-from bluegreen.backends.memory import World, backend_for, revision_of
-from bluegreen.backends.memory.objects import MemoryRevision
+from bluegreen.backends.memory import World, backend_for
+from bluegreen.backends.memory.objects import MemoryRevision, revision_of
 from bluegreen.core import commands
 from bluegreen.core.gate_names import APPROVAL_GATE_PREFIX
 from bluegreen.core.record import Healthy

@@ -15,7 +15,8 @@ from typing import Final, TypeAlias
 
 from bluegreen.core.analysis.job_results import JOB
 from bluegreen.core.analysis.measurement import judge
-from bluegreen.core.conditions import VARIABLES, CelEngine, ConditionError
+from bluegreen.core.conditions import VARIABLES, ConditionError
+from bluegreen.core.conditions.engine import CelEngine
 from bluegreen.core.conditions.parser import parse
 from bluegreen.core.conditions.result_fields import field_use
 from bluegreen.core.conditions.syntax_tree import Node, to_cel, walk

@@ -11,7 +11,8 @@ from typing import Any, Final
 
 from attrs import evolve, field, frozen
 
-from bluegreen.backends.memory import NEVER, revision_of
+from bluegreen.backends.memory import NEVER
+from bluegreen.backends.memory.objects import revision_of
 from bluegreen.core.spec import JSON, RevisionId, Rollout
 from bluegreen.testing.simulator.metric_series import Series, steady
 from bluegreen.testing.simulator.metric_values import Value

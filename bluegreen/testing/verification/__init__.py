@@ -18,7 +18,7 @@ from bluegreen.testing.verification.assumed_metrics import MetricValues
 from bluegreen.testing.verification.assumptions import Assumptions
 from bluegreen.testing.verification.report import Answer, ExampleScenario, Report, Verdict
 from bluegreen.testing.verification.scenario import Scenario
-from bluegreen.testing.verification.verify import scenario, scenarios, verify
+from bluegreen.testing.verification.verify import scenario, verify
 
 __all__ = [
     "Answer",
@@ -29,6 +29,5 @@ __all__ = [
     "Scenario",
     "Verdict",
     "scenario",
-    "scenarios",
     "verify",
 ]

@@ -19,8 +19,9 @@ from bluegreen.core.json_values import brief
 from bluegreen.core.runs import AnalysisPhase, MetricResult
 from bluegreen.core.spec import JSON, Metric, Rollout
 from bluegreen.manifests.analysis.provider_fields import provider_fields
-from bluegreen.testing.simulator import SampleResults, Silence, sample_results_of
+from bluegreen.testing.simulator import SampleResults, Silence
 from bluegreen.testing.simulator.result_shapes import as_result, fields_of
+from bluegreen.testing.simulator.sample_results import sample_results_of
 from bluegreen.testing.simulator.sample_search import FAILED_JOB, SampleSearch, outcome_with
 from bluegreen.testing.verification.assumptions import Assumptions
 from bluegreen.testing.verification.declaration import LOAD, DeclaredMetric, declared_metrics, load_of

@@ -14,7 +14,7 @@ from typing import Any, Final
 from attrs import evolve, field, fields, frozen
 
 from bluegreen.core.spec import JSON
-from bluegreen.manifests import UnitError, duration_s
+from bluegreen.core.units import UnitError, duration_s
 from bluegreen.testing.simulator.engine_process import START
 from bluegreen.testing.simulator.simulation import LONGEST_S
 from bluegreen.testing.verification.phrases import span

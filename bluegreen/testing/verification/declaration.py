@@ -10,7 +10,7 @@ from bluegreen.core.spec import Metric, OnNoData, Rollout
 from bluegreen.core.spec.check import POST_ANALYSIS, PRE_ANALYSIS
 from bluegreen.metrics.fields import Fields
 from bluegreen.metrics.load.plan import LoadPlan, plan_of
-from bluegreen.testing.simulator import sample_results_of
+from bluegreen.testing.simulator.sample_results import sample_results_of
 from bluegreen.testing.simulator.simulation import LONGEST_S, PATIENCE_S, long_enough_s
 from bluegreen.testing.verification.assumptions import Assumptions
 

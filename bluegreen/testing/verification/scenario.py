@@ -21,7 +21,8 @@ from bluegreen.testing.simulator import (
     SimulatedWorld,
     simulate,
 )
-from bluegreen.testing.trace import Trace, Truth
+from bluegreen.testing.trace import Trace
+from bluegreen.testing.trace.events import Truth
 from bluegreen.testing.verification.assumed_metrics import assumed_metrics
 from bluegreen.testing.verification.assumptions import Assumptions
 from bluegreen.testing.verification.declaration import (

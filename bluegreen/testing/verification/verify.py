@@ -10,7 +10,7 @@ from concurrent.futures import Executor, ProcessPoolExecutor
 from contextlib import contextmanager, suppress
 
 from bluegreen.core.spec import Rollout
-from bluegreen.manifests import UnitError, duration_s
+from bluegreen.core.units import UnitError, duration_s
 from bluegreen.testing.verification.assumed_metrics import assumed_metrics
 from bluegreen.testing.verification.assumptions import Assumptions
 from bluegreen.testing.verification.declaration import fitting

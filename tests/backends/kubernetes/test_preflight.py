@@ -3,6 +3,7 @@
 from attrs import evolve
 
 from bluegreen.backends import kubernetes
+from bluegreen.backends.kubernetes.preflight import in_series
 from bluegreen.core.spec import Hook, HookPoint, RolloutPolicy, RouterSpec
 from tests.backends.kubernetes import shop
 
@@ -18,12 +19,12 @@ def routed_to(host: str) -> dict[str, object]:
 def test_a_virtual_service_before_a_service_that_moves_too_is_told_with_what_to_write_instead() -> None:
     policy = RolloutPolicy((RouterSpec(), RouterSpec("istio", "mesh", ISTIO)))
     rollout = evolve(shop.rollout("default"), policy=policy)
-    (problem,) = kubernetes.in_series(rollout, [routed_to("shop")])
+    (problem,) = in_series(rollout, [routed_to("shop")])
     assert problem.path == ("VirtualService", "edge", "spec", "http", 0)
     assert "whose selector the `service` router already switches" in problem.message
     assert "remove the `istio` router" in problem.remedy
     assert "host: shop-all" in problem.remedy
-    assert kubernetes.in_series(rollout, [routed_to("shop-all")]) == []
+    assert in_series(rollout, [routed_to("shop-all")]) == []
 
 
 def test_all_that_cannot_run_in_a_cluster_is_told_at_once() -> None:

@@ -11,10 +11,11 @@ from typing import Any
 import pytest
 from aiohttp import ClientSession, TCPConnector
 
-from bluegreen.backends.local import list_rollouts
 from bluegreen.backends.local.proxy.caddy import Caddy
-from bluegreen.backends.local.runtime.process import Process, adopt, kill
+from bluegreen.backends.local.runtime.process import kill
+from bluegreen.backends.local.state.state_dir import list_rollouts
 from bluegreen.core.spec import BlueGreen, LocalSpec, Rollout, RolloutPolicy
+from bluegreen.io.processes import Process, adopt
 from tests.backends.local.support import APP, MakeRollout
 from tests.cluster import conda
 from tests.metrics.servers.running import free_port

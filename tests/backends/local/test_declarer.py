@@ -12,13 +12,13 @@ from bluegreen import Engine
 from bluegreen.backends import local
 from bluegreen.backends.local.replicas.launcher import Launcher
 from bluegreen.backends.local.runtime.pod import read_pod
-from bluegreen.backends.local.runtime.process import adopt
 from bluegreen.backends.local.runtime.user import User
 from bluegreen.backends.local.state.declarations import SecretCopies, read_settings, write_settings
 from bluegreen.core.record import Record
-from bluegreen.core.spec import Hook, HookPoint, SecretKeyRef
+from bluegreen.core.spec import Hook, HookPoint, SecretKeyRef, revision_name
 from bluegreen.deployment.stores.local import LocalRolloutStore
 from bluegreen.errors import PermanentBackendError
+from bluegreen.io.processes import adopt
 from tests.backends.local.test_secret_sources import VALUE, secret
 
 FROM_SECRET = {"envFrom": [{"secretRef": {"name": "shop"}}]}
@@ -76,7 +76,7 @@ async def test_a_new_image_gets_its_copy_although_the_first_try_was_interrupted(
         await engine.apply(rollout)
         changed = engine.rollout.with_image("shop:v2")
         await engine.backend.workloads.declarer.declare(changed, engine.rollout, applied=False)
-        SecretCopies(place).remove(local.revision_of(changed.template))
+        SecretCopies(place).remove(revision_name(changed.template))
         assert SecretCopies(place).read(await engine.change(lambda _: changed)) == {"Secret shop": {"A": VALUE}}
 
 
@@ -159,7 +159,7 @@ async def test_an_empty_value_that_kubernetes_drops_keeps_the_revision(connect, 
 async def test_an_exact_match_comes_first_and_then_the_stable_revision(connect, make_rollout):
     old = make_rollout()
     new = with_pod_fields(old, priorityClassName="")
-    stable, newest = (local.revision_of(rollout.template) for rollout in (old, new))
+    stable, newest = (revision_name(rollout.template) for rollout in (old, new))
     async with connect(old) as engine:
         await engine.backend.workloads.ensure(old, stable, 1)
         await engine.backend.workloads.ensure(new, newest, 1)

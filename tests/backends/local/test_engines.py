@@ -4,7 +4,7 @@ import pytest
 from attrs import evolve
 
 from bluegreen import Engines, Healthy
-from bluegreen.backends import local
+from bluegreen.backends.local.state.state_dir import list_rollouts
 from bluegreen.errors import SpecError
 
 pytestmark = [pytest.mark.real, pytest.mark.nightly]
@@ -16,7 +16,7 @@ async def test_the_backend_is_reopened_for_other_services_and_resumed_for_an_inv
     async with Engines("local", state_dir=state_dir) as engines:
         with pytest.raises(SpecError):
             await engines.apply(evolve(first, replicas=100_000))
-        assert not local.list_rollouts(state_dir)
+        assert not list_rollouts(state_dir)
         await (await engines.apply(first)).wait_for(Healthy, timeout_s=60)
         engine = await engines.apply(
             evolve(make_rollout("v2"), policy=proxied).with_strategy(auto_promotion_enabled=True)

@@ -12,7 +12,7 @@ from bluegreen import Engine, Healthy, Rollout, Slot
 from bluegreen.backends import local
 from bluegreen.backends.local.proxy.caddy import Caddy
 from bluegreen.backends.local.state import restarts
-from bluegreen.core.spec import RouterSpec
+from bluegreen.core.spec import RouterSpec, revision_name
 from bluegreen.deployment.stores.local import LocalRollout
 from bluegreen.errors import BackendError, RolloutDegraded, SpecError
 from tests.backends.gateways.file_proxies.envoy import EnvoyProxy
@@ -150,7 +150,7 @@ async def test_a_process_that_is_not_the_supervisor_sees_all_routers_but_cannot_
             await engine.wait_for(Healthy, timeout_s=60)
         async with local.connect(rollout, state_dir=state_dir, drive=False) as backend:
             states = {one.name: await one.observe() for one in backend.routers}
-            revision = local.revision_of(rollout.template)
+            revision = revision_name(rollout.template)
             assert [(name, state.active) for name, state in states.items()] == [
                 ("edge", revision),
                 ("service", revision),
@@ -177,7 +177,7 @@ async def test_a_webhook_server_is_given_the_replicas_and_the_switch(
             await engine.wait_for(Healthy, timeout_s=60)
         async with LocalRollout(local.place(state_dir, "shop"), tmp_path).connect(rollout) as backend:
             state = await backend.routers[0].observe()
-    revision = local.revision_of(rollout.template)
+    revision = revision_name(rollout.template)
     assert state.active == server.slots["active"] == revision
     assert sorted(server.prepared[revision]) == sorted(row.address for row in rows(state_dir))
 

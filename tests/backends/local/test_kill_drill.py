@@ -12,6 +12,7 @@ from bluegreen import Degraded, Healthy, RevisionId, Rollout
 from bluegreen.backends import local
 from bluegreen.codec import dump_rollout
 from bluegreen.core.snapshot import RouterState
+from bluegreen.core.spec import revision_name
 from bluegreen.ports import Stored
 from tests.backends.local.support import MakeRollout, active_url
 from tests.support.load import load
@@ -68,7 +69,7 @@ async def test_a_driver_killed_in_a_promotion_is_continued_by_the_next(
             stored, router, replicas = await look(state_dir, rollout)
             assert stored.record is not None
             assert isinstance(stored.record.phase, Healthy)
-            assert router.active == local.revision_of(rollout.template)
+            assert router.active == revision_name(rollout.template)
             assert sum(map(bool, replicas.values())) == 1, "the last one is retired"
             assert await seen.after() == {f"v{number}"}
     assert seen.failed == []
@@ -91,7 +92,7 @@ async def test_a_driver_killed_in_a_rollback_is_continued_by_the_next(
             stored, router, _ = await look(state_dir, rollout)
             assert stored.record is not None
             assert isinstance(stored.record.phase, Degraded)
-            assert router.active == local.revision_of(stable.template)
+            assert router.active == revision_name(stable.template)
             assert await seen.after() == {"v0"}
     assert seen.failed == []
 
@@ -108,9 +109,9 @@ async def test_a_driver_killed_while_the_old_revision_goes_is_continued_by_the_n
             assert await drive(state_dir, rollout, "--apply", "--kill", point, "Retire") == -signal.SIGKILL
             assert await drive(state_dir, rollout) == 0
             _, router, replicas = await look(state_dir, rollout)
-            assert replicas[local.revision_of(rollout.template)] == 1
+            assert replicas[revision_name(rollout.template)] == 1
             assert sum(replicas.values()) == 1
-            assert router.active == local.revision_of(rollout.template)
+            assert router.active == revision_name(rollout.template)
     assert seen.failed == []
 
 
@@ -135,7 +136,7 @@ async def test_a_driver_that_stalls_in_mid_act_and_wakes_late_does_no_harm(
                 await driver.wait()
         _, router, replicas = await look(state_dir, rollout)
         assert await seen.after() == {"v1"}
-    assert router.active == local.revision_of(rollout.template)
+    assert router.active == revision_name(rollout.template)
     assert sum(replicas.values()) == 1
     assert seen.failed == []
 

@@ -12,10 +12,9 @@ import pytest
 from aiohttp import web
 
 from bluegreen import Degraded, Healthy, Rollout
-from bluegreen.backends import local
 from bluegreen.core.record import Record
 from bluegreen.core.runs import AnalysisPhase, AnalysisRun
-from bluegreen.core.spec import Analysis, Arg, Metric, PodTemplateHash
+from bluegreen.core.spec import Analysis, Arg, Metric, PodTemplateHash, revision_name
 from tests.backends.local.support import MakeRollout, active_url
 from tests.backends.local.test_kill_drill import at_points, drive, look
 from tests.support.load import load
@@ -91,7 +90,7 @@ async def test_a_driver_killed_while_it_measures_is_continued_and_counts_nothing
                 stored, router, _ = await look(state_dir, rollout)
                 assert stored.record is not None
                 assert isinstance(stored.record.phase, Healthy)
-                assert router.active == (revision := local.revision_of(rollout.template))
+                assert router.active == (revision := revision_name(rollout.template))
                 runs = runs_of(stored.record)
                 assert [run.phase for run in runs] == [AnalysisPhase.SUCCESSFUL] * 2
                 assert [run.metric("good").successful for run in runs] == [COUNT] * 2
@@ -109,14 +108,14 @@ async def test_a_bad_build_gets_no_traffic_wherever_its_driver_is_killed(
         async with load(active_url(make_rollout()), per_s=50) as seen:
             for number, point in enumerate(points, 1):
                 rollout = measured(make_rollout, f"v{number}", url)
-                there.bad.add(revision := local.revision_of(rollout.template))
+                there.bad.add(revision := revision_name(rollout.template))
                 assert await drive(state_dir, rollout, "--apply", "--kill", point, "Measure") == -signal.SIGKILL
                 assert await drive(state_dir, rollout, "--until", "back") == 0
                 stored, router, _ = await look(state_dir, rollout)
                 assert stored.record is not None
                 assert isinstance(stored.record.phase, Degraded)
                 assert [run.phase for run in runs_of(stored.record)] == [AnalysisPhase.FAILED]
-                assert router.active == local.revision_of(stable.template)
+                assert router.active == revision_name(stable.template)
                 assert there.said[revision, False] in (1, 2)
         assert set(seen.bodies) == {"v0"}
         assert seen.failed == []

@@ -22,7 +22,9 @@ from bluegreen.backends.local.proxy.caddy import Caddy
 from bluegreen.backends.local.proxy.proxy import Proxy
 from bluegreen.backends.local.proxy.routes import SlotRoute
 from bluegreen.backends.local.runtime import process
+from bluegreen.backends.local.state.state_dir import Place
 from bluegreen.core.snapshot import Slot
+from bluegreen.io.processes import Process, boot
 from tests.cli.conftest import cli, manifest
 from tests.cli.support import BLUEGREEN, ROOT, Cli, Manifest, ask, environment
 from tests.support.machine_clock import MachineClock
@@ -40,7 +42,7 @@ WAITS = 4
 pytestmark = [pytest.mark.search, pytest.mark.real, pytest.mark.timeout(WITHIN_S * (REBOOTS + 1))]
 
 
-def go_down(where: local.Place, driver: subprocess.Popen[str]) -> None:
+def go_down(where: Place, driver: subprocess.Popen[str]) -> None:
     """Ends all that runs of the rollout, the driver first, and lets what is stored be of an earlier boot."""
     driver.kill()
     driver.communicate()
@@ -48,17 +50,17 @@ def go_down(where: local.Place, driver: subprocess.Popen[str]) -> None:
         process.kill(proxy)
     with closing(sqlite3.connect(where.database, timeout=60)) as database:
         for pid, started, marker in database.execute("SELECT pid, started, marker FROM replicas").fetchall():
-            found = process.Process(pid, started) if pid else process.find(marker) if marker else None
+            found = Process(pid, started) if pid else process.find(marker) if marker else None
             if found is not None:
                 process.kill(found)
         with database:
-            database.execute("UPDATE replicas SET started = replace(started, ?, 'an earlier boot')", (process.boot(),))
+            database.execute("UPDATE replicas SET started = replace(started, ?, 'an earlier boot')", (boot(),))
     with suppress(ChildProcessError):
         while os.waitpid(-1, os.WNOHANG) != (0, 0):
             pass
 
 
-def answers(where: local.Place, port: int) -> tuple[int, set[str]]:
+def answers(where: Place, port: int) -> tuple[int, set[str]]:
     """How many replicas the live Service leads to, and all that twenty requests are answered."""
     route = Proxy(where.folder).route(Slot.ACTIVE)[0]
     assert isinstance(route, SlotRoute)

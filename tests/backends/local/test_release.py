@@ -7,10 +7,12 @@ from pathlib import Path
 import pytest
 
 from bluegreen.backends import local
-from bluegreen.backends.local.runtime.process import alive
+from bluegreen.backends.local.state.state_dir import list_rollouts
 from bluegreen.backends.local.state.store import StateStore
 from bluegreen.core.record import Healthy
 from bluegreen.engine import Engine
+from bluegreen.errors import DriverBusy
+from bluegreen.io.processes import alive
 from tests.backends.local.support import MakeRollout, active_url, point, start
 from tests.support.load import load
 from tests.support.waiting import until
@@ -86,10 +88,10 @@ async def test_delete_stops_everything_and_leaves_no_trace(state_dir: Path, make
     rollout = make_rollout("v1")
     async with local.connect(rollout, state_dir=state_dir) as backend:
         await start(backend, rollout)
-        with pytest.raises(local.DriverBusy, match=r"already managed by process \d+"):
+        with pytest.raises(DriverBusy, match=r"already managed by process \d+"):
             await local.delete(state_dir, "shop")
     where = local.place(state_dir, "shop")
-    assert local.list_rollouts(state_dir) == [where]
+    assert list_rollouts(state_dir) == [where]
     store = StateStore(where)
     process = store.replicas()[0].process
     store.close()
@@ -98,7 +100,7 @@ async def test_delete_stops_everything_and_leaves_no_trace(state_dir: Path, make
     assert time.monotonic() - began < 20
     assert process is not None
     assert not alive(process)
-    assert local.list_rollouts(state_dir) == []
+    assert list_rollouts(state_dir) == []
     assert not where.folder.exists()
     host, port = rollout.policy.local.listen["shop"].split(":")
     with pytest.raises(ConnectionRefusedError):

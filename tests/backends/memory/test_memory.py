@@ -5,7 +5,8 @@ import asyncio
 import pytest
 
 from bluegreen import Record, Slot, Target
-from bluegreen.backends.memory import NEVER, World, backend_for, revision_of
+from bluegreen.backends.memory import NEVER, World, backend_for
+from bluegreen.backends.memory.objects import revision_of
 from bluegreen.core.snapshot import EVERYTHING, NOTHING, RevisionState
 from bluegreen.errors import Conflict, RecordConflict
 from bluegreen.ports import Backend

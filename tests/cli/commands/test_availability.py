@@ -9,8 +9,8 @@ import pytest
 from bluegreen import deploy
 from bluegreen.backends import local
 from bluegreen.backends.local.proxy.caddy import Caddy
-from bluegreen.backends.local.runtime import process
 from bluegreen.cli.exit_codes import Exit
+from bluegreen.io.processes import alive
 from tests.backends.local.support import rows
 from tests.cli.conftest import hurry
 from tests.cli.support import Cli, Manifest, ask
@@ -53,7 +53,7 @@ def test_a_dead_proxy_and_dead_replicas_are_shown_as_down_with_the_live_image(cl
 
     proxy = Caddy(place.folder / "proxy").must_run()
     os.kill(proxy.pid, signal.SIGKILL)
-    until_blocking(lambda: not process.alive(proxy))
+    until_blocking(lambda: not alive(proxy))
     assert table_row(cli) == ["Down", "shop:v1", "none", "1/1"]
     assert_down(cli, "its proxy is not running")
 

@@ -20,7 +20,7 @@ from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.options import CommonOptions
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.screen import Screen
-from bluegreen.core import analysis as measuring
+from bluegreen.core.analysis.run import definition_of
 from bluegreen.core.spec import Analysis, Arg, Metric, PodTemplateHash
 from bluegreen.engine.job.signals import StopSignal
 from bluegreen.errors import CommandError
@@ -210,6 +210,6 @@ def test_a_secret_that_cannot_be_read_is_said_before_anything_is_measured(
     ],
 )
 async def test_what_only_a_release_can_tell_is_refused(declared: Analysis, words: str) -> None:
-    assert measuring.definition_of(declared)
+    assert definition_of(declared)
     with pytest.raises(CommandError, match=re.escape(words)):
         await run_analysis(declared, "now", CommonOptions(None, OutputFormat.TEXT, debug=False), Screen(), StopSignal())

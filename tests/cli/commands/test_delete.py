@@ -8,6 +8,8 @@ import pytest
 from click.testing import CliRunner
 
 from bluegreen.backends import local
+from bluegreen.backends.local.state.lock import BeingDeleted, is_doomed
+from bluegreen.backends.local.state.state_dir import list_rollouts
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.program import program
 from bluegreen.deployment.stores.observe import RolloutReader
@@ -34,7 +36,7 @@ def test_a_rollout_is_deleted_while_somebody_drives_it_and_others(cli: Cli, mani
     till.write_text(till.read_text().replace("activeService: shop", "activeService: till"))
     cli("run", "-f", str(till))
     serve = cli.start("serve")
-    places = {one.name: one for one in local.list_rollouts(cli.state_dir)}
+    places = {one.name: one for one in list_rollouts(cli.state_dir)}
     until_blocking(lambda: all(local.DriverLock(one).holder() == serve.pid for one in places.values()))
     watching = cli.start("run", "-f", manifest.write("shop:v2", strategy={"scaleDownDelaySeconds": 600}))
     read_until(watching, "Healthy")
@@ -66,11 +68,11 @@ def test_a_command_that_watches_does_not_take_a_deletion_for_lost_state(cli, man
 
 def test_list_reports_an_interrupted_deletion_and_delete_finishes_it(cli: Cli, manifest: Manifest) -> None:
     cli("run", "-f", manifest.write())
-    (place,) = local.list_rollouts(cli.state_dir)
+    (place,) = list_rollouts(cli.state_dir)
     lock = local.DriverLock(place, deletes=True)
     asyncio.run(lock.acquire_to_delete(0))
     lock.release()
-    with pytest.raises(local.BeingDeleted, match="is being deleted"):
+    with pytest.raises(BeingDeleted, match="is being deleted"):
         local.DriverLock(place).acquire()
     (row,) = json.loads(cli("list", "-o", "json").stdout)
     assert "was interrupted (finish it with `bluegreen delete shop --state-dir " in row["message"]
@@ -84,9 +86,9 @@ def test_list_reports_an_interrupted_deletion_and_delete_finishes_it(cli: Cli, m
 def test_a_deletion_whose_process_is_killed_is_finished_too(cli: Cli, manifest: Manifest) -> None:
     stubborn = ["sh", "-c", f"trap '' TERM; {sys.executable} -S {APP} & while :; do sleep 1; done"]
     cli("run", "-f", manifest.write(command=stubborn))
-    (place,) = local.list_rollouts(cli.state_dir)
+    (place,) = list_rollouts(cli.state_dir)
     deleting = cli.start("delete", "shop", "--yes")
-    until_blocking(lambda: local.is_doomed(place) and (place.folder / "deleted").stat().st_size, every_s=0.01)
+    until_blocking(lambda: is_doomed(place) and (place.folder / "deleted").stat().st_size, every_s=0.01)
     deleting.kill()
     deleting.communicate(timeout=PATIENCE_S)
     assert place.database.exists(), "its program takes two seconds to end"

@@ -14,6 +14,8 @@ import pytest
 from bluegreen.backends import local
 from bluegreen.backends.local.proxy.caddy import Caddy
 from bluegreen.backends.local.state.log_times import times_path
+from bluegreen.backends.local.state.logs import replica_logs
+from bluegreen.backends.local.state.state_dir import Place
 from tests.backends.local.support import rows
 from tests.cli.support import PATIENCE_S, ROOT, Cli, Manifest, environment, read_until
 from tests.support.waiting import until_blocking
@@ -64,7 +66,7 @@ def wait_until_asleep(serve: subprocess.Popen[str], quiet_s: float = 0.6) -> Non
     until_blocking(is_asleep)
 
 
-def proxy_pid(place: local.Place) -> int:
+def proxy_pid(place: Place) -> int:
     """Return the pid of the rollout's Caddy."""
     caddy = Caddy(place.folder / "proxy")
     pid = caddy.must_run().pid
@@ -86,7 +88,7 @@ def test_an_idle_serve_never_wakes_up_but_reacts_to_every_event(cli: Cli, manife
     wait_until_asleep(serve, 1.2)
     assert len(os.listdir(f"/proc/{serve.pid}/fd")) <= 24
 
-    log = local.replica_logs(place)[0].path
+    log = replica_logs(place)[0].path
     with log.open("a") as file:
         file.write("a line\n")
     times = times_path(log)

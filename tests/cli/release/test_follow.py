@@ -6,6 +6,7 @@ import signal
 import pytest
 
 from bluegreen.backends import local
+from bluegreen.backends.local.state.state_dir import list_rollouts
 from bluegreen.cli.exit_codes import Exit
 from tests.cli.support import Cli, Manifest, ask, read_until
 from tests.metrics.servers.running import free_port
@@ -17,7 +18,7 @@ MANUAL = {"autoPromotionEnabled": False}
 
 def driver_of(cli: Cli) -> int | None:
     """Who drives the one rollout there is."""
-    places = local.list_rollouts(cli.state_dir)
+    places = list_rollouts(cli.state_dir)
     return local.DriverLock(places[0]).holder() if places else None
 
 

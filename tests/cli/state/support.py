@@ -18,6 +18,7 @@ from typing import Any
 from attrs import define
 
 from bluegreen.backends import local
+from bluegreen.backends.local.state.state_dir import Place
 from tests.cli.support import APP, BLUEGREEN, ROOT, Cli, Manifest, environment
 from tests.support.waiting import until_blocking
 
@@ -30,7 +31,7 @@ class Shop:
     manifest: Manifest
 
     @property
-    def place(self) -> local.Place:
+    def place(self) -> Place:
         """The rollout's location."""
         return local.place(self.cli.state_dir, "shop")
 

@@ -12,6 +12,7 @@ import pytest
 
 from bluegreen.backends import local
 from bluegreen.backends.local.state import access, database, inventory
+from bluegreen.backends.local.state.state_dir import Place
 from bluegreen.cli.commands import run
 from bluegreen.deployment.follow import SupervisorSource
 from bluegreen.deployment.stores.local import LocalRollout
@@ -22,7 +23,7 @@ from bluegreen.errors import PermanentBackendError, RecordDamaged, RecordError
 NOBODY = 65534
 
 
-def created(state_dir: Path) -> local.Place:
+def created(state_dir: Path) -> Place:
     place = local.place(state_dir, "shop")
     place.create()
     database.create(place.database)

@@ -13,6 +13,7 @@ import pytest
 
 from bluegreen import deploy
 from bluegreen.backends import local
+from bluegreen.backends.local.state.lock import is_doomed
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.core.snapshot import Key
 from bluegreen.core.spec import RevisionId
@@ -28,7 +29,7 @@ def test_a_deletion_that_did_not_begin_has_no_later_effect(shop: Shop) -> None:
     shop.release()
     with local.DriverLock(shop.place):
         waiting, _ = shop.start("delete", "shop", "--yes")
-        until_blocking(lambda: local.is_doomed(shop.place))
+        until_blocking(lambda: is_doomed(shop.place))
         waiting.kill()
         waiting.wait()
     replicas = shop.replicas()

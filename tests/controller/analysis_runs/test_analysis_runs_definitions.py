@@ -2,7 +2,7 @@
 
 from bluegreen.codec import load_rollout
 from bluegreen.controller.analysis_runs.definitions import BYTES_MAX, DEFINITION, analysis_of, definition_annotation
-from bluegreen.core.analysis import definition_of
+from bluegreen.core.analysis.run import definition_of
 from bluegreen.core.spec import Arg, Comparison, OnFailure, SecretKeyRef
 from tests.support.analyses import analysis, before, metric, run_of
 

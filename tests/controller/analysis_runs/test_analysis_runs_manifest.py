@@ -6,7 +6,7 @@ from attrs import evolve
 
 from bluegreen.backends.kubernetes.client.kinds import ROLLOUT
 from bluegreen.controller.analysis_runs.manifest import run_metadata, run_spec
-from bluegreen.core.analysis import RunContext
+from bluegreen.core.analysis.run import RunContext
 from bluegreen.core.runs import AnalysisRun
 from bluegreen.core.spec import Analysis, Arg, Metric, PodTemplateHash, SecretKeyRef
 from bluegreen.core.spec.check import POST_ANALYSIS

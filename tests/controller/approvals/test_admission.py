@@ -23,8 +23,8 @@ from bluegreen.controller.approvals.admission import RECORD_POLICY
 from bluegreen.controller.approvals.rules import APPROVALS
 from bluegreen.controller.declaration.policy_defaults import DEFAULTS
 from bluegreen.controller.manager import ManagerOptions, run_manager
-from bluegreen.controller.status import RECORD
 from bluegreen.controller.status.command_requests import request_types
+from bluegreen.controller.status.conditions import RECORD
 from bluegreen.controller.status.record_condition import record_in, record_text
 from bluegreen.errors import BackendError, Conflict
 from tests.controller.approvals.people import Users, cluster_with_users, create_approval, install, logged_in

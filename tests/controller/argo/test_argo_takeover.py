@@ -12,8 +12,9 @@ from hypothesis import strategies as st
 
 from bluegreen import Healthy, Paused, Progressing, Promoting
 from bluegreen.controller.argo.takeover import latest_record, record_from_argo
-from bluegreen.controller.status import RECORD, status_of
+from bluegreen.controller.status import status_of
 from bluegreen.controller.status.client_requests import apply_client_requests
+from bluegreen.controller.status.conditions import RECORD
 from bluegreen.controller.status.parser import format_time
 from bluegreen.core.actions import Point, Retire
 from bluegreen.core.decide import decide

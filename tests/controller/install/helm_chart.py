@@ -26,7 +26,6 @@ from bluegreen.controller.install import (
     calendar_readers,
     controller,
     service_monitor,
-    user_roles,
 )
 from bluegreen.controller.install.rbac import (
     APPROVALS,
@@ -36,6 +35,7 @@ from bluegreen.controller.install.rbac import (
     NAME,
     USUAL,
     feature_rules,
+    user_roles,
 )
 
 _VALUES: Final = """\

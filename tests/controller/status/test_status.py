@@ -10,7 +10,8 @@ from attrs import evolve
 from hypothesis import given
 
 from bluegreen.backends.kubernetes.workloads.pods import REFUSED
-from bluegreen.controller.status import RECORD, invalid, status_of
+from bluegreen.controller.status import invalid, status_of
+from bluegreen.controller.status.conditions import RECORD
 from bluegreen.controller.status.parser import format_time
 from bluegreen.core import commands
 from bluegreen.core.gate_names import UNFIT_GATE

@@ -9,7 +9,7 @@ import pytest
 from attrs import evolve
 
 from bluegreen.core.actions import Measure
-from bluegreen.core.analysis import Progress, RunContext, advance, definition_of
+from bluegreen.core.analysis.run import Progress, RunContext, advance, definition_of
 from bluegreen.core.runs import AnalysisPhase, AnalysisRun
 from bluegreen.core.snapshot import Key, Outcome
 from bluegreen.core.spec import JSON, Analysis, Arg, Comparison, Metric, PodTemplateHash, SecretKeyRef

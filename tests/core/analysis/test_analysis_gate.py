@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from attrs import evolve
 
-from bluegreen.core.analysis import AnalysisGate
+from bluegreen.core.analysis.gate import AnalysisGate
 from bluegreen.core.gates import Answer, CannotSay, No, OnDeadline, Release, Stage, WaitUntil, Yes
 from bluegreen.core.record import Approval, PauseReason
 from bluegreen.core.runs import AnalysisPhase, AnalysisRun

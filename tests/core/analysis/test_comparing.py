@@ -12,8 +12,7 @@ import scipy  # type: ignore[import-untyped] # its parts are imported when a tes
 from hypothesis import assume, example, given
 from hypothesis import strategies as st
 
-from bluegreen.core.analysis import compare
-from bluegreen.core.analysis.comparison import SAMPLES_MAX, median, needed, shift
+from bluegreen.core.analysis.comparison import SAMPLES_MAX, compare, median, needed, shift
 from bluegreen.core.runs import AnalysisPhase
 from bluegreen.core.spec import Comparison, Direction
 

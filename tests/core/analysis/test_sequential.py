@@ -8,8 +8,8 @@ from hypothesis import example, given
 from hypothesis import strategies as st
 
 from bluegreen.codec import dump_record, load_record
-from bluegreen.core.analysis import definition_of
 from bluegreen.core.analysis.counts import Counts, counts_of
+from bluegreen.core.analysis.run import definition_of
 from bluegreen.core.analysis.sequential import Cusum
 from bluegreen.core.record import Progressing, Record
 from bluegreen.core.runs import AnalysisPhase

@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 import pytest
 
-from bluegreen.core.analysis import judge
+from bluegreen.core.analysis.measurement import judge
 from bluegreen.core.analysis.verdict import add_measurement
 from bluegreen.core.runs import AnalysisPhase, MetricResult
 from bluegreen.core.snapshot import Key, Outcome

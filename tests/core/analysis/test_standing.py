@@ -7,8 +7,9 @@ from typing import Any
 import pytest
 from attrs import evolve
 
-from bluegreen.core.analysis import RunContext, advance, settled
 from bluegreen.core.analysis.comparison import SAMPLES_MAX
+from bluegreen.core.analysis.run import RunContext, advance
+from bluegreen.core.analysis.verdict import settled
 from bluegreen.core.runs import AnalysisPhase, AnalysisRun, MetricResult
 from bluegreen.core.snapshot import Outcome
 from bluegreen.core.spec import Analysis, Comparison, Direction, OnNoData

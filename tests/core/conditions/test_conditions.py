@@ -10,7 +10,8 @@ from typing import Any
 
 import pytest
 
-from bluegreen.core.conditions import CelEngine, Fault, compiled
+from bluegreen.core.conditions import Fault, compiled
+from bluegreen.core.conditions.engine import CelEngine
 
 NAN, INF = math.nan, math.inf
 

@@ -10,7 +10,7 @@ from attrs import evolve, frozen
 from hypothesis import example, given
 from hypothesis import strategies as st
 
-from bluegreen.core.analysis import RunContext, advance
+from bluegreen.core.analysis.run import RunContext, advance
 from bluegreen.core.json_values import encoded
 from bluegreen.core.runs import AnalysisPhase, AnalysisRun
 from bluegreen.core.snapshot import Outcome

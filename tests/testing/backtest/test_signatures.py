@@ -4,7 +4,7 @@ import random
 
 import pytest
 
-from bluegreen.core.analysis import judge
+from bluegreen.core.analysis.measurement import judge
 from bluegreen.core.conditions import ConditionError, compiled
 from bluegreen.core.snapshot import Key, Outcome
 from bluegreen.core.spec import Metric

@@ -5,8 +5,8 @@ from weakref import WeakKeyDictionary
 
 from attrs import evolve
 
-from bluegreen.backends.memory import MemoryWorkloads, World, revision_of
-from bluegreen.backends.memory.objects import MemoryRevision
+from bluegreen.backends.memory import MemoryWorkloads, World
+from bluegreen.backends.memory.objects import MemoryRevision, revision_of
 from bluegreen.core.snapshot import RevisionState, WorkloadsState
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.errors import BackendError, Conflict

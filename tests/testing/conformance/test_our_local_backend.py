@@ -16,6 +16,7 @@ from aiohttp import ClientSession, TCPConnector, web
 from bluegreen.backends import local
 from bluegreen.backends.local.declare.sources import SecretSources
 from bluegreen.backends.local.proxy.proxy import Proxy
+from bluegreen.backends.local.proxy.routes import MARKER_HEADER
 from bluegreen.backends.local.router import LocalRouter
 from bluegreen.backends.local.state.declarations import SecretCopies
 from bluegreen.backends.local.state.store import StateStore
@@ -142,7 +143,7 @@ async def requests(http: ClientSession, listen: dict[Slot, str]) -> dict[str, tu
     responses = {}
     for slot, host in product(Slot, ("shop.example", "www.shop.example")):
         async with http.get(f"http://{listen[slot]}/", headers={"Host": host}) as reply:
-            responses[f"{slot} {host}"] = reply.headers.get(local.MARKER_HEADER), reply.status
+            responses[f"{slot} {host}"] = reply.headers.get(MARKER_HEADER), reply.status
     return responses
 
 
@@ -165,7 +166,7 @@ def router_case(folder: Path, targets: tuple[Target, ...], *, probed: bool) -> r
 
         async def answers(slot: Slot) -> RevisionId | None:
             async with http.get(f"http://{listen[slot]}/") as reply:
-                found = reply.headers.get(local.MARKER_HEADER)
+                found = reply.headers.get(MARKER_HEADER)
                 return RevisionId(found) if found else None
 
         for slot in Slot:
@@ -185,7 +186,7 @@ def router_case(folder: Path, targets: tuple[Target, ...], *, probed: bool) -> r
                 yield
 
         ours = layer(proxy)
-        on_trial = Probed(ours, f"http://{listen[Slot.ACTIVE]}/", local.MARKER_HEADER, settle_s=0) if probed else ours
+        on_trial = Probed(ours, f"http://{listen[Slot.ACTIVE]}/", MARKER_HEADER, settle_s=0) if probed else ours
         async with ClientSession(connector=TCPConnector(force_close=True)) as http:
             try:
                 yield router.RouterStage(

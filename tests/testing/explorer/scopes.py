@@ -8,9 +8,9 @@ from attrs import evolve
 
 from bluegreen.core.gates import Stage
 from bluegreen.core.spec import ApprovalRule, Dependency, Hook, HookPoint, Rollout
-from bluegreen.testing.explorer import Check, Scope, Search
-from bluegreen.testing.explorer.bounds import FAULTS
-from bluegreen.testing.explorer.search import Explored
+from bluegreen.testing.explorer import Scope
+from bluegreen.testing.explorer.bounds import FAULTS, Check
+from bluegreen.testing.explorer.search import Explored, Search
 from tests.support.worlds import rollout
 from tests.testing.explorer.pair_search import PairScope
 

@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from bluegreen.testing.explorer import Guards
+from bluegreen.testing.explorer.bounds import Guards
 from tests.testing.explorer import rules_off
 from tests.testing.explorer.scopes import explored, quick
 

@@ -13,8 +13,9 @@ from attrs import evolve
 
 from bluegreen.core import commands
 from bluegreen.core.decide.decision import Plan
-from bluegreen.testing.explorer import Scope, Search
+from bluegreen.testing.explorer import Scope
 from bluegreen.testing.explorer.environment_transitions import _COMMANDS
+from bluegreen.testing.explorer.search import Search
 from bluegreen.testing.explorer.successors import GROUP_MASK, GROUP_SHIFT, StateGraph
 from tests.support.plants import plant
 from tests.testing.explorer.__main__ import main

@@ -10,7 +10,8 @@ import pytest
 from bluegreen.core.gates import Stage
 from bluegreen.core.spec.check import POST_ANALYSIS, PRE_ANALYSIS
 from bluegreen.manifests import load_path
-from bluegreen.testing.explorer import Guards, Scope
+from bluegreen.testing.explorer import Scope
+from bluegreen.testing.explorer.bounds import Guards
 from tests.support.analyses import analysis, metric
 from tests.testing.explorer.scopes import explored, quick
 

@@ -17,7 +17,9 @@ from bluegreen.core.decide.decision import Plan
 from bluegreen.core.record import Healthy
 from bluegreen.core.retirement import is_hook_running, unfit_reason
 from bluegreen.core.snapshot import WorkloadsState
-from bluegreen.testing.explorer import Check, Scope, Search
+from bluegreen.testing.explorer import Scope
+from bluegreen.testing.explorer.bounds import Check
+from bluegreen.testing.explorer.search import Search
 from tests.support.plants import plant
 from tests.testing.explorer.scopes import CALM, contract_step, quick
 

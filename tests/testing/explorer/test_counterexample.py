@@ -9,8 +9,10 @@ from pathlib import Path
 import pytest
 from attrs import evolve
 
-from bluegreen.testing.scripts import ScriptError, play, read
+from bluegreen.testing.scripts import ScriptError
 from bluegreen.testing.scripts.initial_scene import DEFAULT, fields_text, with_fields
+from bluegreen.testing.scripts.parser import read
+from bluegreen.testing.scripts.runner import play
 from tests.testing.explorer import rules_off
 from tests.testing.explorer.scopes import explored, quick
 from tests.testing.explorer.test_ablations import ABORTED, ROLLOUT, WITHOUT

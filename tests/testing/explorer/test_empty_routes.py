@@ -5,8 +5,8 @@ from attrs import evolve
 
 from bluegreen.core.decide import replicas
 from bluegreen.core.snapshot import Observed
-from bluegreen.testing.explorer import Search
 from bluegreen.testing.explorer.decisions import DecisionCache
+from bluegreen.testing.explorer.search import Search
 from tests.testing.explorer.scopes import bad_days
 
 pytestmark = [pytest.mark.search, pytest.mark.property]

@@ -13,8 +13,9 @@ import pytest
 
 from bluegreen.core.decide.decision import Plan
 from bluegreen.core.gates import Stage
-from bluegreen.testing.explorer import Check, SearchProgress, explore
-from bluegreen.testing.explorer.bounds import BEGINS, FAULTS
+from bluegreen.testing.explorer import explore
+from bluegreen.testing.explorer.bounds import BEGINS, FAULTS, Check
+from bluegreen.testing.explorer.search import SearchProgress
 from tests.support.plants import plant
 from tests.testing.explorer.__main__ import CHECKS, main, two_layers
 from tests.testing.explorer.scopes import explored, quick, search

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from bluegreen.testing.explorer import Search
+from bluegreen.testing.explorer.search import Search
 from tests.support.plants import plant
 from tests.testing.explorer.scopes import hooks_at_work
 

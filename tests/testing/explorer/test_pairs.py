@@ -11,7 +11,7 @@ import pytest
 from attrs import evolve
 
 from bluegreen.core.restrictions import dependencies
-from bluegreen.testing.explorer import Search
+from bluegreen.testing.explorer.search import Search
 from tests.support.plants import plant
 from tests.testing.explorer.pair_search import PairScope, PairSearch
 from tests.testing.explorer.scopes import api, pairs, web

@@ -10,10 +10,11 @@ from bluegreen.core.decide import Decision
 from bluegreen.core.record import Degraded
 from bluegreen.core.snapshot import NOTHING
 from bluegreen.engine.events import SnapshotTaken
-from bluegreen.testing.explorer import Check
+from bluegreen.testing.explorer.bounds import Check
 from bluegreen.testing.explorer.safety import InvariantChecker, check_landing
 from bluegreen.testing.explorer.states import LayerState, PendingAction, WorldState
-from bluegreen.testing.trace import TrueLayer, TrueRevision, Truth, Turn
+from bluegreen.testing.trace import Turn
+from bluegreen.testing.trace.events import TrueLayer, TrueRevision, Truth
 from tests.support.worlds import V1, V2, Play, healthy
 
 

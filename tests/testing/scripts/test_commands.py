@@ -6,6 +6,7 @@ import pytest
 
 from bluegreen.testing import scripts
 from bluegreen.testing.scripts.parser import read
+from bluegreen.testing.scripts.runner import play
 
 pytestmark = pytest.mark.property
 
@@ -15,7 +16,7 @@ CHECKED = "all invariants hold"
 
 def played(*lines: str) -> list[str]:
     """What a script prints, all of it, without the commands."""
-    text = scripts.play(read(Path("a.txt"), "\n".join(lines)))
+    text = play(read(Path("a.txt"), "\n".join(lines)))
     return [line[2:] for line in text.splitlines() if line.startswith("  ")]
 
 
@@ -172,4 +173,4 @@ def test_only_a_missing_object_can_be_restored() -> None:
 
 def test_a_script_may_expect_the_older_wording_of_a_passed_check() -> None:
     script = "> check\n  19:00  the eight invariants hold\n"
-    assert scripts.play(read(Path("a.txt"), script)).endswith("  the eight invariants hold\n")
+    assert play(read(Path("a.txt"), script)).endswith("  the eight invariants hold\n")

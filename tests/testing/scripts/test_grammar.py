@@ -10,6 +10,7 @@ from bluegreen.testing import scripts
 from bluegreen.testing.scripts.grammar import FORMS
 from bluegreen.testing.scripts.initial_scene import scene
 from bluegreen.testing.scripts.parser import read
+from bluegreen.testing.scripts.runner import play
 
 pytestmark = pytest.mark.property
 
@@ -20,13 +21,13 @@ ROOT = Path(__file__).parents[3]
 def complaint(*lines: str) -> str:
     """What is said about a script that cannot be played."""
     with pytest.raises(scripts.ScriptError) as error:
-        scripts.play(read(HERE, "\n".join(lines)))
+        play(read(HERE, "\n".join(lines)))
     return str(error.value)
 
 
 def test_everything_that_is_not_output_stays_as_it_was_written() -> None:
     text = "# one\nrollout: replicas 1\n\n# two\n> tick 1s\n  9:99  wrong\n\n# three\n> tick 1s\n"
-    assert scripts.play(read(HERE, text)) == text.replace("  9:99  wrong\n", "")
+    assert play(read(HERE, text)) == text.replace("  9:99  wrong\n", "")
 
 
 def test_fields_are_set_by_the_names_that_manifests_give_them() -> None:

@@ -22,7 +22,8 @@ from bluegreen.testing.simulator import (
     SlowWrites,
     simulate,
 )
-from bluegreen.testing.trace import Trace, Truth
+from bluegreen.testing.trace import Trace
+from bluegreen.testing.trace.events import Truth
 from tests.support.worlds import V1, rollout
 
 pytestmark = pytest.mark.search

@@ -7,7 +7,7 @@ from attrs import evolve
 
 from bluegreen.core.gates import ManualGate
 from bluegreen.core.spec import Hook, HookPoint, OnDeadline, OnNoData, Rollout
-from bluegreen.testing.verification import Assumptions, Report, Verdict, scenario, scenarios, verify
+from bluegreen.testing.verification import Assumptions, Report, Verdict, scenario, verify
 from bluegreen.testing.verification.declaration import fitting
 from bluegreen.testing.verification.phrases import with_verb
 from bluegreen.testing.verification.questions.gates import check_no_data, check_skippable_gates
@@ -17,6 +17,7 @@ from bluegreen.testing.verification.questions.progress import (
 )
 from bluegreen.testing.verification.questions.traffic import check_bad_build_duration, check_router_disagreement
 from bluegreen.testing.verification.report import Evidence, ScenarioResult
+from bluegreen.testing.verification.verify import scenarios
 from tests.testing.simulator.test_wall_clocks import OfficeHours
 from tests.testing.verification.conftest import Reports
 from tests.testing.verification.support import AS_WRITTEN, TWO_LAYERS, WITH_LOAD, answers, named, rollout_of

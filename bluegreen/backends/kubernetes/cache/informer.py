@@ -28,7 +28,8 @@ from bluegreen.backends.kubernetes.cache.unseen_versions import UnseenVersions
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, POD, SERVICE, Kind, Object, labels_of
 from bluegreen.errors import BackendError
-from bluegreen.io.first_of import first_of as first_of  # this module is its public place
+
+# this module is its public place
 
 Mark: TypeAlias = str
 SELECTORS: Final = {POD: HASH_LABEL}

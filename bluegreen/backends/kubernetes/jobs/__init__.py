@@ -18,7 +18,6 @@ The module `manifest` validates a Job and adds defaults, and `completion` waits 
 
 from __future__ import annotations
 
-from bluegreen.backends.kubernetes.jobs.hooks import Jobs
-from bluegreen.backends.kubernetes.jobs.metric import FindRun, JobMetric, NoCluster, job_in
-
-__all__ = ["FindRun", "JobMetric", "Jobs", "NoCluster", "job_in"]
+from bluegreen.backends.kubernetes.jobs.hooks import Jobs as Jobs
+from bluegreen.backends.kubernetes.jobs.metric import JobMetric as JobMetric
+from bluegreen.backends.kubernetes.jobs.metric import NoCluster as NoCluster

@@ -16,11 +16,11 @@ from bluegreen.backends.local.proxy import memory, ownership
 from bluegreen.backends.local.proxy.memory import ProxyMemory
 from bluegreen.backends.local.proxy.sockets import listening_in_namespace, listening_sockets
 from bluegreen.backends.local.runtime import process
-from bluegreen.backends.local.runtime.process import Process, base_environment
 from bluegreen.backends.local.state import log_files, logs
 from bluegreen.core.outages import PROXY_STOPPED_ERROR
 from bluegreen.core.spec import JSON
 from bluegreen.errors import BackendError
+from bluegreen.io.processes import Process, alive, base_environment, exit_code, spawn
 
 log = logging.getLogger("bluegreen")
 
@@ -118,11 +118,11 @@ class Caddy:
         home = str(self.folder)
         env = {**base_environment(), "HOME": home, "XDG_CONFIG_HOME": home, "XDG_DATA_HOME": home}
         launcher = [sys.executable, "-I", "-S", memory.__file__] if in_memory else []
-        started = process.spawn([*launcher, str(program), *ownership.ARGUMENTS], env, folder=self.folder, log=output)
+        started = spawn([*launcher, str(program), *ownership.ARGUMENTS], env, folder=self.folder, log=output)
         self._found = started
         try:
             async with asyncio.timeout(START_TIMEOUT_S):
-                while process.alive(started):
+                while alive(started):
                     with suppress(BackendError):
                         if self.running() == started and await self.config():  # empty until the config is in effect
                             return started
@@ -133,7 +133,7 @@ class Caddy:
             process.kill(started)
             raise
         process.kill(started)
-        process.exit_code(started)
+        exit_code(started)
         hint = f"full log: {output}; set BLUEGREEN_CADDY to use an executable other than {program}"
         raise BackendError(f"Caddy failed to start: {logs.last_line(output) or 'no output'} ({hint})")
 

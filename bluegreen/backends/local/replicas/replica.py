@@ -16,13 +16,13 @@ from bluegreen.backends.local.replicas.replica_ports import reserve_port
 from bluegreen.backends.local.runtime import process
 from bluegreen.backends.local.runtime.pod import LocalPod
 from bluegreen.backends.local.runtime.probe import perform
-from bluegreen.backends.local.runtime.process import Launch, Process
+from bluegreen.backends.local.runtime.process import Launch
 from bluegreen.backends.local.runtime.replica_processes import ReplicaProcesses
 from bluegreen.backends.local.state import logs
 from bluegreen.backends.local.state.store import ReplicaRow, RevisionRow, age_s, now_s
 from bluegreen.core.units import backoff_s
 from bluegreen.errors import BackendError
-from bluegreen.io.processes import exited
+from bluegreen.io.processes import Process, alive, boot, exit_code, exited, spawn
 
 log = logging.getLogger("bluegreen")
 
@@ -113,7 +113,7 @@ class ReplicaSupervisor:
     async def _terminate(self, row: ReplicaRow, running: Process | None, grace_s: float) -> None:
         """Run preStop, and stop the replica's processes. Some may remain even if the main process is not `running`."""
         deadline = now_s() + grace_s
-        if self._pod.pre_stop is not None and running is not None and process.alive(running):
+        if self._pod.pre_stop is not None and running is not None and alive(running):
             try:
                 failure = (await perform(self._pod.pre_stop, await self._launch(row), row.port, grace_s)).failure
             except BackendError as error:
@@ -130,7 +130,7 @@ class ReplicaSupervisor:
         variables.
         """
         if row.process is not None:
-            return row.process if process.alive(row.process) else None
+            return row.process if alive(row.process) else None
         if not row.marker:
             return None
         running = await asyncio.to_thread(process.find, row.marker)
@@ -166,7 +166,7 @@ class ReplicaSupervisor:
             return
         try:
             start = await self._launch(marked)
-            started = process.spawn(start.argv, start.env, folder=start.folder, log=self._log)
+            started = spawn(start.argv, start.env, folder=start.folder, log=self._log)
         except (OSError, ValueError, BackendError) as error:
             failure = error.strerror if isinstance(error, OSError) else str(error)
             await self._record_crash(marked, str(failure), has_run=False)
@@ -192,7 +192,7 @@ class ReplicaSupervisor:
             prober.cancel()
             exit_wait.cancel()
             await asyncio.wait([prober, exit_wait])
-        if not process.alive(running):
+        if not alive(running):
             await self._record_exit(row, running)
             return
         failed = prober.result()
@@ -205,7 +205,7 @@ class ReplicaSupervisor:
         """Kill the processes that remain after the main process has exited, and record the crash."""
         await self._proxy.refresh()
         remaining = await self._processes(row, main).kill()
-        code = process.exit_code(main)
+        code = exit_code(main)
         if not row.of_this_boot:  # the machine was rebooted, so this does not count as a crash
             self._store.update(row, pid=0, started="", marker="", ready_since=None, crashes=0, reason="")
             return
@@ -238,7 +238,7 @@ class ReplicaSupervisor:
         self._store.update(
             row,
             pid=0,
-            started=f"{process.boot()}:",
+            started=f"{boot()}:",
             marker="",
             ready_since=None,
             crashes=crashes,
@@ -272,7 +272,7 @@ class ReplicaSupervisor:
 
     async def _idle(self, row: ReplicaRow) -> bool:
         running = row.process
-        if not self._proxy.is_used or (running is not None and not process.alive(running)):
+        if not self._proxy.is_used or (running is not None and not alive(running)):
             return True
         try:
             return not (await self._proxy.in_flight()).get(row.address)

@@ -12,11 +12,11 @@ from contextlib import AbstractContextManager, contextmanager
 
 from attrs import fields, frozen
 
-from bluegreen.backends.local.runtime.process import Process, alive, boot
 from bluegreen.backends.local.state.access import open_database
 from bluegreen.backends.local.state.state_dir import Place
 from bluegreen.core.spec import JSON, RevisionId
 from bluegreen.errors import Conflict, RecordDamaged
+from bluegreen.io.processes import Process, alive, boot
 
 PORT_REUSE_DELAY_S = 600.0
 """Seconds before a port may be reused by another replica. A request may still be on its way to the previous replica."""

@@ -17,7 +17,7 @@ from bluegreen.backends.kubernetes import Connection, JobMetric, Jobs
 from bluegreen.backends.kubernetes.adapters import FollowedReplicaSets, open_routers
 from bluegreen.backends.kubernetes.client.kinds import ROLLOUTS, Object
 from bluegreen.backends.kubernetes.dependencies import ClusterDependencies
-from bluegreen.backends.kubernetes.jobs import FindRun
+from bluegreen.backends.kubernetes.jobs.metric import FindRun
 from bluegreen.backends.kubernetes.routers.marks import Marker
 from bluegreen.backends.kubernetes.routers.service_router import ServiceRouter
 from bluegreen.backends.kubernetes.secrets import KubernetesSecrets

@@ -10,7 +10,7 @@ from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.kinds import REPLICA_SET, ROLLOUT_LABEL, Object
 from bluegreen.backends.kubernetes.workloads.pod_metadata import is_behind, sync_ephemeral_metadata
 from bluegreen.backends.kubernetes.workloads.revisions import ReplicaSetRevision, read_revisions
-from bluegreen.controller.status import status_in
+from bluegreen.controller.status.parser import status_in
 from bluegreen.core.record import Record
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.core.units import backoff_s

@@ -22,8 +22,8 @@ from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, POD, REPLICA_
 from bluegreen.backends.kubernetes.workloads.pods import owned_by, ready_since
 from bluegreen.backends.kubernetes.workloads.revisions import revision_of
 from bluegreen.controller.reconcilers.rollout.status_store import StatusStore
-from bluegreen.controller.status import restarts, status_in
-from bluegreen.controller.status.parser import conditions_in, format_time
+from bluegreen.controller.status import restarts
+from bluegreen.controller.status.parser import conditions_in, format_time, status_in
 from bluegreen.core.spec import Rollout
 from bluegreen.engine.clock import Clock
 from bluegreen.errors import BackendError, Conflict

@@ -36,8 +36,8 @@ from bluegreen.controller.reconcilers.rollout.status_store import StatusStore
 from bluegreen.controller.reconcilers.rollout.step_records import RolloutVersion, StepRecords
 from bluegreen.controller.reconcilers.rollout.write_pace import WritePace, is_awaited
 from bluegreen.controller.runtime.cached_client import CachedClient
-from bluegreen.controller.status import RECORD, status_in
-from bluegreen.controller.status.parser import conditions_in
+from bluegreen.controller.status.conditions import RECORD
+from bluegreen.controller.status.parser import conditions_in, status_in
 from bluegreen.controller.status.record_condition import record_text
 from bluegreen.core.actions import Ensure, Point, Retire
 from bluegreen.core.record import Degraded, Healthy

@@ -25,7 +25,7 @@ from bluegreen.controller.declaration.policy_defaults import AttemptDefaults, De
 from bluegreen.controller.declaration.rollout_warnings import RolloutWarnings
 from bluegreen.controller.declaration.spec_reader import SpecReader, format_problems
 from bluegreen.controller.runtime.cached_client import CachedClient
-from bluegreen.controller.status import status_in
+from bluegreen.controller.status.parser import status_in
 from bluegreen.core.record import Record
 from bluegreen.core.spec import Rollout
 from bluegreen.engine.clock import Clock

@@ -19,8 +19,9 @@ from bluegreen.controller.argo.canary import was_aborted_for_canary
 from bluegreen.controller.declaration.object_names import NAMES
 from bluegreen.controller.declaration.policy_defaults import DEFAULTS
 from bluegreen.controller.reconcilers.rollout.spec_resolver import ResolvedSpec
-from bluegreen.controller.status import RECORD, WARNINGS, invalid, restarts, status_of
+from bluegreen.controller.status import invalid, restarts, status_of
 from bluegreen.controller.status.command_requests import request_types
+from bluegreen.controller.status.conditions import RECORD, WARNINGS
 from bluegreen.controller.status.kstatus import other_types, status_for_kind
 from bluegreen.controller.status.parser import conditions_in
 from bluegreen.controller.status.phase import with_note

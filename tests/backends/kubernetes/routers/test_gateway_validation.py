@@ -6,7 +6,7 @@ import pytest
 import yaml
 from attrs import evolve
 
-from bluegreen.backends import kubernetes
+from bluegreen.backends.kubernetes.preflight import in_series
 from bluegreen.backends.kubernetes.routers.gateway_api import problems, read
 from bluegreen.backends.kubernetes.routers.gateway_api.acceptance import acceptance_problem
 from bluegreen.backends.router_context import RouterContext
@@ -108,7 +108,7 @@ def test_a_route_that_cannot_be_switched_is_told_before_a_release(spec: str, sai
     profile = {"kind": "ServiceProfile", "metadata": {"name": "shop.default.svc.cluster.local"}}
     wrong = [str(one) for one in problems(a_route(spec), layer.rollout, read(layer), [profile])]
     assert wrong[0].startswith(said) if said else wrong == []
-    linted = kubernetes.in_series(layer.rollout, [a_route(spec), profile])
+    linted = in_series(layer.rollout, [a_route(spec), profile])
     assert [one.path[:2] for one in linted] == [("HTTPRoute", "shop")] * len(wrong)
 
 

@@ -5,7 +5,10 @@ from typing import Any
 import pytest
 import yaml
 
-from bluegreen.backends.kubernetes.routers.istio import Options, PointedRoutes, Root, problems, read
+from bluegreen.backends.kubernetes.routers.istio import problems, read
+from bluegreen.backends.kubernetes.routers.istio.destinations import Root
+from bluegreen.backends.kubernetes.routers.istio.options import Options
+from bluegreen.backends.kubernetes.routers.istio.release import PointedRoutes
 from bluegreen.backends.kubernetes.routers.istio.routes import SlotRoutes
 from bluegreen.backends.router_context import RouterContext
 from bluegreen.core.snapshot import EVERYTHING, NOTHING, Foreign, Slot

@@ -5,10 +5,11 @@ from typing import Any
 import pytest
 import yaml
 
-from bluegreen.backends import kubernetes
+from bluegreen.backends.kubernetes.preflight import in_series
 from bluegreen.backends.kubernetes.routers.ingress_fields import service_fields
 from bluegreen.backends.kubernetes.routers.ingress_weights import KINDS, SlotFields, read
-from bluegreen.backends.kubernetes.routers.istio import Options, Root
+from bluegreen.backends.kubernetes.routers.istio.destinations import Root
+from bluegreen.backends.kubernetes.routers.istio.options import Options
 from bluegreen.backends.kubernetes.routers.istio.routes import SlotRoutes
 from bluegreen.backends.router_context import RouterContext
 from bluegreen.core.snapshot import Slot
@@ -28,7 +29,7 @@ def manifest(kind: str, spec: str, name: str = "web") -> dict[str, Any]:
 
 def lint(rollout: Rollout, *objects: Any) -> list[str]:
     """Return the problems that lint finds in the objects."""
-    return [str(problem) for problem in kubernetes.in_series(rollout, objects)]
+    return [str(problem) for problem in in_series(rollout, objects)]
 
 
 RULES = """

@@ -21,10 +21,10 @@ from bluegreen.backends.local.proxy.route_store import RouteStore
 from bluegreen.backends.local.proxy.routes import SlotRoute, caddy_config
 from bluegreen.backends.local.proxy.sockets import listening_ports
 from bluegreen.backends.local.runtime import process
-from bluegreen.backends.local.runtime.process import Process, base_environment
 from bluegreen.core.snapshot import Slot
 from bluegreen.core.spec import RevisionId
 from bluegreen.errors import PermanentBackendError
+from bluegreen.io.processes import Process, alive, base_environment, spawn
 from tests.metrics.servers.running import free_port
 from tests.support.waiting import until
 
@@ -44,10 +44,10 @@ async def other_caddy(folder: Path, env: dict[str, str], *wrapper: str) -> Async
     port = free_port()
     configured(folder, port)
     argv = [*wrapper, str(executable.choose()), *ARGUMENTS]
-    started = process.spawn(argv, {**base_environment(), **env}, folder=folder, log=folder / "log")
+    started = spawn(argv, {**base_environment(), **env}, folder=folder, log=folder / "log")
 
     async def is_listening() -> bool:
-        assert process.alive(started), (folder / "log").read_text()
+        assert alive(started), (folder / "log").read_text()
         return port in listening_ports(started.pid)
 
     try:
@@ -87,7 +87,7 @@ async def test_the_users_own_caddy_is_not_taken_for_the_proxy_of_a_rollout(tmp_p
     async with other_caddy(tmp_path / "site", env) as (own, port):
         proxy = Proxy(tmp_path / "default.shop")
         await proxy.stop(grace_s=5)
-        assert process.alive(own)
+        assert alive(own)
         with pytest.raises(PermanentBackendError, match="cannot listen: Address already in use"):
             check_free(proxy.caddy, "cannot listen", "127.0.0.1", port)
 
@@ -104,7 +104,7 @@ async def test_a_proxy_whose_folder_has_the_same_path_on_a_private_mount_is_left
     wrapper = (*unshare, "sh", "-c", script, str(private), str(folder))
     async with other_caddy(private / "proxy", env, *wrapper) as (other, _):
         await Proxy(folder).stop(grace_s=5)
-        assert process.alive(other)
+        assert alive(other)
 
 
 async def test_a_proxy_in_another_network_namespace_is_not_blamed_for_a_port(tmp_path: Path) -> None:

@@ -3,6 +3,7 @@
 import pytest
 
 from bluegreen.backends import local
+from bluegreen.backends.local.state.logs import replica_logs
 from tests.backends.local.support import active_url, available, point, start
 
 pytestmark = [pytest.mark.real, pytest.mark.usefixtures("each_caddy")]
@@ -17,7 +18,7 @@ async def test_a_request_that_crashes_the_program_ends_one_replica_and_not_one_a
         await point(backend, state.id)
         async with http.get(active_url(rollout, "/exit/3")) as reply:
             assert reply.status == 502
-        logs = "".join(log.path.read_text() for log in local.replica_logs(local.place(state_dir, "shop")))
+        logs = "".join(log.path.read_text() for log in replica_logs(local.place(state_dir, "shop")))
         assert logs.count("told to exit 3") == 1
         async with http.get(active_url(rollout)) as reply:
             assert await reply.text() == "v1"

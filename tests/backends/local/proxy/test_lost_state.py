@@ -18,10 +18,10 @@ from bluegreen.backends.local.proxy.memory import SELECTORS
 from bluegreen.backends.local.proxy.proxy import Proxy
 from bluegreen.backends.local.proxy.routes import caddy_config
 from bluegreen.backends.local.runtime import process
-from bluegreen.backends.local.runtime.process import Process
 from bluegreen.core.snapshot import Slot
 from bluegreen.core.spec import RevisionId
 from bluegreen.errors import BackendError, PermanentBackendError
+from bluegreen.io.processes import Process, alive, spawn
 from tests.backends.local.support import APP, end
 from tests.metrics.servers.running import free_port
 from tests.support.load import load
@@ -52,7 +52,7 @@ class Machine:
         port = free_port()
         env = {"PORT": str(port), "VERSION": revision} | ({"BLUEGREEN_REVISION": revision} if keeps_environment else {})
         log = self.root / "output" if keeps_environment else self.folder / "logs" / f"{revision}-1.log"
-        self.replicas[revision] = process.spawn([sys.executable, "-S", APP], env, folder=self.root, log=log)
+        self.replicas[revision] = spawn([sys.executable, "-S", APP], env, folder=self.root, log=log)
         self.pools[revision] = [f"127.0.0.1:{port}"]
         await self.wait_for(revision, f"http://127.0.0.1:{port}/")
 
@@ -187,7 +187,7 @@ async def test_the_proxy_can_be_stopped_without_being_adopted(
 ) -> None:
     caddy = await machine.serve_v2(reads_files=reads_files)
     await machine.proxy(change(machine)).stop(grace_s=5)
-    assert not process.alive(caddy)
+    assert not alive(caddy)
 
 
 @pytest.mark.parametrize("options", [(), ("--link",)])
@@ -215,7 +215,7 @@ async def test_only_the_folder_that_adopted_the_proxy_controls_it(machine: Machi
     await machine.proxy(adopter).start(machine.listen)
     other = machine.root / "aside" / "default.shop" if adopter == machine.folder else machine.folder
     await machine.proxy(copy(machine.backup, other, "-f")).stop(grace_s=5)
-    assert process.alive(caddy)
+    assert alive(caddy)
 
 
 async def test_a_crashed_proxy_restarts_with_its_last_route_and_not_that_of_a_backup(
@@ -247,7 +247,7 @@ async def test_a_proxy_that_has_lost_its_route_files_is_replaced(machine: Machin
     proxy = machine.proxy(change(machine))
     check_free(proxy.caddy, "cannot listen", "127.0.0.1", machine.port)
     await proxy.start(machine.listen)
-    assert not process.alive(caddy)
+    assert not alive(caddy)
     assert await machine.answer() == "v2"
 
 

@@ -11,9 +11,10 @@ from aiohttp import ClientError, ClientSession
 from bluegreen.backends import local
 from bluegreen.backends.local.proxy.caddy import Caddy
 from bluegreen.backends.local.proxy.memory import ProxyMemory
+from bluegreen.backends.local.proxy.routes import MARKER_HEADER
 from bluegreen.core.snapshot import NOTHING, Foreign, Slot
 from bluegreen.core.spec import Rollout
-from bluegreen.errors import BackendError, Conflict, PermanentBackendError, SpecError
+from bluegreen.errors import BackendError, Conflict, DriverBusy, PermanentBackendError, SpecError
 from tests.backends.local.support import MakeRollout, active_url, end, point, start
 from tests.support.waiting import until
 
@@ -39,7 +40,7 @@ async def test_a_slot_that_shows_nothing_answers_503(
         assert (state.active, state.preview, state.prepared) == (NOTHING, NOTHING, None)
         async with http.get(active_url(rollout)) as reply:
             assert (reply.status, await reply.text()) == (503, "active: no replica is available\n")
-            assert local.MARKER_HEADER not in reply.headers
+            assert MARKER_HEADER not in reply.headers
         live = await start(backend, rollout)
         await point(backend, live.id)
         await point(backend, live.id, Slot.PREVIEW)
@@ -61,9 +62,9 @@ async def test_each_slot_is_led_to_its_own_revision_and_says_which(
         await point(backend, old.id)
         await point(backend, new.id, Slot.PREVIEW)
         async with http.get(active_url(first)) as reply:
-            assert (await reply.text(), reply.headers[local.MARKER_HEADER]) == ("v1", old.id)
+            assert (await reply.text(), reply.headers[MARKER_HEADER]) == ("v1", old.id)
         async with http.get(preview_url(first)) as reply:
-            assert (await reply.text(), reply.headers[local.MARKER_HEADER]) == ("v2", new.id)
+            assert (await reply.text(), reply.headers[MARKER_HEADER]) == ("v2", new.id)
         async with http.get(active_url(first, "/headers"), headers={"Host": "shop.example"}) as reply:
             assert "Host: shop.example" in (await reply.text()).splitlines()
 
@@ -193,7 +194,7 @@ async def test_who_does_not_drive_looks_and_changes_nothing(state_dir: Path, mak
             assert seen.active == state.id
             with pytest.raises(BackendError, match="only the process that runs the rollout"):
                 await reader.routers[0].point(Slot.ACTIVE, state.id, if_version=seen.version)
-        with pytest.raises(local.DriverBusy, match="already managed by process"):
+        with pytest.raises(DriverBusy, match="already managed by process"):
             async with local.connect(rollout, state_dir=state_dir):
                 pass
 

@@ -13,9 +13,10 @@ import pytest
 from bluegreen.backends import local
 from bluegreen.backends.local.replicas.launcher import Launcher
 from bluegreen.backends.local.runtime import probe
-from bluegreen.backends.local.runtime.process import MARKER, Process, adopt, alive, kill, spawn
+from bluegreen.backends.local.runtime.process import MARKER, kill
 from bluegreen.backends.local.runtime.replica_processes import ReplicaProcesses
 from bluegreen.core.spec import Rollout
+from bluegreen.io.processes import Process, adopt, alive, spawn
 from bluegreen.ports import Backend
 from tests.backends.local.support import APP, MakeRollout, available, end, rows, start
 from tests.support.waiting import until

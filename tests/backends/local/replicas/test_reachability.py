@@ -12,6 +12,7 @@ from bluegreen.backends.local.proxy.proxy import Proxy
 from bluegreen.backends.local.runtime.http_probe import is_https_only
 from bluegreen.backends.local.supervision import supervised
 from bluegreen.core.record import Degraded, Healthy
+from bluegreen.core.spec import revision_name
 from tests.backends.kubernetes.authority import Authority
 from tests.backends.local.support import active_url, available, start
 from tests.support.waiting import until
@@ -118,7 +119,7 @@ async def test_a_revision_that_serves_both_protocols_becomes_ready(state_dir, tl
 @pytest.mark.parametrize("check", [HTTPS, None])
 async def test_a_revision_that_has_been_ready_needs_only_its_own_probe(state_dir, tls_rollout, check):
     rollout = tls_rollout(400, check=check)
-    revision = local.revision_of(rollout.template)
+    revision = revision_name(rollout.template)
     async with local.connect(rollout, state_dir=state_dir, drive=False) as backend:
         await backend.workloads.ensure(rollout, revision, 1)
         backend.workloads.store.mark_ready(revision)

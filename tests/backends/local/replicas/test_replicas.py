@@ -15,10 +15,12 @@ from aiohttp import ClientSession
 from bluegreen.backends import local
 from bluegreen.backends.local.proxy.caddy import Caddy
 from bluegreen.backends.local.replicas.replica import restart_delay_s
-from bluegreen.backends.local.runtime.process import MARKER, Process, adopt, alive, spawn
+from bluegreen.backends.local.runtime.process import MARKER
+from bluegreen.backends.local.state.logs import replica_logs
 from bluegreen.backends.local.state.store import StateStore
 from bluegreen.core.snapshot import Target
 from bluegreen.errors import Conflict, PermanentBackendError
+from bluegreen.io.processes import Process, adopt, alive, spawn
 from tests.backends.local.support import APP, MakeRollout, active_url, available, point, rows, start
 from tests.support.waiting import until
 
@@ -268,11 +270,11 @@ async def test_versions_fence_retire_and_forget_and_ensure_never_lowers(
         await until(lambda: _gone(state_dir, first.id))
         last = (await backend.workloads.observe(rollout)).revisions[0]
         assert last.template == rollout.template
-        assert len(local.replica_logs(local.place(state_dir, "shop"))) == 2
+        assert len(replica_logs(local.place(state_dir, "shop"))) == 2
         await backend.workloads.forget(first.id, if_version=last.version)
         await backend.workloads.forget(first.id, if_version=last.version)
         assert (await backend.workloads.observe(rollout)).revisions == ()
-        assert local.replica_logs(local.place(state_dir, "shop")) == []
+        assert replica_logs(local.place(state_dir, "shop")) == []
 
 
 async def test_ordinals_grow_and_are_never_given_twice(state_dir: Path, make_rollout: MakeRollout) -> None:

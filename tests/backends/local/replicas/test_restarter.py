@@ -12,10 +12,10 @@ import pytest
 
 from bluegreen.backends import local
 from bluegreen.backends.local.replicas.restarter import Restarter
-from bluegreen.backends.local.runtime.process import adopt
 from bluegreen.backends.local.state import restarts
 from bluegreen.backends.local.state.store import StateStore, now_s
 from bluegreen.core.spec import RevisionId
+from bluegreen.io.processes import adopt
 from tests.backends.local.support import MakeRollout
 
 REVISION = RevisionId("a")

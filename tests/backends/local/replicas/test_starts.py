@@ -20,14 +20,14 @@ from bluegreen.backends.local.proxy.proxy import Proxy
 from bluegreen.backends.local.proxy.routes import SlotRoute
 from bluegreen.backends.local.replicas import replica_ports
 from bluegreen.backends.local.replicas.replica_ports import reserve_port
-from bluegreen.backends.local.runtime.process import adopt
 from bluegreen.backends.local.state import schema
 from bluegreen.backends.local.state.declarations import SecretCopies
 from bluegreen.backends.local.state.store import StateStore
 from bluegreen.backends.local.workloads import LocalWorkloads
 from bluegreen.codec import dump_rollout
 from bluegreen.core.snapshot import RevisionState, Slot
-from bluegreen.core.spec import BlueGreen
+from bluegreen.core.spec import BlueGreen, revision_name
+from bluegreen.io.processes import adopt
 from bluegreen.ports import Backend
 from tests.backends.local.support import APP, MakeRollout, active_url, available, end, point, rows, start
 from tests.support.waiting import until
@@ -258,8 +258,8 @@ def test_moments_of_an_earlier_version_are_long_ago(tmp_path: Path) -> None:
         where, StateStore(where), SecretSources(SecretCopies(where), Rollout("shop", BlueGreen("shop")))
     )
     template = {"spec": {}}
-    workloads.store.add(local.revision_of(template), template, command=(), port=None, folder="/")
-    workloads.store.ensure(local.revision_of(template), 1)
+    workloads.store.add(revision_name(template), template, command=(), port=None, folder="/")
+    workloads.store.ensure(revision_name(template), 1)
     here = adopt(os.getpid())
     assert here is not None
     row = workloads.store.replicas()[0]

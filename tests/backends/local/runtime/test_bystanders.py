@@ -11,10 +11,11 @@ from pathlib import Path
 import pytest
 
 from bluegreen.backends import local
-from bluegreen.backends.local.runtime.process import MARKER, Process, adopt, alive, boot, kill, spawn
+from bluegreen.backends.local.runtime.process import MARKER, kill
 from bluegreen.backends.local.runtime.replica_processes import ReplicaProcesses
 from bluegreen.backends.local.state.members import marker_suffix, members_of
 from bluegreen.backends.local.state.store import StateStore
+from bluegreen.io.processes import Process, adopt, alive, boot, spawn
 from tests.backends.local.support import end
 from tests.support.waiting import until
 

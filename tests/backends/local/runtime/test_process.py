@@ -15,8 +15,8 @@ from pathlib import Path
 import pytest
 
 from bluegreen.backends.local.runtime import process
-from bluegreen.backends.local.runtime.process import Process
 from bluegreen.io import processes
+from bluegreen.io.processes import Process, adopt, alive, exit_code, spawn
 from tests.support.waiting import until
 
 PATH = {"PATH": "/usr/bin:/bin"}
@@ -25,8 +25,8 @@ Start = Callable[[str], Process]
 
 async def ended(started):
     """The exit code, once the process has ended."""
-    await until(lambda: not process.alive(started))
-    return process.exit_code(started)
+    await until(lambda: not alive(started))
+    return exit_code(started)
 
 
 @pytest.fixture
@@ -35,7 +35,7 @@ async def shell(tmp_path: Path) -> AsyncIterator[Start]:
     started: list[Process] = []
 
     def start(script: str) -> Process:
-        started.append(process.spawn(["sh", "-c", script], PATH, folder=tmp_path, log=tmp_path / "log"))
+        started.append(spawn(["sh", "-c", script], PATH, folder=tmp_path, log=tmp_path / "log"))
         return started[-1]
 
     yield start
@@ -59,18 +59,18 @@ async def test_a_process_is_the_leader_of_its_session_in_its_folder_with_its_out
     assert os.getsid(started.pid) == started.pid
     variables = await written(tmp_path / "env")
     assert set(os.environ) - {"PATH", "PWD"} - {line.split("=")[0] for line in variables.split()}
-    assert process.adopt(started.pid) == started
-    assert process.alive(started)
-    assert not process.alive(Process(started.pid, "another start"))
+    assert adopt(started.pid) == started
+    assert alive(started)
+    assert not alive(Process(started.pid, "another start"))
 
 
 async def test_how_a_process_ended_is_told_once(shell: Start) -> None:
     failed, killed = shell("exit 7"), shell("sleep 60")
     assert await ended(failed) == 7
-    assert process.exit_code(failed) is None
+    assert exit_code(failed) is None
     os.kill(killed.pid, signal.SIGKILL)
     assert await ended(killed) == -9
-    assert process.adopt(killed.pid) is None
+    assert adopt(killed.pid) is None
 
 
 @pytest.mark.parametrize(
@@ -89,13 +89,13 @@ def test_what_is_missing_is_said_in_words(tmp_path: Path, program: str, folder: 
         (tmp_path / name).write_text(text)
         (tmp_path / name).chmod(0o600 if name == "plain" else 0o700)
     with pytest.raises(OSError) as failed:  # noqa: PT011  its words are what counts
-        process.spawn([program], PATH, folder=os.path.normpath(tmp_path / folder), log=tmp_path / "log")
+        spawn([program], PATH, folder=os.path.normpath(tmp_path / folder), log=tmp_path / "log")
     assert failed.value.strerror == words.format(here=tmp_path)
 
 
 def test_an_output_that_cannot_be_written_is_named(tmp_path: Path) -> None:
     with pytest.raises(OSError) as failed:  # noqa: PT011  its words are what counts
-        process.spawn(["true"], PATH, folder=tmp_path, log=tmp_path / "gone" / "log")
+        spawn(["true"], PATH, folder=tmp_path, log=tmp_path / "gone" / "log")
     expected = f"cannot write the program's output to {tmp_path}/gone/log: No such file or directory"
     assert failed.value.strerror == expected
 
@@ -112,7 +112,7 @@ async def test_a_program_has_the_very_words_and_variables_that_it_was_given(tmp_
         "print(json.dumps([variables, words, os.getcwdb().decode()]))"
     )
     words = ["", "two words", "$PATH", "ü", "--"]
-    process.spawn([sys.executable, "-ISc", script, *words], env, folder=folder, log=tmp_path / "log")
+    spawn([sys.executable, "-ISc", script, *words], env, folder=folder, log=tmp_path / "log")
     seen = json.loads(await written(tmp_path / "log"))
     seen[0].pop("LC_CTYPE", None)  # Python's own doing
     assert seen == [env, words, str(folder)]
@@ -122,7 +122,7 @@ def test_it_is_as_if_nobody_had_ignored_or_blocked_a_signal_or_left_a_file_open(
     """As under `nohup`, `flock` and some supervisors; in a thread, with more files open than `select` takes."""
     script = """
 import os, signal, sys, threading, time
-from bluegreen.backends.local import process
+from bluegreen.io import processes
 for number in (signal.SIGHUP, signal.SIGINT, signal.SIGTERM, signal.SIGUSR1, signal.SIGPIPE):
     signal.signal(number, signal.SIG_IGN)
 signal.pthread_sigmask(signal.SIG_BLOCK, signal.valid_signals())
@@ -130,15 +130,15 @@ many = [os.open("/dev/null", os.O_RDONLY) for _ in range(1100)]
 os.set_inheritable(many[50], True)
 def start():
     env, place = {"PATH": "/usr/bin:/bin"}, sys.argv[1]
-    process.spawn(["grep", "Sig[BI]", "/proc/self/status"], env, folder=place, log=place + "/state")
+    processes.spawn(["grep", "Sig[BI]", "/proc/self/status"], env, folder=place, log=place + "/state")
     program = "ls /proc/$$/fd > files; echo > done; exec sleep 60"
-    started = process.spawn(["sh", "-c", program], env, folder=place, log="/dev/null")
+    started = processes.spawn(["sh", "-c", program], env, folder=place, log="/dev/null")
     while not (os.path.exists(place + "/done") and os.path.getsize(place + "/state")):
         time.sleep(0.01)
     os.kill(started.pid, signal.SIGHUP)
-    while process.alive(started):
+    while processes.alive(started):
         time.sleep(0.01)
-    print(process.exit_code(started))
+    print(processes.exit_code(started))
 thread = threading.Thread(target=start)
 thread.start()
 thread.join()
@@ -160,7 +160,7 @@ async def test_a_child_that_outlives_the_leader_is_killed_when_the_grace_period_
     began = time.monotonic()
     await process.stop(started, 0.5)
     assert 0.5 <= time.monotonic() - began < 60
-    assert process.adopt(child) is None
+    assert adopt(child) is None
 
 
 async def test_a_polite_process_is_not_waited_for_longer_than_it_needs(shell: Start, tmp_path: Path) -> None:
@@ -181,12 +181,12 @@ async def test_the_orphans_of_a_dead_leader_are_found_and_a_stranger_s_session_i
     assert {member.pid for member in processes.session_members(started)} == {started.pid, child}
     assert list(processes.session_members(Process(started.pid, "another start"))) == []
     process.kill(Process(started.pid, "another start"))
-    assert process.alive(started)
+    assert alive(started)
     os.kill(started.pid, signal.SIGKILL)
     await ended(started)
     assert [member.pid for member in processes.session_members(started)] == [child]
     process.kill(started)
-    await until(lambda: not process.adopt(child))
+    await until(lambda: not adopt(child))
 
 
 async def test_a_process_has_ended_only_with_its_last_thread() -> None:
@@ -195,7 +195,7 @@ async def test_a_process_has_ended_only_with_its_last_thread() -> None:
     with subprocess.Popen([sys.executable, "-c", code + "ctypes.CDLL(None).pthread_exit(0)"]) as child:
         try:
             await until(lambda: "State:\tZ" in Path(f"/proc/{child.pid}/status").read_text())
-            assert process.adopt(child.pid) is not None
+            assert adopt(child.pid) is not None
         finally:
             child.kill()
 
@@ -216,7 +216,7 @@ def test_a_running_process_is_not_taken_for_exited_when_no_descriptor_is_free(mo
     others = [Process(running.pid, "another-boot:1"), Process(2**22 + 1, running.started)]
     with monkeypatch.context() as patch:
         patch.setattr(Path, "read_bytes", exhausted)
-        found = [process.alive(one) for one in (running, *others)]
+        found = [alive(one) for one in (running, *others)]
     assert found == [True, False, False]
 
 

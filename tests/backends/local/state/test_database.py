@@ -12,10 +12,11 @@ from pathlib import Path
 
 import pytest
 
-from bluegreen.backends.local import DriverLock, Place, place
+from bluegreen.backends.local import DriverLock, place
 from bluegreen.backends.local.state import snapshot
 from bluegreen.backends.local.state.faults import StateReplaced
 from bluegreen.backends.local.state.lock import require_held
+from bluegreen.backends.local.state.state_dir import Place
 from bluegreen.backends.local.state.store import StateStore
 from bluegreen.core.spec import RevisionId
 from bluegreen.errors import Conflict

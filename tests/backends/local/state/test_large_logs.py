@@ -6,15 +6,15 @@ import random
 import threading
 import tracemalloc
 from collections.abc import Iterator
-from contextlib import aclosing
 from datetime import UTC, datetime
 from pathlib import Path
 
 import pytest
 
-from bluegreen.backends.local import Place, follow, place, read_lines
+from bluegreen.backends.local import place
 from bluegreen.backends.local.state import log_files, log_times, logs
-from bluegreen.backends.local.state.log_times import LogKeeper
+from bluegreen.backends.local.state.log_times import LogKeeper, read_lines
+from bluegreen.backends.local.state.state_dir import Place
 from bluegreen.core.spec import RevisionId
 from tests.support.waiting import until
 
@@ -66,12 +66,8 @@ async def texts(where: Place, lines: int | None = None) -> list[str]:
 @pytest.mark.search
 @pytest.mark.usefixtures("traced")
 async def test_a_line_of_200_mb_is_read_and_rotated_in_little_memory(where: Place, path: Path) -> None:
-    async with aclosing(follow(where, poll_s=0)) as followed:
-        append(path, "first\n")
-        await anext(followed)
-        os.truncate(path, 200 * MIB)
-        for _ in range(3):
-            await anext(followed)
+    append(path, "first\n")
+    os.truncate(path, 200 * MIB)
     append(path, "the end")
     assert [text[-7:] for text in await texts(where, 1)] == ["the end"]
     assert sum([len(line.text) async for line in read_lines(where, None, lines=None)]) == 200 * MIB + 6

@@ -7,11 +7,12 @@ from pathlib import Path
 
 import pytest
 
-from bluegreen.backends.local import Place, place, read_lines
+from bluegreen.backends.local import place
 from bluegreen.backends.local.state import log_times
 from bluegreen.backends.local.state.log_files import rotate
-from bluegreen.backends.local.state.log_times import LogKeeper, LogLine
+from bluegreen.backends.local.state.log_times import LogKeeper, LogLine, read_lines
 from bluegreen.backends.local.state.logs import log_path
+from bluegreen.backends.local.state.state_dir import Place
 from bluegreen.core.spec import RevisionId
 from tests.support.waiting import until
 

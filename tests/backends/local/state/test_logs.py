@@ -5,11 +5,14 @@ from pathlib import Path
 
 import pytest
 
-from bluegreen.backends.local import Place, place, replica_logs
+from bluegreen.backends.local import place
 from bluegreen.backends.local.runtime import process
 from bluegreen.backends.local.state import logs as local_logs
 from bluegreen.backends.local.state.log_files import rotate
+from bluegreen.backends.local.state.logs import replica_logs
+from bluegreen.backends.local.state.state_dir import Place
 from bluegreen.core.spec import RevisionId
+from bluegreen.io.processes import spawn
 
 REVISION = RevisionId("abc")
 
@@ -28,7 +31,7 @@ async def test_a_log_that_grows_is_cut_while_its_program_writes_and_the_one_befo
         "i=0; while [ $i -lt 3000 ]; do i=$((i+1)); echo line $i of this log; done; "
         "while true; do echo still here; sleep 0.02; done"
     )
-    running = process.spawn(["sh", "-c", script], {"PATH": "/usr/bin:/bin"}, folder="/", log=path)
+    running = spawn(["sh", "-c", script], {"PATH": "/usr/bin:/bin"}, folder="/", log=path)
     try:
         async with asyncio.timeout(60):
             while local_logs.last_line(path) != "still here":

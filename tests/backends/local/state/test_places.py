@@ -7,7 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from bluegreen.backends.local import DriverBusy, DriverLock, LocalRecords, default_state_dir, list_rollouts, place
+from bluegreen.backends.local import DriverLock, LocalRecords, default_state_dir, place
+from bluegreen.backends.local.state.state_dir import list_rollouts
+from bluegreen.errors import DriverBusy
 
 
 def test_the_state_directory_follows_the_users_environment(monkeypatch: pytest.MonkeyPatch) -> None:

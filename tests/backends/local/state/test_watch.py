@@ -15,13 +15,14 @@ from bluegreen.backends import local
 from bluegreen.backends.local.proxy.proxy import Proxy
 from bluegreen.backends.local.replicas import replicas
 from bluegreen.backends.local.state.log_times import LogKeeper
+from bluegreen.backends.local.state.state_dir import Place
 from bluegreen.backends.local.state.store import StateStore
 from bluegreen.backends.local.state.watch import DatabaseWatch
 from bluegreen.io import file_watch
 
 
 @pytest.fixture
-def place(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> local.Place:
+def place(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Place:
     """A rollout with an empty database. The safety check does not end a wait."""
     monkeypatch.setattr(file_watch, "SAFETY_CHECK_S", 3600)
     created = local.place(tmp_path, "shop")
@@ -31,7 +32,7 @@ def place(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> local.Place:
 
 
 @pytest.fixture
-def watch(place: local.Place) -> Iterator[DatabaseWatch]:
+def watch(place: Place) -> Iterator[DatabaseWatch]:
     """A watch whose baseline is the empty database."""
     with closing(DatabaseWatch(place.database)) as opened:
         opened.mark()
@@ -48,7 +49,7 @@ async def waiting(watch: DatabaseWatch) -> asyncio.Task[None]:
 
 @pytest.mark.parametrize("inotify", [True, False])
 async def test_a_write_ends_the_wait(
-    place: local.Place, watch: DatabaseWatch, monkeypatch: pytest.MonkeyPatch, inotify: bool
+    place: Place, watch: DatabaseWatch, monkeypatch: pytest.MonkeyPatch, inotify: bool
 ) -> None:
     def unavailable(*_arguments: object) -> int:
         raise OSError(errno.ENOSYS, "no inotify")
@@ -71,14 +72,14 @@ async def test_a_commit_that_becomes_visible_after_its_last_event_is_noticed(
     await asyncio.wait_for(task, 60)
 
 
-async def test_replacing_the_database_ends_the_wait(place: local.Place, watch: DatabaseWatch) -> None:
+async def test_replacing_the_database_ends_the_wait(place: Place, watch: DatabaseWatch) -> None:
     task = await waiting(watch)
     Path(shutil.copy(place.database, place.folder / "copy")).rename(place.database)
     await asyncio.wait_for(task, 60)
 
 
 async def test_a_watch_keeps_working_when_another_one_on_its_connection_is_closed(
-    place: local.Place, watch: DatabaseWatch
+    place: Place, watch: DatabaseWatch
 ) -> None:
     other = DatabaseWatch(place.database)
     assert other._shared is watch._shared
@@ -90,7 +91,7 @@ async def test_a_watch_keeps_working_when_another_one_on_its_connection_is_close
 
 
 async def test_a_replica_that_never_stops_writing_does_not_speed_up_the_log_checks(
-    place: local.Place, monkeypatch: pytest.MonkeyPatch
+    place: Place, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     polls: list[None] = []
     monkeypatch.setattr(LogKeeper, "poll", lambda _keeper: polls.append(None))

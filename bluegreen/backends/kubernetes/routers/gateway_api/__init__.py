@@ -15,8 +15,6 @@ Modules: `options`, `backends` (the Services), `rules` (reads and patches rules)
 
 from __future__ import annotations
 
-from bluegreen.backends.kubernetes.routers.gateway_api.options import GatewayApiOptions, read
-from bluegreen.backends.kubernetes.routers.gateway_api.router import GatewayApiRouter
-from bluegreen.backends.kubernetes.routers.gateway_api.validation import problems
-
-__all__ = ["GatewayApiOptions", "GatewayApiRouter", "problems", "read"]
+from bluegreen.backends.kubernetes.routers.gateway_api.options import read as read
+from bluegreen.backends.kubernetes.routers.gateway_api.router import GatewayApiRouter as GatewayApiRouter
+from bluegreen.backends.kubernetes.routers.gateway_api.validation import problems as problems

@@ -11,10 +11,7 @@ that the gateways get the subsets, and `release` resets the routes.
 
 from __future__ import annotations
 
-from bluegreen.backends.kubernetes.routers.istio.destinations import Root, root_of
-from bluegreen.backends.kubernetes.routers.istio.options import Options, read
-from bluegreen.backends.kubernetes.routers.istio.release import PointedRoutes
-from bluegreen.backends.kubernetes.routers.istio.router import IstioRouter
-from bluegreen.backends.kubernetes.routers.istio.validation import problems
-
-__all__ = ["IstioRouter", "Options", "PointedRoutes", "Root", "problems", "read", "root_of"]
+from bluegreen.backends.kubernetes.routers.istio.destinations import root_of as root_of
+from bluegreen.backends.kubernetes.routers.istio.options import read as read
+from bluegreen.backends.kubernetes.routers.istio.router import IstioRouter as IstioRouter
+from bluegreen.backends.kubernetes.routers.istio.validation import problems as problems
