@@ -4,7 +4,6 @@ import inspect
 import pickle
 from collections.abc import Iterator
 from datetime import UTC, datetime
-from importlib import import_module
 from pathlib import Path
 from typing import Any, get_args
 
@@ -20,7 +19,7 @@ from bluegreen.manifests import ManifestError, read_text
 from bluegreen.notifications.templates import TemplateError
 from bluegreen.testing.simulator import simulate
 from bluegreen.testing.verification import verify
-from tests.manual.public_names import public_names
+from tests.manual.api_reference import exported
 from tests.support.engines import Told, driving, virtual
 from tests.support.worlds import V2, Says, rollout
 
@@ -56,7 +55,7 @@ def subclasses(kind: type) -> Iterator[type]:
 
 def exception_classes() -> set[type]:
     """Return the public exception classes, and the other subclasses of `BluegreenError` that their modules load."""
-    values = [getattr(import_module(module), name) for module, name in public_names()]
+    values = [name.value() for name in exported()]
     public = {value for value in values if isinstance(value, type) and issubclass(value, BaseException)}
     return public | {kind for kind in subclasses(BluegreenError) if kind.__module__.startswith("bluegreen.")}
 
