@@ -29,7 +29,7 @@ from bluegreen.lint.rule import Hit, Rule
 from bluegreen.lint.surroundings import ObjectIndex as ObjectIndex
 from bluegreen.lint.surroundings import Surroundings as Surroundings
 from bluegreen.lint.surroundings import name_of as name_of
-from bluegreen.lint.table import RULES
+from bluegreen.lint.table import RULES as RULES
 
 KINDS: Final = frozenset(
     (*ingress_paths.KINDS, *workloads.KINDS, "DestinationRule", "Namespace", "RolloutPolicy", load_balancers.BINDING)

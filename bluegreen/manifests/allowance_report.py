@@ -9,8 +9,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from bluegreen.errors import did_you_mean
-from bluegreen.lint import ALLOW
-from bluegreen.lint.table import RULES
+from bluegreen.lint import ALLOW, RULES
 from bluegreen.manifests.schema.fields import Field
 
 _NAMES: Final = dict.fromkeys(rule.name for rule in RULES)

@@ -34,6 +34,7 @@ provider. `graphite` is the shortest. `load` generates requests, and `scrape` re
 from __future__ import annotations
 
 from bluegreen.metrics.context import Context
+from bluegreen.metrics.context import services_of as services_of
 from bluegreen.metrics.providers import Providers, connect
 
 __all__ = ["Context", "Providers", "connect"]
