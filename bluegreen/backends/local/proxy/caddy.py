@@ -12,26 +12,21 @@ from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import Any
 
-from bluegreen.backends.local.proxy import executable, memory, ownership
+from bluegreen.backends.local.proxy import memory, ownership
 from bluegreen.backends.local.proxy.memory import ProxyMemory
 from bluegreen.backends.local.proxy.sockets import listening_in_namespace, listening_sockets
 from bluegreen.backends.local.runtime import process
-from bluegreen.backends.local.runtime.process import Process, base_environment
-from bluegreen.backends.local.state import logs
+from bluegreen.backends.local.state import log_files, logs
 from bluegreen.core.outages import PROXY_STOPPED_ERROR
 from bluegreen.core.spec import JSON
 from bluegreen.errors import BackendError
+from bluegreen.io.processes import Process, alive, base_environment, exit_code, spawn
 
 log = logging.getLogger("bluegreen")
 
 START_TIMEOUT_S = 10.0
 REQUEST_TIMEOUT_S = 5.0
 POLL_S = 0.02
-
-
-def binary() -> Path:
-    """Return the Caddy executable that a new rollout would use. Raises `PermanentBackendError` if there is none."""
-    return executable.choose()
 
 
 class Caddy:
@@ -112,15 +107,15 @@ class Caddy:
         for stale in self.folder.glob("*.sock"):
             stale.unlink()
         output = self.folder / "caddy.log"
-        logs.rotate(output)
+        log_files.rotate(output)
         home = str(self.folder)
         env = {**base_environment(), "HOME": home, "XDG_CONFIG_HOME": home, "XDG_DATA_HOME": home}
         launcher = [sys.executable, "-I", "-S", memory.__file__] if in_memory else []
-        started = process.spawn([*launcher, str(program), *ownership.ARGUMENTS], env, folder=self.folder, log=output)
+        started = spawn([*launcher, str(program), *ownership.ARGUMENTS], env, folder=self.folder, log=output)
         self._found = started
         try:
             async with asyncio.timeout(START_TIMEOUT_S):
-                while process.alive(started):
+                while alive(started):
                     with suppress(BackendError):
                         if self.running() == started and await self.config():  # empty until the config is in effect
                             return started
@@ -131,7 +126,7 @@ class Caddy:
             process.kill(started)
             raise
         process.kill(started)
-        process.exit_code(started)
+        exit_code(started)
         hint = f"full log: {output}; set BLUEGREEN_CADDY to use an executable other than {program}"
         raise BackendError(f"Caddy failed to start: {logs.last_line(output) or 'no output'} ({hint})")
 

@@ -11,18 +11,17 @@ from pathlib import Path
 import pytest
 from aiohttp import ClientError, ClientSession
 
+from bluegreen.backends.local.proxy import executable, unknown_replicas
 from bluegreen.backends.local.proxy import proxy as proxy_module
-from bluegreen.backends.local.proxy import unknown_replicas
 from bluegreen.backends.local.proxy.addresses import check_free
-from bluegreen.backends.local.proxy.caddy import binary
 from bluegreen.backends.local.proxy.memory import SELECTORS
 from bluegreen.backends.local.proxy.proxy import Proxy
 from bluegreen.backends.local.proxy.routes import caddy_config
 from bluegreen.backends.local.runtime import process
-from bluegreen.backends.local.runtime.process import Process
 from bluegreen.core.snapshot import Slot
 from bluegreen.core.spec import RevisionId
 from bluegreen.errors import BackendError, PermanentBackendError
+from bluegreen.io.processes import Process, alive, spawn
 from tests.backends.local.support import APP, end
 from tests.metrics.servers.running import free_port
 from tests.support.load import load
@@ -53,7 +52,7 @@ class Machine:
         port = free_port()
         env = {"PORT": str(port), "VERSION": revision} | ({"BLUEGREEN_REVISION": revision} if keeps_environment else {})
         log = self.root / "output" if keeps_environment else self.folder / "logs" / f"{revision}-1.log"
-        self.replicas[revision] = process.spawn([sys.executable, "-S", APP], env, folder=self.root, log=log)
+        self.replicas[revision] = spawn([sys.executable, "-S", APP], env, folder=self.root, log=log)
         self.pools[revision] = [f"127.0.0.1:{port}"]
         await self.wait_for(revision, f"http://127.0.0.1:{port}/")
 
@@ -68,7 +67,7 @@ class Machine:
         if reads_files:
             proxy.caddy.folder.mkdir()
             proxy.caddy.save_config(caddy_config(self.listen))
-            await proxy.caddy.start(binary())
+            await proxy.caddy.start(executable.choose())
             storage = proxy.caddy.folder / "caddy"
             await until(lambda: (storage / "last_clean.json").exists() and not list(storage.glob("locks/*")))
         await proxy.start(self.listen)
@@ -188,7 +187,7 @@ async def test_the_proxy_can_be_stopped_without_being_adopted(
 ) -> None:
     caddy = await machine.serve_v2(reads_files=reads_files)
     await machine.proxy(change(machine)).stop(grace_s=5)
-    assert not process.alive(caddy)
+    assert not alive(caddy)
 
 
 @pytest.mark.parametrize("options", [(), ("--link",)])
@@ -216,7 +215,7 @@ async def test_only_the_folder_that_adopted_the_proxy_controls_it(machine: Machi
     await machine.proxy(adopter).start(machine.listen)
     other = machine.root / "aside" / "default.shop" if adopter == machine.folder else machine.folder
     await machine.proxy(copy(machine.backup, other, "-f")).stop(grace_s=5)
-    assert process.alive(caddy)
+    assert alive(caddy)
 
 
 async def test_a_crashed_proxy_restarts_with_its_last_route_and_not_that_of_a_backup(
@@ -248,7 +247,7 @@ async def test_a_proxy_that_has_lost_its_route_files_is_replaced(machine: Machin
     proxy = machine.proxy(change(machine))
     check_free(proxy.caddy, "cannot listen", "127.0.0.1", machine.port)
     await proxy.start(machine.listen)
-    assert not process.alive(caddy)
+    assert not alive(caddy)
     assert await machine.answer() == "v2"
 
 
@@ -256,7 +255,7 @@ async def test_a_wrapper_that_closes_descriptors_gets_a_proxy_that_reads_the_rou
     machine: Machine, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     wrapper = machine.root / "caddy"
-    code = f"import os, sys; os.closerange(3, 200); os.execv({str(binary())!r}, sys.argv)"
+    code = f"import os, sys; os.closerange(3, 200); os.execv({str(executable.choose())!r}, sys.argv)"
     wrapper.write_text(f"#!{sys.executable}\n{code}\n")
     wrapper.chmod(0o700)
     monkeypatch.setenv("BLUEGREEN_CADDY", str(wrapper))
