@@ -11,7 +11,7 @@ from rich.console import Console
 from bluegreen import Degraded, Healthy, Paused, Record, Rollout, RouterState, Snapshot
 from bluegreen.cli.output.progress import UnreadyReasons, changes
 from bluegreen.cli.output.render import countdown, tree
-from bluegreen.core.record import PauseReason, Reason, Retained
+from bluegreen.core.record import Findings, PauseReason, Reason, Retained
 from bluegreen.core.snapshot import (
     EVERYTHING,
     ActionFailure,
@@ -192,9 +192,8 @@ def test_where_a_value_of_the_policy_comes_from_is_said_once_a_default_counts() 
 
 
 def test_a_live_revision_that_was_deleted_during_an_outage_gets_its_remedy() -> None:
-    down = evolve(PAUSED, phase=evolve(PAUSED.phase, message="revision aaa has nothing available"))
+    down = evolve(PAUSED, findings=Findings(outage=True))
     deleted = look(OLD, state(NEW, 2))
-    assert down.findings.outage
     assert view(down, deleted).message.count("promote --full") == 1
     reported = evolve(down, phase=evolve(down.phase, message=view(down, deleted).message))
     assert view(reported, deleted).message == reported.phase.message

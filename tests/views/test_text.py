@@ -14,6 +14,7 @@ from bluegreen.core.spec import BlueGreen, Hook, HookPoint, RolloutPolicy
 from bluegreen.views.history import history_rows, history_table
 from bluegreen.views.rollout import RolloutView, summary, view_of
 from bluegreen.views.text import format_time, with_revision_numbers
+from tests.support.schema_1 import migrated
 from tests.views.test_rollout_view import BOTH, NEW, NOW, OLD, PAUSED, ROLLOUT, drawn, look, state, view
 
 HOOK = "beforePreview/migrate"
@@ -159,7 +160,7 @@ def test_history_text_has_revision_numbers_and_translates_stored_text() -> None:
         Entry(NOW, "Gate qa said no", NEW, why="revision bbb is slow"),
         Entry(NOW, "Gate onAbort/notify said no", NEW, why="exit code 1"),
     )
-    record = evolve(finished("yes", "done"), history=entries)
+    record = migrated(evolve(finished("yes", "done"), history=entries))
     assert [row[1:] for row in history_table(record, {NEW: 2})] == [
         ("Hook migrate succeeded", "aaa", "-", ""),
         ("Hook migrate succeeded", "aaa", "-", ""),
