@@ -15,9 +15,10 @@ from bluegreen.core.history import note_declaration
 from bluegreen.core.record import HISTORY_LIMIT, Reason, WaiverKind, waiver_kind
 from bluegreen.core.record.stable_order import stable_before
 from bluegreen.core.spec import OnFailure
-from bluegreen.core.undo import is_exempt, outcome
+from bluegreen.core.undo import choose_undo, is_exempt, outcome
 from bluegreen.errors import CommandError, IllegalCommand
 from bluegreen.views.rollout import view_of
+from tests.support.schema_1 import migrated
 from tests.support.worlds import V1, V2, V3, V4, Does, Play, Says, at_once, healthy, hooking, released, rev
 
 V2_FAILS = Says("verify", lambda release, _: No("errors") if release.revision == V2 else Yes(""), Stage.POST_PROMOTION)
@@ -28,7 +29,7 @@ def workloads(play: Play):
 
 
 def chosen(play: Play, to_revision=None):
-    return commands.choose_undo(play.memory, workloads(play), to_revision).revision.id
+    return choose_undo(play.memory, workloads(play), to_revision).revision.id
 
 
 def undo(play: Play, **options) -> None:
@@ -98,7 +99,7 @@ def test_undo_of_a_release_that_is_not_stable_declares_the_stable_revision_and_n
     if state.startswith("aborted"):
         play.command(commands.abort)
         play.go(5)
-    choice = commands.choose_undo(play.memory, workloads(play))
+    choice = choose_undo(play.memory, workloads(play))
     assert (choice.revision.id, "no traffic moves" in choice.why) == (V2, True)
     undo(play)
     assert chosen(play) == V2
@@ -110,7 +111,7 @@ def test_undo_of_a_release_that_is_not_stable_declares_the_stable_revision_and_n
 
 def test_undo_during_the_checks_after_the_switch_says_that_traffic_moves():
     play = after("v2", gates=(Says("verify", stage=Stage.POST_PROMOTION),))
-    choice = commands.choose_undo(play.memory, workloads(play))
+    choice = choose_undo(play.memory, workloads(play))
     assert (choice.revision.id, "traffic returns" in choice.why) == (V1, True)
 
 
@@ -301,7 +302,7 @@ def test_the_history_of_a_record_of_schema_1_gives_the_same_facts(seed):
         with suppress(CommandError):
             random_step(play, choices)
         play.go(choices.choice([0, 1, 40]))
-        old, new = evolve(play.memory, schema=1), play.memory
+        old, new = migrated(play.memory), play.memory
         assert (old.stable_order, old.failed, old.is_return) == (new.stable_order, new.failed, new.is_return)
 
 
@@ -310,15 +311,15 @@ def test_a_record_of_schema_1_shows_a_return_from_a_revision_whose_attempt_never
     for image in ("v3", "v2"):
         before = play.rollout
         play.apply(image)
-        play.record = note_declaration(evolve(play.memory, schema=1), before, play.rollout, rev(image), "ann", play.now)
+        play.record = migrated(note_declaration(play.memory, before, play.rollout, rev(image), "ann", play.now))
     refusal(play)
 
 
 def test_a_record_of_schema_1_without_history_knows_only_the_previous_revision():
     play = after("v2", "v3", wait_s=1)
-    old = evolve(play.memory, schema=1, history=())
+    old = migrated(evolve(play.memory, history=()))
     assert old.stable_order == (V2, V3)
-    assert stable_before(evolve(old, previous=None).stable_order) is None
+    assert stable_before(migrated(evolve(old, previous=None)).stable_order) is None
 
 
 def waits(play: Play) -> Waits:

@@ -4,7 +4,7 @@ from decimal import Decimal
 
 import pytest
 
-from bluegreen.manifests import UnitError, duration_s, int_or_string, quantity
+from bluegreen.core.units import UnitError, duration_s, quantity
 from tests.manifests.problems import mentions
 
 
@@ -86,11 +86,3 @@ def test_megabytes_are_told_both_spellings() -> None:
     with pytest.raises(UnitError) as caught:
         quantity("512MB")
     assert mentions(caught.value.remedy, "512M", "512Mi")
-
-
-def test_an_int_or_string_is_either() -> None:
-    assert int_or_string(80) == 80
-    assert int_or_string("25%") == "25%"
-    for value in (True, 1.5, None, object()):
-        with pytest.raises(UnitError):
-            int_or_string(value)

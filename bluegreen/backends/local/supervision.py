@@ -12,7 +12,7 @@ from contextlib import asynccontextmanager
 
 # Loaded now, so that a rollback still works if the installation is removed while this process runs.
 import bluegreen.backends.local.declare.declarer
-import bluegreen.core.analysis  # noqa: F401
+import bluegreen.core.analysis.gate  # noqa: F401
 from bluegreen.backends.local.gateways import GatewayWatch, uses_proxy
 from bluegreen.backends.local.preflight import LISTEN, LocalPlan, split_address
 from bluegreen.backends.local.proxy.addresses import check_free
@@ -48,7 +48,7 @@ async def supervised(
 
     If `listen` is empty, only the `gateways` serve the rollout, and the proxy is not started.
     """
-    taken = await proxy.listens_on()
+    taken = await proxy.caddy.listens_on()
     proxy.is_used = bool(listen or taken)
     if listen:
         _check_free(proxy, {slot: address for slot, address in listen.items() if address not in taken})

@@ -143,19 +143,14 @@ def carry_out_requests(
     return record, results
 
 
-def argo_fields(request: CommandRequest, record: Record) -> dict[str, Any]:
-    """Return the status fields with which Argo's clients make the same request. Empty if they cannot make it."""
-    fields = {"abort": {"abort": True}, "retry": {"abort": False}, "promote-full": {"promoteFull": True}}
-    if request.command in fields:
-        return fields[request.command]
-    pause = _pause(record)
-    if pause is None:
-        return {}
-    if request.command == "promote":
-        resumes = pause.gate == PROMOTION or pause.reason == INCONCLUSIVE
-    else:
-        resumes = request.command == "approve" and pause.gate == request.gate and pause.reason != INCONCLUSIVE
-    return {"pauseConditions": None} if resumes else {}
+def argo_fields(request: CommandRequest, record: Record) -> dict[str, bool]:
+    """Return the status fields that a client sets together with the request.
+
+    The controller gives priority to a Rollout whose `abort` is true. And unless a retry sets that field to false, a
+    later abort by one of Argo's clients would not change the object.
+    """
+    fields = {"abort": {"abort": True}, "retry": {"abort": False}}
+    return fields.get(request.command, {}) if request.is_for(record) else {}
 
 
 def _pending(declared: Object, record: Record, now: datetime, rollout: Rollout | None) -> list[_Pending]:
@@ -163,7 +158,7 @@ def _pending(declared: Object, record: Record, now: datetime, rollout: Rollout |
     status = status_in(declared)
     revision = RevisionId(status.get("currentPodHash", ""))
     requests = list(requests_in(declared))
-    written = [item for request in requests if request.is_for(record) for item in argo_fields(request, record).items()]
+    written = [item for request in requests for item in argo_fields(request, record).items()]
     fields = list(_requests(declared, status, record))
     if ("abort", False) in written and status.get("abort") and ("abort", commands.abort) not in fields:
         fields.append(("abort", commands.abort))  # it was set again after a retry, and so matches the record

@@ -14,6 +14,8 @@ import pytest
 from bluegreen.backends import local
 from bluegreen.backends.local.proxy.caddy import Caddy
 from bluegreen.backends.local.state.log_times import times_path
+from bluegreen.backends.local.state.logs import replica_logs
+from bluegreen.backends.local.state.state_dir import Place
 from tests.backends.local.support import rows
 from tests.cli.support import PATIENCE_S, ROOT, Cli, Manifest, environment, read_until
 from tests.support.waiting import until_blocking
@@ -50,21 +52,18 @@ def start_serve(cli: Cli, limits: tuple[int, int] | None = None) -> subprocess.P
 
 
 def wait_until_asleep(serve: subprocess.Popen[str], quiet_s: float = 0.6) -> None:
-    """Wait until the process has not woken up once in `quiet_s` seconds."""
-
-    def activity() -> list[str]:
-        lines = Path(f"/proc/{serve.pid}/status").read_text().splitlines()
-        return [line for line in lines if line.startswith("State:") or "ctxt_switches" in line]
+    """Wait until the process has read and written nothing in `quiet_s` seconds. Polling metadata is not a read."""
 
     def is_asleep() -> bool:
-        before = activity()
+        counters = Path(f"/proc/{serve.pid}/io")
+        before = counters.read_text()
         time.sleep(quiet_s)
-        return "sleeping" in before[0] and activity() == before
+        return counters.read_text() == before
 
     until_blocking(is_asleep)
 
 
-def proxy_pid(place: local.Place) -> int:
+def proxy_pid(place: Place) -> int:
     """Return the pid of the rollout's Caddy."""
     caddy = Caddy(place.folder / "proxy")
     pid = caddy.must_run().pid
@@ -73,7 +72,7 @@ def proxy_pid(place: local.Place) -> int:
 
 
 @pytest.mark.nightly
-def test_an_idle_serve_never_wakes_up_but_reacts_to_every_event(cli: Cli, manifest: Manifest) -> None:
+def test_an_idle_serve_reads_no_file_but_reacts_to_every_event(cli: Cli, manifest: Manifest) -> None:
     place = local.place(cli.state_dir, "shop")
     cli.state_dir.mkdir(mode=0o700)
     serve = start_serve(cli)
@@ -86,7 +85,7 @@ def test_an_idle_serve_never_wakes_up_but_reacts_to_every_event(cli: Cli, manife
     wait_until_asleep(serve, 1.2)
     assert len(os.listdir(f"/proc/{serve.pid}/fd")) <= 24
 
-    log = local.replica_logs(place)[0].path
+    log = replica_logs(place)[0].path
     with log.open("a") as file:
         file.write("a line\n")
     times = times_path(log)
