@@ -112,6 +112,9 @@ def test_only_a_line_feed_or_a_carriage_return_starts_a_line() -> None:
     [
         ('{"a": 1 "b": 2}', 9),
         ('{"a" 1}', 6),
+        ("{} 01", 5),
+        ("{}1-2", 3),
+        ("{} truefalse", 8),
         ('{"a": "NaN", "b": NaN}', 1),
         ('{"a": "\\q"}', 8),
         ('{"a": "\t"}', 8),

@@ -234,6 +234,17 @@ def test_the_slower_parser_reads_the_same(monkeypatch: pytest.MonkeyPatch) -> No
     assert manifests.load(EVERY_FIELD) == quick
 
 
+@pytest.mark.parametrize("loader", [nodes._Loader, yaml.SafeLoader])
+@pytest.mark.parametrize(
+    "value", ["!hunter2%c0%80", r'"hunter2\U00110000"', r'"hunter2\UFFFFFFFF"', r'"hunter2\ud83d"']
+)
+def test_an_escape_that_is_no_character_is_an_error(loader, value, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(nodes, "_Loader", loader)
+    with pytest.raises(manifests.ManifestError) as caught:
+        manifests.load(f"{MINIMAL.read_text()}\n---\nkind: Secret\nstringData: {{password: {value} }}\n")
+    assert "hunter2" not in str(caught.value)
+
+
 def test_our_own_rollout_may_carry_its_policy() -> None:
     text = MINIMAL.read_text().split("\n---\n# Settings that Argo")[0].replace("argoproj.io", "bluegreen.dev")
     rollout = manifests.load(text.replace("  replicas: 2\n", "  policy: {onFailure: freeze, settleSeconds: 1}\n"))

@@ -44,7 +44,10 @@ def json_values(text: str) -> Iterator[JSON]:
     while index < len(text):
         value, index = decoder.raw_decode(text, index)
         yield value
-        index = between.end() if (between := _BETWEEN.match(text, index)) else index
+        if between := _BETWEEN.match(text, index):
+            index = between.end()
+        elif index < len(text) and text[index] not in "{[":  # otherwise `01` would be two values, but one token
+            raise json.JSONDecodeError("Extra data", text, index)
 
 
 def tokens(text: str) -> Iterator[tuple[str, Mark]]:

@@ -27,6 +27,7 @@ TOTAL_CHARACTERS_MAX = 64 * 2**20
 
 NULLS = frozenset(("", "~", "null", "Null", "NULL"))
 _TOO_DEEP = (f"the manifest is nested more than {DEPTH_MAX} levels deep", "reduce the nesting")
+_NO_CHARACTER = ("an escape in this file is not a valid character", "check each \\U, and each % in a word after !")
 _Loader = getattr(yaml, "CSafeLoader", yaml.SafeLoader)  # the C parser is ten times faster, if it is available
 
 
@@ -139,6 +140,8 @@ def documents(source: Source, problems: ProblemList) -> Iterator[Node]:
         problems.unread(source, *explain_error(error, source))
     except ParseError as error:
         problems.unread(source, error.mark, error.message, error.remedy)
+    except (ValueError, OverflowError):  # PyYAML gives no position for these
+        problems.unread(source, Mark(0, 0), *_NO_CHARACTER)
     except RecursionError:  # `json` had just enough stack to recognize the text, but is now called from deeper down
         problems.unread(source, Mark(0, 0), *_TOO_DEEP)
 
@@ -221,6 +224,8 @@ class _Composer(yaml.composer.Composer, yaml.resolver.BaseResolver):
         tag = None if event.tag == "!" else event.tag  # "!" only marks a scalar as a string
         node: Any
         if isinstance(event, yaml.ScalarEvent):
+            if SURROGATE.search(event.value):  # only the C parser rejects it
+                raise ParseError(mark, *BAD_ESCAPE)
             node = ScalarNode(mark, tag, event.value, bool(event.style) or event.tag == "!")
         else:
             node = (MapNode if isinstance(event, yaml.MappingStartEvent) else ListNode)(mark, tag, composed.value)

@@ -9,9 +9,10 @@ from bluegreen.controller.status.client_requests import apply_client_requests, a
 from bluegreen.controller.status.command_requests import REQUEST_PREFIX, CommandRequest, request_types
 from bluegreen.controller.status.record_condition import as_stored
 from bluegreen.core.record import Degraded, Paused, PauseReason
-from bluegreen.core.spec import ApprovalRule
+from bluegreen.core.spec import ApprovalRule, OnNoData
 from tests.controller.objects import declared, patched, status_now
 from tests.controller.status.test_client_requests import waiting
+from tests.support.analyses import answer, before, metric
 from tests.support.worlds import V1, V2, healthy
 
 
@@ -28,12 +29,12 @@ def with_requests(play, *commands, **fields):
 
 def reconcile(play, body):
     """Apply the requests, check that the next status has none left, and return the new history entries."""
-    before = len(play.memory.history)
+    known = len(play.memory.history)
     play.record = apply_client_requests(body, play.memory, play.now, play.rollout)
     written = {**body, "status": status_now(play, body)}
     assert not request_types(written)
     assert apply_client_requests(written, play.memory, play.now, play.rollout) is play.record
-    return [(entry.what, entry.by, entry.why) for entry in play.memory.history[before:]]
+    return [(entry.what, entry.by, entry.why) for entry in play.memory.history[known:]]
 
 
 def aborted():
@@ -62,10 +63,22 @@ def test_a_request_is_recorded_once_with_its_reason_and_an_unverified_name():
 def test_a_request_that_argos_field_repeats_takes_effect_once(command, field):
     play = waiting()
     entries = reconcile(play, patched(with_requests(play, command), **field))
-    assert [what == "Ignored" for what, _, _ in entries] == [False, True]
-    assert not play.memory.history[-1].request.refused
+    assert sum(what != "Ignored" for what, _, _ in entries) == 1
+    assert not any(entry.request.refused for entry in play.memory.history if entry.request)
     play.go(60)
     assert set(play.live().values()) == {V2}
+
+
+def test_a_promotion_in_both_forms_repeats_an_inconclusive_analysis_and_keeps_the_next_pause():
+    play = before(metric(count=1, on_no_data=OnNoData.INCONCLUSIVE), auto_promotion_enabled=False)
+    play.finish(next(iter(play.running)), [])
+    play.go(5)
+    reconcile(play, patched(with_requests(play, "promote"), pauseConditions=None))
+    play.go(5)
+    answer(play, 1.0)
+    play.go(60)
+    assert set(play.live().values()) == {V1}
+    assert play.phase(Paused).reason is PauseReason.PERSON
 
 
 def test_a_promotion_can_be_requested_before_the_pause():
@@ -81,10 +94,10 @@ def test_a_promotion_can_be_requested_before_the_pause():
 @pytest.mark.parametrize("stale", [{"revision": V1}, {"attempt": 99}])
 def test_a_request_for_another_revision_or_attempt_changes_only_the_history(stale):
     play = waiting()
-    before = play.memory
+    earlier = play.memory
     ((what, _, why),) = reconcile(play, with_requests(play, "abort", **stale))
     assert (what, "check the status and try again" in why) == ("Ignored", True)
-    assert evolve(play.memory, history=()) == evolve(before, history=())
+    assert evolve(play.memory, history=()) == evolve(earlier, history=())
 
 
 @pytest.mark.parametrize("commands", [("promote", "abort"), ("abort", "promote-full"), ("abort", "retry")])

@@ -94,6 +94,8 @@ async def test_nine_redirects_pass_with_the_declared_headers_and_ten_fail() -> N
         ("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n", ""),
         ("HTTP/1.1 200 OK\r\nContent-Encoding: gzip\r\nContent-Length: 9\r\n\r\nshort", ""),
         ("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\ntoo long", ""),
+        ("HTTP/1.1 200 OK\nContent-Length: 2\n\ntoo long", ""),
+        ("HTTP/1.1 103 Early Hints\r\n\r\nHTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\ntoo long", ""),
         ("HTTP/1.1 503 Busy\r\nContent-Length: 2\r\n\r\ntoo long", "503"),
         ("HTTP/1.1 204 No Content\r\nContent-Length: 2\r\n\r\nok", ""),
         ("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nno chunk", ""),
