@@ -13,8 +13,8 @@ The processes' clocks need not agree. They only have to run at about the same sp
   Argo controller whose Lease cannot be seen.
 
 The Lease lasts 30 s and is renewed every 3 s, so a leader survives writes that suddenly take up to 18 s. While writes
-are slow, it declares a longer duration, up to 60 s. An edit by hand could remove
-the longer duration, so the leader relies on it only as long as reads show that the Lease is unchanged.
+are slow, it declares a longer duration, up to 60 s. An edit by hand could remove the longer duration, so the leader
+relies on it only as long as reads show that the Lease is unchanged.
 """
 
 from __future__ import annotations

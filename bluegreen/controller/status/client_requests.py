@@ -163,7 +163,7 @@ def _pending(declared: Object, record: Record, now: datetime, rollout: Rollout |
     if ("abort", False) in written and status.get("abort") and ("abort", commands.abort) not in fields:
         fields.append(("abort", commands.abort))  # it was set again after a retry, and so matches the record
     if any(request.command == "promote" and request.is_for(record) for request in requests):
-        # After an inconclusive analysis, a second promotion would also end a pause that nobody has seen yet.
+        # After an inconclusive analysis, a second promotion would also end the pause that follows it.
         fields = [(field, command) for field, command in fields if command is not commands.promote]
     pending = [
         _Pending(

@@ -30,7 +30,7 @@ def is_json(text: str) -> bool:
 
 
 def json_values(text: str) -> Iterator[JSON]:
-    """Yield each value of a text that begins like JSON. An object is a tuple of pairs, which keeps duplicate keys.
+    """Yield each JSON value in the text. An object is a tuple of pairs, to preserve duplicate keys.
 
     Raises `JSONDecodeError` if the text is not JSON, and `RecursionError` if it is nested too deeply.
     """

@@ -132,7 +132,9 @@ class DocumentReader:
         except ValueError:
             self._error(path, node.mark, _BAD_TAG, _REMOVE_TAG)
             return None
-        if (isinstance(value, int) and abs(value) > _INT_MAX) or (isinstance(value, float) and not isfinite(value)):
+        is_too_large = isinstance(value, int) and abs(value) > _INT_MAX
+        is_not_finite = isinstance(value, float) and not isfinite(value)
+        if is_too_large or is_not_finite:
             self._error(path, node.mark, "Kubernetes cannot store this number", "quote the value if it is a string")
             return None
         return value

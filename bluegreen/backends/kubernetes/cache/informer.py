@@ -29,8 +29,6 @@ from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, POD, SERVICE, Kind, Object, labels_of
 from bluegreen.errors import BackendError
 
-# this module is its public place
-
 Mark: TypeAlias = str
 SELECTORS: Final = {POD: HASH_LABEL}
 """For these kinds, only objects that have the label are watched."""

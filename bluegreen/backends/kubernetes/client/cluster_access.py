@@ -11,7 +11,6 @@ from contextlib import contextmanager
 from functools import partial
 from hashlib import sha256
 from http.client import HTTPConnection
-from inspect import signature
 from pathlib import Path
 from tempfile import NamedTemporaryFile
 from typing import TYPE_CHECKING, Any, Final
@@ -41,7 +40,7 @@ if TYPE_CHECKING:
 
 BUFFER_BYTES: Final = 2**21
 """Size of the read buffer. A watch sends each object as one line, and etcd accepts objects of up to 1.5 MiB."""
-HEADER_LIMITS: Final = {"max_field_size": 2**16, "max_headers": 2048}
+HEADER_LIMITS: Final[dict[str, Any]] = {"max_field_size": 2**16, "max_headers": 2048}
 """Above aiohttp's defaults: an authenticating proxy may send large cookies, and the server one header per warning."""
 _CONTROL_CHARACTER: Final = re.compile(r"[\x00-\x08\x0a-\x1f\x7f]")
 
@@ -174,8 +173,6 @@ def _replace_session(client: ApiClient, connector: TCPConnector, access: Cluster
     """
     rest_client: Any = client.rest_client
     rest_client.pool_manager.detach()
-    known = signature(ClientSession).parameters  # older versions of aiohttp have no `max_headers`
-    limits: dict[str, Any] = {name: limit for name, limit in HEADER_LIMITS.items() if name in known}
     rest_client.pool_manager = ClientSession(
         connector=connector,
         read_bufsize=BUFFER_BYTES,
@@ -186,7 +183,7 @@ def _replace_session(client: ApiClient, connector: TCPConnector, access: Cluster
         cookie_jar=DummyCookieJar(),
         response_class=_AbortingResponse,
         middlewares=(partial(_add_headers, access.impersonation), _never_resend_writes),
-        **limits,
+        **HEADER_LIMITS,
     )
 
 
