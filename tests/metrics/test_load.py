@@ -275,7 +275,7 @@ async def test_a_request_has_only_the_declared_and_the_default_headers() -> None
         "rate": 20,
         "duration": "100ms",
         "connections": 1,
-        "headers": {"Host": "shop.test", "Authorization": "default"},
+        "headers": {"Host": "shop.test", "Authorization": "default", "Expect": "100-continue"},
         "paths": [{"method": "POST", "body": "text", "headers": {"authorization": "own"}}],
     }
     async with served(handler) as base:

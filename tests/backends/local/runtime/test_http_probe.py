@@ -96,6 +96,12 @@ async def test_nine_redirects_pass_with_the_declared_headers_and_ten_fail() -> N
         ("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\ntoo long", ""),
         ("HTTP/1.1 200 OK\nContent-Length: 2\n\ntoo long", ""),
         ("HTTP/1.1 103 Early Hints\r\n\r\nHTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\ntoo long", ""),
+        ("HTTP/1.1 200 OK\r\nContent-Length: 2\r\nContent-Length: 2\r\n\r\nok", ""),
+        ("HTTP/1.1 200 OK\r\nContent-Length: 2\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nok\r\n0\r\n\r\n", ""),
+        ("HTTP/1.1 200 OK\r\nX Y: a\r\nX-Y : a\r\n folded\r\n\r\n", ""),
+        ("HTTP/1.1 500 X\r\nX Y: a\r\n\r\n" + response(200), "500"),
+        ("garbage\r\n" + response(200), "not valid HTTP"),
+        ("HTTP/1.1 103 Early Hints\r\n\r\ngarbage\r\n" + response(200), "not valid HTTP"),
         ("HTTP/1.1 503 Busy\r\nContent-Length: 2\r\n\r\ntoo long", "503"),
         ("HTTP/1.1 204 No Content\r\nContent-Length: 2\r\n\r\nok", ""),
         ("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nno chunk", ""),
@@ -113,6 +119,18 @@ async def test_unusual_responses_pass_or_say_what_is_wrong(raw: str, failure: st
     assert failure in reported if failure else reported == ""
     assert "hunter2" not in reported
     assert len(requests) == 1, "a second attempt could hide a failure"
+
+
+async def test_a_response_that_arrives_in_small_pieces_is_read_whole() -> None:
+    async def answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        with closing(writer):
+            is_redirected = b"/next" in await reader.readuntil(b"\r\n\r\n")
+            for character in response(500) if is_redirected else response(302, "/next"):
+                await asyncio.sleep(0.001)
+                writer.write(character.encode())
+
+    async with await asyncio.start_server(answer, "127.0.0.1", 0) as server:
+        assert "HTTP 500" in await probe(HttpGet(), server.sockets[0].getsockname()[1])
 
 
 async def test_a_request_is_sent_as_declared_and_not_through_a_proxy(monkeypatch: pytest.MonkeyPatch) -> None:
