@@ -1,5 +1,6 @@
 """A ConfigMap keeps every rule of a record's place."""
 
+import json
 from collections.abc import AsyncGenerator, Awaitable, Callable
 from contextlib import asynccontextmanager
 
@@ -53,7 +54,7 @@ def case(cluster: Cluster, api: Api, namespace: str) -> records.RecordsCase:
                 "another record": spoil("record", lambda _: '{"no": "record"}'),
                 "no record": spoil("record", lambda _: None),
             }
-            future = spoil("record", lambda text: text.replace("{", '{"schema":99,', 1))
+            future = spoil("record", lambda text: json.dumps(json.loads(text) | {"schema": 99}))
             mine, another = (ConfigMapRecords(*on, "shop", namespace) for on in ((own, caches), (api, others)))
             yield records.RecordsStage(mine, another, reopened, cut, damaged, future)
 

@@ -233,7 +233,7 @@ def test_a_damaged_copy_is_repaired_and_a_backup_is_left_unchanged(cli, manifest
 
 def test_an_unusable_env_file_gets_a_warning_and_stops_nothing(cli, manifest, tmp_path):
     container = {"envFrom": [{"secretRef": {"name": name}} for name in ("shop", "inline")]}
-    more = [kubernetes_object("Secret", "inline", stringData={"X": "y"})]
+    more = [kubernetes_object("Secret", "inline", stringData={"X": "text"})]
     file = Path(save(tmp_path / "vault"), "shop.env")
     cli("run", "-f", manifest.write(command=COMMAND, container=container, more=more), "--secrets", str(file.parent))
 
