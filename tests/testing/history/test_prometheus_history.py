@@ -143,9 +143,10 @@ async def test_victoria_metrics_is_read_in_parts_and_its_errors_show_their_cause
     async with victoria_metrics(tmp_path, "", "-search.maxPointsPerTimeseries=250") as (address, _):
         url = f"http://{address}"
         async with ClientSession(raise_for_status=True) as session:
-            await session.post(f"{url}/api/v1/import", json=samples)
+            # A response that is not read can keep its connection, and the warning about it fails a later test.
+            await (await session.post(f"{url}/api/v1/import", json=samples)).read()
             while not await (await session.get(f"{url}/api/v1/export", params={"match[]": "latency"})).read():
-                await session.get(f"{url}/internal/force_flush")
+                await (await session.get(f"{url}/internal/force_flush")).read()
 
         async def history_of(query: str) -> MetricHistory:
             metric = Metric("m", "prometheus", {"address": url, "query": query})
