@@ -153,18 +153,35 @@ def argo_fields(request: CommandRequest, record: Record) -> dict[str, bool]:
     return fields.get(request.command, {}) if request.is_for(record) else {}
 
 
+def _same_request(request: CommandRequest, record: Record) -> dict[str, bool]:
+    """Return the status fields that Argo's clients set (True) or clear (False) to make the same request.
+
+    If both forms are pending, only the condition counts. The field has no author or reason, and after an inconclusive
+    analysis a second promotion would also end the pause that follows it.
+    """
+    if not request.is_for(record):
+        return {}
+    pause = _pause(record)
+    match request.command:
+        case "promote-full":
+            return {"promoteFull": True}
+        case "promote" if pause and (pause.gate == PROMOTION or pause.reason == INCONCLUSIVE):
+            return {"pauseConditions": False}
+        case "approve" if pause and pause.gate == request.gate and pause.reason != INCONCLUSIVE:
+            return {"pauseConditions": False}
+        case _:
+            return argo_fields(request, record)
+
+
 def _pending(declared: Object, record: Record, now: datetime, rollout: Rollout | None) -> list[_Pending]:
     """Return the requests of both forms in the order to apply them. A field that repeats a condition is left out."""
     status = status_in(declared)
     revision = RevisionId(status.get("currentPodHash", ""))
     requests = list(requests_in(declared))
-    written = [item for request in requests for item in argo_fields(request, record).items()]
+    written = [item for request in requests for item in _same_request(request, record).items()]
     fields = list(_requests(declared, status, record))
     if ("abort", False) in written and status.get("abort") and ("abort", commands.abort) not in fields:
         fields.append(("abort", commands.abort))  # it was set again after a retry, and so matches the record
-    if any(request.command == "promote" and request.is_for(record) for request in requests):
-        # After an inconclusive analysis, a second promotion would also end the pause that follows it.
-        fields = [(field, command) for field, command in fields if command is not commands.promote]
     pending = [
         _Pending(
             request.command or "request",
@@ -176,7 +193,7 @@ def _pending(declared: Object, record: Record, now: datetime, rollout: Rollout |
         for request in requests
     ]
     for field, command in fields:
-        if (field, status.get(field)) not in written:
+        if (field, bool(status.get(field))) not in written:
             by = _client(declared, field)
             aborts = command is commands.abort
             apply = partial(_apply_field, command, revision, by, now)

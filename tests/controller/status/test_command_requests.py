@@ -8,6 +8,7 @@ from attrs import evolve
 from bluegreen.controller.status.client_requests import apply_client_requests, argo_fields
 from bluegreen.controller.status.command_requests import REQUEST_PREFIX, CommandRequest, request_types
 from bluegreen.controller.status.record_condition import as_stored
+from bluegreen.core.gates import PROMOTION
 from bluegreen.core.record import Degraded, Paused, PauseReason
 from bluegreen.core.spec import ApprovalRule, OnNoData
 from tests.controller.objects import declared, patched, status_now
@@ -58,13 +59,28 @@ def test_a_request_is_recorded_once_with_its_reason_and_an_unverified_name():
 
 
 @pytest.mark.parametrize(
-    ("command", "field"), [("promote-full", {"promoteFull": True}), ("promote", {"pauseConditions": None})]
+    ("command", "details", "field"),
+    [
+        ("promote-full", {}, {"promoteFull": True}),
+        ("promote", {}, {"pauseConditions": None}),
+        ("promote", {}, {"pauseConditions": []}),
+        ("approve", {"gate": PROMOTION, "reason": "checked"}, {"pauseConditions": None}),
+    ],
 )
-def test_a_request_that_argos_field_repeats_takes_effect_once(command, field):
+def test_a_request_that_argos_field_repeats_is_recorded_once_with_its_author_and_reason(command, details, field):
+    alone = waiting()
+    expected = reconcile(alone, with_requests(alone, command, **details))
+    assert [by for _, by, _ in expected] == ["ann (unverified)"]
     play = waiting()
-    entries = reconcile(play, patched(with_requests(play, command), **field))
-    assert sum(what != "Ignored" for what, _, _ in entries) == 1
-    assert not any(entry.request.refused for entry in play.memory.history if entry.request)
+    assert reconcile(play, patched(with_requests(play, command, **details), **field)) == expected
+    play.go(60)
+    assert set(play.live().values()) == {V2}
+
+
+@pytest.mark.parametrize("other", [{"gate": "another"}, {"gate": PROMOTION, "attempt": 99}])
+def test_a_request_for_something_else_does_not_cancel_argos_field(other):
+    play = waiting()
+    reconcile(play, patched(with_requests(play, "approve", **other), pauseConditions=None))
     play.go(60)
     assert set(play.live().values()) == {V2}
 
