@@ -45,9 +45,13 @@ class FileWatch:
                 read(paths)
                 await asyncio.sleep(interval_s)
                 await files.changed
+
+    Two writes in quick succession may leave the same metadata, so a recent change is reported once more. A caller for
+    which a false report is worse than a missed one turns that off with `recheck=False`.
     """
 
-    def __init__(self, paths: Iterable[Path]) -> None:
+    def __init__(self, paths: Iterable[Path], *, recheck: bool = True) -> None:
+        self._recheck = recheck
         self._paths = [str(path) for path in paths]
         self._loop = asyncio.get_running_loop()
         self._timer: asyncio.TimerHandle | None = None
@@ -58,7 +62,7 @@ class FileWatch:
         stamps = self._stamps()
         if not self._paths:
             self.wake()
-        elif any(abs(now_ns - stamp.changed_ns) < RECENT_S * 1e9 for stamp in stamps.values()):
+        elif self._recheck and any(abs(now_ns - stamp.changed_ns) < RECENT_S * 1e9 for stamp in stamps.values()):
             # The next write may not show, so the caller must read again once the file system's clock has advanced.
             self._schedule(stamps, RECENT_POLL_S, self._loop.time() + RECENT_S)
         else:

@@ -221,7 +221,7 @@ async def _serve(screen: Screen, handle: RolloutHandle, stop: StopSignal) -> Non
 
 async def _wait_to_retry(handle: RolloutHandle, stop: StopSignal, wait_s: float) -> None:
     """Wait for `wait_s` seconds. A change of the rollout's files, such as a restore, shortens that to `RETRY_S`."""
-    with FileWatch(handle.watched_paths()) as files:
+    with FileWatch(handle.watched_paths(), recheck=False) as files:  # the failed attempt may have just written them
         is_watching = not files.changed.done()
         await stop.sleep(RETRY_S if is_watching else wait_s)
         if not files.changed.done() and wait_s > RETRY_S:

@@ -19,6 +19,7 @@ from bluegreen.deployment.stores.local import LocalRollout
 from bluegreen.engine.events import Failed
 from bluegreen.engine.job.signals import StopSignal
 from bluegreen.errors import PermanentBackendError, RecordDamaged, RecordError
+from bluegreen.io import file_watch
 
 NOBODY = 65534
 
@@ -72,13 +73,13 @@ async def test_an_unexpected_sql_error_ends_the_command_and_is_not_damage(tmp_pa
     screen.failure.assert_not_called()  # the caller prints the error
 
 
-async def test_a_restore_ends_the_delay_before_serve_retries(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_only_a_restore_ends_the_delay_before_serve_retries(tmp_path, monkeypatch) -> None:
     monkeypatch.setattr(run, "RETRY_S", 0.0)
     place = created(tmp_path)
     with StopSignal() as stop:
         waiting = asyncio.create_task(run._wait_to_retry(LocalRollout(place), stop, 3600))
-        await asyncio.sleep(0.02)
-        assert not waiting.done()
+        await asyncio.sleep(file_watch.RECENT_S + 0.5)
+        assert not waiting.done(), "what the failed attempt wrote is no change"
         place.database.write_bytes(place.database.read_bytes())
         await asyncio.wait_for(waiting, 60)
 
