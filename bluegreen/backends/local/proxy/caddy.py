@@ -183,7 +183,10 @@ class Caddy:
             raise BackendError(f"the proxy in {self.folder} sent an incomplete response") from error
 
     async def _request(self, method: str, path: str, *, body: str = "") -> str:
-        """Send a request to the admin API and return the body. HTTP/1.0 is used, so the response ends at EOF."""
+        """Send a request to the admin API and return the body. HTTP/1.0 is used, so the response ends at EOF.
+
+        `get`, `list` and `status` all make this request, and importing aiohttp would slow each of them down.
+        """
         content = body.encode()
         head = f"{method} {path} HTTP/1.0\r\nHost: localhost\r\nContent-Type: application/json\r\n"
         request = f"{head}Content-Length: {len(content)}\r\n\r\n".encode() + content
