@@ -21,7 +21,7 @@ from bluegreen.core.decide import decide
 from bluegreen.core.gate_order import gates_of
 from bluegreen.core.gates import PROMOTION, Stage
 from bluegreen.core.record import Degraded, PauseReason, Reason
-from bluegreen.core.snapshot import EVERYTHING, Slot
+from bluegreen.core.snapshot import EVERYTHING, Observed, Slot
 from bluegreen.core.spec import Hook, HookPoint
 from bluegreen.core.spec.check import PRE_ANALYSIS
 from tests.controller.lives import Life, lives, lives_and_endings
@@ -277,6 +277,10 @@ def test_without_its_record_a_rollout_moves_no_traffic_that_it_would_not_move_wi
         allowed = {(Slot.PREVIEW, new.current)} if isinstance(new.phase, Degraded) else set()
         # Nor does the status say whether an onAbort hook is still running, which delays moving the preview back.
         if isinstance(new.phase, Degraded) and gates_of(play.rollout, Stage.ON_ABORT):
+            allowed.add((Slot.PREVIEW, new.stable))
+        # The same holds for any running hook that a newer revision waits for.
+        is_hook_running = any(key.run.partition("/")[0] in tuple(HookPoint) for key in look.running)
+        if is_hook_running and isinstance(look.workloads, Observed) and look.workloads.value.template != new.current:
             allowed.add((Slot.PREVIEW, new.stable))
         assert {(one.slot, one.revision) for one in extra} <= allowed
         assert not [one for one in adopting if isinstance(one, Retire)]
