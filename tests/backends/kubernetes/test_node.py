@@ -20,6 +20,8 @@ from bluegreen.backends.kubernetes.client.errors import NotFound
 from bluegreen.backends.kubernetes.client.kinds import ENDPOINT_SLICE, JOB, POD, REPLICA_SET, SERVICE, Object
 from tests.backends.kubernetes.jobs.support import SLEEPS
 from tests.cluster.node.back_off import BackOff
+from tests.cluster.node.client import Client, connect
+from tests.cluster.node.node import Node
 from tests.cluster.node.pod import Pod
 from tests.cluster.process import mentioned
 from tests.support.waiting import WITHIN_S, until
@@ -101,6 +103,38 @@ async def test_a_replica_set_is_available_and_its_service_has_every_address(seen
 
     await until(available)
     await until(seen.endpoints, holds=lambda endpoints: sum(one["ready"] for one in endpoints.values()) == 20)
+
+
+async def test_a_pod_starts_only_when_the_watch_shows_its_binding(own_cluster, tmp_path: Path) -> None:
+    pods = "/api/v1/namespaces/default/pods"
+    events = asyncio.Queue[tuple[str, Object]]()
+
+    class SlowWatch(Client):
+        async def follow(self, path: str) -> AsyncGenerator[tuple[str, Object]]:
+            while True:
+                yield await events.get()
+
+    async def read(name: str) -> Object:
+        return await client.call("GET", f"{pods}/{name}")
+
+    async def deliver(what: str, name: str) -> None:
+        found = await read(name)
+        del found["metadata"]["annotations"]  # they only keep the cluster's own node away
+        events.put_nowait((what, found))
+
+    async with connect(own_cluster.kubeconfig) as client, asyncio.TaskGroup() as group:
+        for name, spec in ("unbound", {}), ("bound", {"nodeName": "slow"}):
+            body = pod(spec=spec, fate="unschedulable")
+            await client.call("POST", pods, body | {"metadata": {**body["metadata"], "name": name}})
+        node = group.create_task(Node(SlowWatch(client.http), "slow", tmp_path).run())
+        await deliver("ADDED", "unbound")
+        await until(lambda: read("unbound"), holds=lambda pod: pod["spec"].get("nodeName"))
+        await deliver("ADDED", "bound")
+        await until(lambda: read("bound"), holds=lambda pod: pod["status"]["phase"] == "Running")
+        assert (await read("unbound"))["status"]["phase"] == "Pending"
+        await deliver("MODIFIED", "unbound")
+        await until(lambda: read("unbound"), holds=lambda pod: pod["status"]["phase"] == "Running")
+        node.cancel()
 
 
 async def test_a_pod_falls_ill_and_recovers_as_its_annotations_say(seen: Seen) -> None:

@@ -102,8 +102,11 @@ class Node:
 
     async def _attend(self, uid: str, pod: Pod) -> None:
         try:
-            if not pod.seen["spec"].get("nodeName"):
+            if not pod.bound.is_set():
                 await self._schedule(pod)
+            # A kubelet also learns of its pods from the watch. Until then, the API server's cache may have the pod
+            # without a node, and such a pod is deleted without a grace period, while its process would still run.
+            await pod.bound.wait()
             pod.address = pod.address or pod.seen.get("status", {}).get("podIP") or self._free_address(uid)
             await (Program(pod, self._log_of(pod)).run() if _runs(pod.script) else play(pod))
         except Exception:

@@ -28,6 +28,8 @@ class Pod:
     host: str
     """The node's own address."""
     address: str = ""
+    bound: asyncio.Event = field(factory=asyncio.Event)
+    """The watch has shown it with a node."""
     deleted: asyncio.Event = field(factory=asyncio.Event)
     """Somebody wants it gone, and its grace period runs."""
     _bell: asyncio.Event = field(factory=asyncio.Event)
@@ -70,6 +72,8 @@ class Pod:
         """Takes a newer version of the object."""
         before = self.script, closed_gates(self.seen)
         self.seen = seen
+        if seen["spec"].get("nodeName"):
+            self.bound.set()
         if seen["metadata"].get("deletionTimestamp"):
             self.deleted.set()
         if self.deleted.is_set() or before != (self.script, closed_gates(seen)):
