@@ -12,6 +12,7 @@ from hypothesis import given
 
 from bluegreen.controller.status.client_requests import apply_client_requests
 from bluegreen.core import commands
+from bluegreen.core.gate_names import UNFIT_GATE
 from bluegreen.core.gates import PROMOTION, ManualGate
 from bluegreen.core.record import Degraded, Paused, PauseReason, Promoting, Record
 from bluegreen.errors import CommandError
@@ -192,6 +193,8 @@ def expected(what: str, record: Record, now: datetime) -> Record:
     assert current is not None
     try:
         match what:
+            case "promote" if isinstance(phase, Paused) and phase.gate == UNFIT_GATE:
+                return record  # only `bluegreen approve` passes it
             case "promote" if isinstance(phase, Paused | Promoting) and phase.gate != PROMOTION:
                 if phase.reason is not PauseReason.INCONCLUSIVE:
                     return commands.approve(record, current, "", now, gate=phase.gate)
