@@ -20,7 +20,7 @@ from bluegreen.metrics.load.__main__ import main
 from bluegreen.testing.conformance import metrics
 from tests.metrics.servers.running import free_port
 from tests.metrics.weather import served
-from tests.support.waiting import until
+from tests.support.waiting import WITHIN_S, until
 
 pytestmark = pytest.mark.real
 
@@ -419,7 +419,7 @@ async def test_it_keeps_the_rules_for_metric_providers(rule: str) -> None:
 
     def query(status: int) -> dict[str, Any]:
         path = {"path": f"/?status={status}", "headers": {"X-Token": "s3cret"}, "expect": [status], "weight": 2}
-        common = {"service": "shop-preview", "rate": 20, "duration": "250ms", "connections": 2, "timeout": "5s"}
+        common = {"service": "shop-preview", "rate": 20, "duration": "250ms", "connections": 2, "timeout": "60s"}
         return {**common, "seed": 1, "paths": [path]}
 
     async with served(handler) as base:
@@ -440,5 +440,6 @@ async def test_it_keeps_the_rules_for_metric_providers(rule: str) -> None:
                 },
                 permanent={"not the rollout's own", "a header needs a name without spaces"},
                 secret="s3cret",
+                limit_s=WITHIN_S,  # one rule starts fifty interpreters at once
             ),
         )
