@@ -14,10 +14,12 @@ from enum import Enum, auto
 from typing import Any, Final
 
 import aiohttp
+from aiohttp.http import HttpProcessingError
 from attrs import frozen
 from yarl import URL
 
 from bluegreen.errors import BackendError
+from bluegreen.io.aiohttp_fixes import never_resend, raise_on_invalid_body
 from bluegreen.io.connect_errors import connect_failure
 from bluegreen.io.proxy_environment import proxy_for
 from bluegreen.io.retry_after import retry_after_s
@@ -127,6 +129,7 @@ class HttpClient:
         proxy = proxy_for(url) if use_proxy else None
         try:
             async with self._session.request(method, url, allow_redirects=False, proxy=proxy, **options) as response:
+                raise_on_invalid_body(response)
                 if body_statuses is not None and response.status not in body_statuses:
                     body = b""
                 elif first_chunk_only:
@@ -136,7 +139,7 @@ class HttpClient:
                 return ServerResponse(response.status, place, body, response.headers)
         except TimeoutError:
             raise  # also an OSError, but `response_timeout` reports it
-        except (aiohttp.ClientError, OSError, ValueError) as error:
+        except (aiohttp.ClientError, HttpProcessingError, OSError, ValueError) as error:
             raise _failure(place, error) from None  # the original message may contain the URL
 
 
@@ -156,19 +159,9 @@ def single_attempt_session(
         max_line_size=_HEADER_BYTES_MAX,
         max_field_size=_HEADER_BYTES_MAX,
         max_headers=256,
-        middlewares=(_send_once,),
+        middlewares=(never_resend,),
         response_class=response_class,
     )
-
-
-async def _send_once(request: aiohttp.ClientRequest, send: aiohttp.ClientHandlerType) -> aiohttp.ClientResponse:
-    """Replace the errors after which aiohttp would repeat a request, and so hide the failure. It has no such option."""
-    try:
-        return await send(request)
-    except aiohttp.ClientConnectorError:
-        raise
-    except (aiohttp.ClientOSError, aiohttp.ServerDisconnectedError) as error:
-        raise aiohttp.ClientConnectionResetError from error
 
 
 @asynccontextmanager
@@ -203,11 +196,11 @@ def _failure(place: str, error: Exception) -> HttpFailure:
             return HttpFailure(message, HttpFailureKind.PROXY_REFUSED, error.status)
         case aiohttp.InvalidURL():
             return HttpFailure(f"the URL for {place} is invalid", HttpFailureKind.INVALID_URL)
-        case aiohttp.ServerDisconnectedError() | aiohttp.ClientOSError():
+        case aiohttp.ServerDisconnectedError() | aiohttp.ClientOSError() | aiohttp.ClientConnectionResetError():
             return HttpFailure(f"{place} closed the connection before it responded", HttpFailureKind.DISCONNECTED)
         case aiohttp.ClientPayloadError():
             return HttpFailure(f"{place} sent an incomplete response")
-        case aiohttp.ClientResponseError():
+        case aiohttp.ClientResponseError() | HttpProcessingError():
             return HttpFailure(f"{place} sent a response that is not valid HTTP")
         case aiohttp.ClientError() | OSError():
             return HttpFailure(f"the request to {place} failed: {type(error).__name__}")

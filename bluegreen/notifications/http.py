@@ -9,6 +9,7 @@ import aiohttp
 from yarl import URL
 
 from bluegreen.errors import BackendError, PermanentBackendError
+from bluegreen.io.aiohttp_fixes import never_resend
 from bluegreen.io.http_client import HttpClient, HttpFailure, HttpFailureKind, ServerResponse
 from bluegreen.io.proxy_environment import route_to
 from bluegreen.notifications.delivery import name_receiver
@@ -89,7 +90,7 @@ async def _send_once(
             headers={"User-Agent": "bluegreen", **headers},
             skip_auto_headers=("Content-Type",),
             ssl=verify,
-            middlewares=(_never_resend,),
+            middlewares=(never_resend,),
             timeout=aiohttp.ClientTimeout(connect=_CONNECT_TIMEOUT_S),
         )
     except aiohttp.ConnectionTimeoutError:
@@ -99,25 +100,8 @@ async def _send_once(
             raise
         remedy = _PERMANENT_FAILURES.get(failure.kind, _MAY_HAVE_ARRIVED)
         raise PermanentBackendError(str(failure), remedy=remedy) from None
-    except _DisconnectedError:
-        message = f"{place} closed the connection before it responded"
-        raise PermanentBackendError(message, remedy=_MAY_HAVE_ARRIVED) from None
     finally:
         await client.close()
-
-
-class _DisconnectedError(Exception):
-    """The connection was lost after it was established."""
-
-
-async def _never_resend(request: aiohttp.ClientRequest, send: aiohttp.ClientHandlerType) -> aiohttp.ClientResponse:
-    """Replace the errors after which aiohttp would send a GET, PUT or DELETE a second time."""
-    try:
-        return await send(request)
-    except aiohttp.ClientConnectorError:
-        raise
-    except (aiohttp.ClientOSError, aiohttp.ServerDisconnectedError):
-        raise _DisconnectedError from None
 
 
 def _redirect_target(url: URL, response: ServerResponse) -> URL | None:

@@ -251,17 +251,19 @@ async def test_a_request_on_a_kept_connection_that_is_dropped_fails_and_is_sent_
     assert len(requests) == 10
 
 
-async def test_an_invalid_chunk_fails_only_its_request_without_the_c_parser(monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize("no_extensions", ["", "1"], ids=["C parser", "Python parser"])
+@pytest.mark.parametrize("delay_s", [0, 0.1], ids=["with the headers", "after the headers"])
+async def test_an_invalid_chunk_is_invalid_and_frees_its_connection(monkeypatch, no_extensions, delay_s) -> None:
     async def answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         await reader.readuntil(b"\r\n\r\n")
         writer.write(b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n")
-        await asyncio.sleep(0.1)  # aiohttp raises another error if the chunk arrives with the headers
+        await asyncio.sleep(delay_s)
         writer.write(b"no chunk\r\n")
 
-    monkeypatch.setenv("AIOHTTP_NO_EXTENSIONS", "1")
+    monkeypatch.setenv("AIOHTTP_NO_EXTENSIONS", no_extensions)
     async with raw(answer) as base:
-        seen = await send(base, {"rate": 10, "duration": "200ms"})
-    assert (seen["success"], sum(seen["errors"].values())) == (0, 2)
+        seen = await send(base, {"rate": 20, "duration": "200ms", "connections": 1, "timeout": "10s"})
+    assert (seen["success"], seen["errors"]) == (0, {"invalid": 4})
 
 
 async def test_a_request_has_only_the_declared_and_the_default_headers() -> None:

@@ -16,22 +16,12 @@ from tempfile import NamedTemporaryFile
 from typing import TYPE_CHECKING, Any, Final
 from urllib.parse import quote
 
-from aiohttp import (
-    ClientConnectionResetError,
-    ClientConnectorError,
-    ClientHandlerType,
-    ClientOSError,
-    ClientRequest,
-    ClientResponse,
-    ClientSession,
-    DummyCookieJar,
-    ServerDisconnectedError,
-    TCPConnector,
-)
+from aiohttp import ClientHandlerType, ClientRequest, ClientResponse, ClientSession, DummyCookieJar, TCPConnector
 from attrs import field, frozen
 from yarl import URL
 
 from bluegreen.backends.kubernetes.client.kubeconfig import has_file, uses_tls
+from bluegreen.io.aiohttp_fixes import never_resend
 from bluegreen.io.keep_alive import keep_alive_socket
 from bluegreen.io.proxy_environment import proxy_for
 
@@ -215,12 +205,9 @@ async def _never_resend_writes(request: ClientRequest, send: ClientHandlerType) 
 
     If the first attempt was applied, the second would fail with a conflict, which callers read as "not applied".
     """
-    try:
+    if request.method == "GET":
         return await send(request)
-    except (ClientOSError, ServerDisconnectedError) as error:
-        if request.method == "GET" or isinstance(error, ClientConnectorError):
-            raise
-        raise ClientConnectionResetError from error
+    return await never_resend(request, send)
 
 
 def _authorization(user: Mapping[str, Any]) -> dict[str, str]:

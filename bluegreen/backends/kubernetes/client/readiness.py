@@ -7,6 +7,7 @@ from math import inf
 from typing import Final
 
 from aiohttp import ClientError
+from aiohttp.http import HttpProcessingError
 
 from bluegreen.backends.kubernetes.client.request_info import WireRequest
 from bluegreen.backends.kubernetes.client.transport import Transport
@@ -42,7 +43,7 @@ class ServerReadiness:
         """Return whether the server is starting, or None if the answer could mean either."""
         try:
             response = await self._transport.call(WireRequest("GET", "/readyz"), PROBE_S)
-        except (ClientError, OSError):
+        except (ClientError, HttpProcessingError, OSError):
             return None
         if response.status == 500 and b"[-]" in response.body:  # the list of checks that fail
             return True

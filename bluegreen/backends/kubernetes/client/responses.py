@@ -21,7 +21,7 @@ from aiohttp import (
     ClientSSLError,
     ServerDisconnectedError,
 )
-from aiohttp.http_exceptions import LineTooLong
+from aiohttp.http_exceptions import HttpProcessingError, LineTooLong
 from attrs import frozen
 
 from bluegreen.backends.kubernetes.client import json_text
@@ -219,6 +219,8 @@ def error_for_exception(action: str, server: str, error: Exception) -> BackendEr
             message = f"{server} did not answer in time"
         case ClientPayloadError() | ServerDisconnectedError() | OSError():
             message = f"{server} closed the connection before the response was complete"
+        case HttpProcessingError():
+            message = f"{server} sent a response that is not valid HTTP"
         case ValueError():
             return InvalidResponse(f"{action}: {server} sent a response that is not Kubernetes API JSON")
         case _:
