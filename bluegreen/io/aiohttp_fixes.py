@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import asyncio
+
 import aiohttp
 from aiohttp.client_proto import ResponseHandler
 from aiohttp.http import HttpProcessingError
@@ -30,6 +32,8 @@ def raise_on_invalid_body(response: aiohttp.ClientResponse) -> None:
         error = protocol.exception()
         if isinstance(error, HttpProcessingError) and not body.is_eof():  # a later response may use the connection
             body.set_exception(error)
+            # A reader that the valid bytes before the error have just woken waits again, without checking for an error.
+            asyncio.get_running_loop().call_soon(body.set_exception, error)
 
     def set_exception(*errors: BaseException) -> None:
         ResponseHandler.set_exception(protocol, *errors)
