@@ -1,4 +1,4 @@
-"""Corrects two behaviours of aiohttp's client that hide a failure, and for which it has no option."""
+"""Corrects the behaviours of aiohttp's client that hide a failure, and for which it has no option."""
 
 from __future__ import annotations
 
@@ -19,25 +19,48 @@ async def never_resend(request: aiohttp.ClientRequest, send: aiohttp.ClientHandl
         raise aiohttp.ClientConnectionResetError from error
 
 
-def raise_on_invalid_body(response: aiohttp.ClientResponse) -> None:
-    """Make reading the body raise `HttpProcessingError` if it is not valid HTTP, as aiohttp's Python parser does.
+async def never_resend_writes(
+    request: aiohttp.ClientRequest, send: aiohttp.ClientHandlerType
+) -> aiohttp.ClientResponse:
+    """A middleware like `never_resend` that lets aiohttp repeat a GET, as a server may have closed an idle connection.
 
-    The C parser reports an invalid chunk only to the connection, and stops the read timeout. The reader would hang.
+    If a write was applied, its repetition would fail with a conflict, which callers read as "not applied".
+    """
+    if request.method == "GET":
+        return await send(request)
+    return await never_resend(request, send)
+
+
+def raise_on_broken_body(response: aiohttp.ClientResponse) -> None:
+    """Make reading the body raise `HttpProcessingError` if it is invalid, and `ClientPayloadError` if it is cut.
+
+    aiohttp's C parser reports an invalid chunk only to the connection, and stops the read timeout, so the reader would
+    hang. Both parsers accept a reset connection as the end of a body that has no length.
     """
     if response.connection is None or (protocol := response.connection.protocol) is None:
         return  # the whole body has arrived
     body = response.content
 
-    def fail_body() -> None:
-        error = protocol.exception()
-        if isinstance(error, HttpProcessingError) and not body.is_eof():  # a later response may use the connection
-            body.set_exception(error)
-            # A reader that the valid bytes before the error have just woken waits again, without checking for an error.
-            asyncio.get_running_loop().call_soon(body.set_exception, error)
+    def fail_body(error: BaseException) -> None:
+        if body.is_eof():  # the error belongs to a later response on the same connection
+            return
+        body.set_exception(error)
+        # A reader that the valid bytes before the error have just woken waits again, without checking for an error.
+        asyncio.get_running_loop().call_soon(body.set_exception, error)
+
+    def check_parser() -> None:
+        if isinstance(error := protocol.exception(), HttpProcessingError):
+            fail_body(error)
 
     def set_exception(*errors: BaseException) -> None:
         ResponseHandler.set_exception(protocol, *errors)
-        fail_body()
+        check_parser()
+
+    def connection_lost(error: BaseException | None) -> None:
+        if error is not None:
+            fail_body(aiohttp.ClientPayloadError("the connection was lost"))
+        ResponseHandler.connection_lost(protocol, error)
 
     protocol.set_exception = set_exception  # type: ignore[method-assign, assignment]
-    fail_body()
+    protocol.connection_lost = connection_lost  # type: ignore[method-assign, assignment]
+    check_parser()

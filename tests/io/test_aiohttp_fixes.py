@@ -1,18 +1,23 @@
-"""A body that turns out not to be HTTP is an error at once, in every client and with both of aiohttp's parsers."""
+"""No client hides a broken response, with either of aiohttp's parsers."""
 
 import asyncio
+import struct
 from contextlib import aclosing
+from socket import SO_LINGER, SOL_SOCKET
 
 import pytest
 from aiohttp import client_proto, http_parser, web
 from kubernetes_asyncio.client import ApiClient, Configuration
+from yarl import URL
 
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.kinds import SERVICE
 from bluegreen.errors import BackendError
+from bluegreen.io.http_client import HttpClient
 from tests.backends.kubernetes.client.test_api import answered
 from tests.hooks.server import serving
 from tests.metrics.servers.measuring import Measuring
+from tests.metrics.test_load import send
 
 pytestmark = pytest.mark.real
 SECRET = "hunter2"
@@ -72,3 +77,43 @@ async def test_a_watch_on_the_callers_own_client_fails(invalid_chunk):
     async with serving(invalid_chunk) as server, ApiClient(Configuration(host=server.url)) as client:
         with pytest.raises(BackendError):
             await first_event(Api(client))
+
+
+@pytest.mark.parametrize("is_reset", [False, True], ids=["closed", "reset"])
+async def test_a_body_without_a_length_is_complete_only_if_its_connection_is_closed_properly(is_reset):
+    async def answer(asked, _number):
+        asked.transport.write(b"HTTP/1.1 200 OK\r\n\r\n12")
+        await asyncio.sleep(0.2)
+        if is_reset:
+            asked.transport.get_extra_info("socket").setsockopt(SOL_SOCKET, SO_LINGER, struct.pack("ii", 1, 0))
+        asked.transport.close()
+        return web.Response()
+
+    async with serving(answer) as server, Measuring({}) as providers:
+        outcome = await providers.outcome("web", {"url": server.url})
+        load = await send(server.url, {"rate": 10, "duration": "100ms"})
+    assert (outcome.value, bool(outcome.error)) == ((None, True) if is_reset else (12, False))
+    assert (load["success"], load["errors"]) == ((0, {"reset": 1}) if is_reset else (1, {}))
+
+
+async def disconnect(asked, _number):
+    asked.transport.close()
+    return web.Response()
+
+
+@pytest.mark.parametrize(("method", "times"), [("GET", 2), ("POST", 1), ("PUT", 1)])
+async def test_a_metric_repeats_only_a_read_and_only_once(method, times):
+    body = {} if method == "GET" else {"body": "{}"}
+    async with serving(disconnect) as server, Measuring({}) as providers:
+        outcome = await providers.outcome("web", {"url": server.url, "method": method, **body})
+    assert (bool(outcome.error), len(server.asked)) == (True, times)
+
+
+@pytest.mark.parametrize("method", ["PUT", "DELETE"])
+async def test_the_client_of_the_gateways_never_repeats_a_write(method):
+    async with serving(disconnect) as server:
+        client = HttpClient(keep_alive=False)
+        with pytest.raises(BackendError):
+            await client.send(method, URL(server.url), place="the gateway", body_max=100)
+        await client.close()
+    assert len(server.asked) == 1

@@ -27,7 +27,7 @@ from bluegreen.backends.kubernetes.client.request_info import WireRequest
 from bluegreen.backends.kubernetes.client.responses import Response
 from bluegreen.backends.kubernetes.client.server_warnings import ServerWarnings
 from bluegreen.errors import BackendError, PermanentBackendError
-from bluegreen.io.aiohttp_fixes import raise_on_invalid_body
+from bluegreen.io.aiohttp_fixes import raise_on_broken_body
 from bluegreen.io.keep_alive import keep_alive
 
 if TYPE_CHECKING:
@@ -72,7 +72,7 @@ class Transport:
             yield response
             return
         try:
-            raise_on_invalid_body(response)
+            raise_on_broken_body(response)
             if limits.sock_read and response.connection and response.connection.transport:
                 # A watch on a client that the caller owns needs the probes too.
                 keep_alive(response.connection.transport.get_extra_info("socket"))
