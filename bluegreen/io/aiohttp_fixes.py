@@ -19,18 +19,6 @@ async def never_resend(request: aiohttp.ClientRequest, send: aiohttp.ClientHandl
         raise aiohttp.ClientConnectionResetError from error
 
 
-async def never_resend_writes(
-    request: aiohttp.ClientRequest, send: aiohttp.ClientHandlerType
-) -> aiohttp.ClientResponse:
-    """A middleware like `never_resend` that lets aiohttp repeat a GET, as a server may have closed an idle connection.
-
-    If a write was applied, its repetition would fail with a conflict, which callers read as "not applied".
-    """
-    if request.method == "GET":
-        return await send(request)
-    return await never_resend(request, send)
-
-
 def raise_on_broken_body(response: aiohttp.ClientResponse) -> None:
     """Make reading the body raise `HttpProcessingError` if it is invalid, and `ClientPayloadError` if it is cut.
 
@@ -40,6 +28,7 @@ def raise_on_broken_body(response: aiohttp.ClientResponse) -> None:
     if response.connection is None or (protocol := response.connection.protocol) is None:
         return  # the whole body has arrived
     body = response.content
+    has_ended = not protocol.is_connected()  # the end of TLS may have arrived with the headers
 
     def fail_body(error: BaseException) -> None:
         if body.is_eof():  # the error belongs to a later response on the same connection
@@ -56,11 +45,17 @@ def raise_on_broken_body(response: aiohttp.ClientResponse) -> None:
         ResponseHandler.set_exception(protocol, *errors)
         check_parser()
 
+    def eof_received() -> None:
+        nonlocal has_ended
+        has_ended = True
+        ResponseHandler.eof_received(protocol)
+
     def connection_lost(error: BaseException | None) -> None:
-        if error is not None:
+        if error is not None and not has_ended:  # answering the end of TLS can fail although the body is complete
             fail_body(aiohttp.ClientPayloadError("the connection was lost"))
         ResponseHandler.connection_lost(protocol, error)
 
     protocol.set_exception = set_exception  # type: ignore[method-assign, assignment]
+    protocol.eof_received = eof_received  # type: ignore[method-assign]
     protocol.connection_lost = connection_lost  # type: ignore[method-assign, assignment]
     check_parser()

@@ -1,7 +1,8 @@
 """The HTTP client that metric providers, gateway routers and webhook hooks share.
 
-The client keeps no cookies, follows no redirects and repeats no write, because each caller has its own rules for those.
-Its errors name the server, and never contain a header, a body or the rest of the URL.
+The client keeps no cookies and follows no redirects, because each caller has its own rules for those. aiohttp repeats a
+GET, PUT or DELETE once after a dropped connection, unless the caller passes the middleware `never_resend`.
+Errors name the server, and never contain a header, a body or the rest of the URL.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ from attrs import frozen
 from yarl import URL
 
 from bluegreen.errors import BackendError
-from bluegreen.io.aiohttp_fixes import never_resend, never_resend_writes, raise_on_broken_body
+from bluegreen.io.aiohttp_fixes import never_resend, raise_on_broken_body
 from bluegreen.io.connect_errors import connect_failure
 from bluegreen.io.proxy_environment import proxy_for
 from bluegreen.io.retry_after import retry_after_s
@@ -125,7 +126,6 @@ class HttpClient:
                 connector=aiohttp.TCPConnector(force_close=not self._keep_alive),
                 cookie_jar=aiohttp.DummyCookieJar(),
                 timeout=aiohttp.ClientTimeout(),
-                middlewares=(never_resend_writes,),
             )
         proxy = proxy_for(url) if use_proxy else None
         try:

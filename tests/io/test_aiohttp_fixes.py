@@ -1,23 +1,23 @@
 """No client hides a broken response, with either of aiohttp's parsers."""
 
 import asyncio
+import ssl
 import struct
-from contextlib import aclosing
-from socket import SO_LINGER, SOL_SOCKET
+from contextlib import aclosing, suppress
+from socket import SO_LINGER, SOL_SOCKET, create_server
 
 import pytest
 from aiohttp import client_proto, http_parser, web
 from kubernetes_asyncio.client import ApiClient, Configuration
-from yarl import URL
 
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.kinds import SERVICE
 from bluegreen.errors import BackendError
-from bluegreen.io.http_client import HttpClient
 from tests.backends.kubernetes.client.test_api import answered
 from tests.hooks.server import serving
 from tests.metrics.servers.measuring import Measuring
 from tests.metrics.test_load import send
+from tests.metrics.test_load_tls import certificate
 
 pytestmark = pytest.mark.real
 SECRET = "hunter2"
@@ -45,6 +45,10 @@ def invalid_chunk(request):
         return response
 
     return answer
+
+
+def reset_on_close(socket):
+    socket.setsockopt(SOL_SOCKET, SO_LINGER, struct.pack("ii", 1, 0))
 
 
 async def first_event(api):
@@ -85,7 +89,7 @@ async def test_a_body_without_a_length_is_complete_only_if_its_connection_is_clo
         asked.transport.write(b"HTTP/1.1 200 OK\r\n\r\n12")
         await asyncio.sleep(0.2)
         if is_reset:
-            asked.transport.get_extra_info("socket").setsockopt(SOL_SOCKET, SO_LINGER, struct.pack("ii", 1, 0))
+            reset_on_close(asked.transport.get_extra_info("socket"))
         asked.transport.close()
         return web.Response()
 
@@ -94,6 +98,30 @@ async def test_a_body_without_a_length_is_complete_only_if_its_connection_is_clo
         load = await send(server.url, {"rate": 10, "duration": "100ms"})
     assert (outcome.value, bool(outcome.error)) == ((None, True) if is_reset else (12, False))
     assert (load["success"], load["errors"]) == ((0, {"reset": 1}) if is_reset else (1, {}))
+
+
+async def test_a_reset_after_the_end_of_tls_does_not_fail_a_complete_body(tmp_path):
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(certificate(tmp_path))
+
+    def accept(listener):
+        connection = context.wrap_socket(listener.accept()[0], server_side=True)
+        connection.recv(4096)
+        connection.sendall(b"HTTP/1.1 200 OK\r\n\r\n12")
+        return connection
+
+    with create_server(("127.0.0.1", 0)) as listener:
+        listener.settimeout(30)
+        query = {"url": f"https://127.0.0.1:{listener.getsockname()[1]}", "insecure": True}
+        async with Measuring({}) as providers:
+            outcome = asyncio.create_task(providers.outcome("web", query))
+            with await asyncio.to_thread(accept, listener) as connection:
+                await asyncio.sleep(0.1)
+                connection.setblocking(False)
+                with suppress(ssl.SSLWantReadError):  # this sends close_notify, and does not wait for the client's
+                    connection.unwrap()
+                reset_on_close(connection)
+            assert (await outcome).value == 12
 
 
 async def disconnect(asked, _number):
@@ -109,11 +137,19 @@ async def test_a_metric_repeats_only_a_read_and_only_once(method, times):
     assert (bool(outcome.error), len(server.asked)) == (True, times)
 
 
-@pytest.mark.parametrize("method", ["PUT", "DELETE"])
-async def test_the_client_of_the_gateways_never_repeats_a_write(method):
-    async with serving(disconnect) as server:
-        client = HttpClient(keep_alive=False)
-        with pytest.raises(BackendError):
-            await client.send(method, URL(server.url), place="the gateway", body_max=100)
-        await client.close()
-    assert len(server.asked) == 1
+async def test_a_metric_is_measured_although_several_idle_connections_are_dead():
+    used = []
+    all_connected = asyncio.Barrier(3)
+
+    async def answer(asked, number):
+        if asked.transport in used:
+            return await disconnect(asked, number)
+        used.append(asked.transport)
+        if number <= 3:
+            await all_connected.wait()
+        return web.json_response(12)
+
+    async with serving(answer) as server, Measuring({}) as providers:
+        await asyncio.gather(*(providers.outcome("web", {"url": server.url}) for _ in range(3)))
+        outcome = await providers.outcome("web", {"url": server.url})
+    assert (outcome.value, len(server.asked)) == (12, 5)

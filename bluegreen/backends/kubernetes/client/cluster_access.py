@@ -21,7 +21,7 @@ from attrs import field, frozen
 from yarl import URL
 
 from bluegreen.backends.kubernetes.client.kubeconfig import has_file, uses_tls
-from bluegreen.io.aiohttp_fixes import never_resend_writes
+from bluegreen.io.aiohttp_fixes import never_resend
 from bluegreen.io.keep_alive import keep_alive_socket
 from bluegreen.io.proxy_environment import proxy_for
 
@@ -172,7 +172,7 @@ def _replace_session(client: ApiClient, connector: TCPConnector, access: Cluster
         # Like kubectl, keep no cookies: an authenticating proxy's session must not outlive the credentials.
         cookie_jar=DummyCookieJar(),
         response_class=_AbortingResponse,
-        middlewares=(partial(_add_headers, access.impersonation), never_resend_writes),
+        middlewares=(partial(_add_headers, access.impersonation), _never_resend_writes),
         **HEADER_LIMITS,
     )
 
@@ -198,6 +198,16 @@ async def _add_headers(
     """
     request.headers.extend(headers)
     return await send(request)
+
+
+async def _never_resend_writes(request: ClientRequest, send: ClientHandlerType) -> ClientResponse:
+    """Stop aiohttp from resending a PUT or DELETE after a broken connection.
+
+    If the first attempt was applied, the second would fail with a conflict, which callers read as "not applied".
+    """
+    if request.method == "GET":
+        return await send(request)
+    return await never_resend(request, send)
 
 
 def _authorization(user: Mapping[str, Any]) -> dict[str, str]:
