@@ -38,8 +38,13 @@ def raise_on_broken_body(response: aiohttp.ClientResponse) -> None:
         asyncio.get_running_loop().call_soon(body.set_exception, error)
 
     def check_parser() -> None:
-        if isinstance(error := protocol.exception(), HttpProcessingError):
-            fail_body(error)
+        if not isinstance(error := protocol.exception(), HttpProcessingError):
+            return
+        fail_body(error)
+        if body.is_eof() and protocol.transport is not None:
+            # The connection is back in the pool. Reading the body would close it twice, which with TLS breaks the pool.
+            protocol.transport.abort()
+            protocol.transport = None
 
     def set_exception(*errors: BaseException) -> None:
         ResponseHandler.set_exception(protocol, *errors)

@@ -9,10 +9,12 @@ from socket import SO_LINGER, SOL_SOCKET, create_server
 import pytest
 from aiohttp import client_proto, http_parser, web
 from kubernetes_asyncio.client import ApiClient, Configuration
+from yarl import URL
 
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.kinds import SERVICE
 from bluegreen.errors import BackendError
+from bluegreen.io.http_client import HttpClient
 from tests.backends.kubernetes.client.test_api import answered
 from tests.hooks.server import serving
 from tests.metrics.servers.measuring import Measuring
@@ -122,6 +124,24 @@ async def test_a_reset_after_the_end_of_tls_does_not_fail_a_complete_body(tmp_pa
                     connection.unwrap()
                 reset_on_close(connection)
             assert (await outcome).value == 12
+
+
+async def test_garbage_after_a_complete_tls_response_does_not_break_closing(tmp_path):
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(certificate(tmp_path))
+
+    async def answer(asked, _number):
+        response = web.StreamResponse(headers={"Content-Length": "2"})
+        await response.prepare(asked)
+        await asyncio.sleep(0.05)
+        asked.transport.write(b"12garbage\r\n\r\n")
+        return response
+
+    client = HttpClient()
+    async with serving(answer, context) as server:
+        response = await client.send("GET", URL(server.url).with_scheme("https"), place="a", body_max=100, ssl=False)
+        await client.close()
+    assert response.body == b"12"
 
 
 async def disconnect(asked, _number):
