@@ -284,10 +284,10 @@ class HookGate:
         task = self._task(release, len(outcomes), now)
         late = elapsed(release.asked_at, now) >= timedelta(seconds=self.hook.deadline_seconds)
         if late and task.key not in release.asked:
-            return CannotSay(f"hook {self.name} did not start: {last.error}")
+            return CannotSay(f"hook {self.name} has no result: {last.error}")
         when = last.finished_at + timedelta(seconds=backoff_s(len(outcomes), FIRST_RETRY_S, LAST_RETRY_S))
         if now < when:
-            return WaitUntil(when, f"hook {self.name} did not start, retrying at {when:%H:%M:%S} UTC: {last.error}")
+            return WaitUntil(when, f"hook {self.name} has no result, retrying at {when:%H:%M:%S} UTC: {last.error}")
         return CannotSay(f"retrying hook {self.name}: {last.error}", (task,))
 
     def _task(self, release: Release, number: int, now: datetime) -> RunHook:

@@ -246,6 +246,7 @@ def test_what_did_not_begin_is_tried_again_ever_more_slowly_and_not_after_its_de
         fail_at(play, at, "connection refused", retry=True)
         play.go(0)
     assert "connection refused" in play.phase(Paused).message
+    assert "not start" not in play.phase(Paused).message, "after other such errors, the server has the request"
     play.go(60)
     assert not play.running, "2 + 4 + 8 s, and the next try would be due after the deadline"
     assert play.reason is Reason.GATE_DEADLINE
