@@ -128,6 +128,11 @@ class _AttemptReader:
                 return self._complete(entry, is_undo)
             case EntryKind.ABORTED | EntryKind.FROZEN:
                 return self._fail(entry, had_live_traffic)
+            case EntryKind.ROLLED_BACK:
+                self._make_stable(entry.stable)
+                if entry.stable == self._revision:  # this was the attempt's own purpose
+                    self._progress = _Progress.CLOSED
+                return AttemptOutcome.UNDONE
             case EntryKind.ACCEPTED:
                 self._make_stable(entry.revision)
             case EntryKind.ADOPTED if entry.stable:

@@ -7,7 +7,9 @@ current one, and `IllegalCommand` if the command does not apply in the current p
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from datetime import datetime
+from typing import Final
 
 from attrs import evolve
 
@@ -30,6 +32,7 @@ from bluegreen.core.record import (
     Record,
     Request,
     Rollback,
+    Undo,
     Waiver,
     WaiverKind,
     has_ended,
@@ -39,11 +42,14 @@ from bluegreen.core.record import (
     requests_full_promotion,
     waits_aborted,
 )
+from bluegreen.core.rejections import with_rejection, without_rejection
 from bluegreen.core.retirement import failed_hook, scheduled
 from bluegreen.core.snapshot import WorkloadsState
 from bluegreen.core.spec import HookPoint, RevisionId, Rollout
 from bluegreen.core.undo import choose_undo, rolled_back
 from bluegreen.errors import IllegalCommand, Problem, SpecError, StaleCommand
+
+_UNNAMED: Final = "an operator"
 
 
 def _must_be_current(record: Record, revision: RevisionId, command: str) -> None:
@@ -184,39 +190,60 @@ def abort(record: Record, revision: RevisionId, by: str, now: datetime, *, why: 
             advice = "release a fix, because after its afterRetirement hook only undo --force can roll back"
         raise IllegalCommand(f"revision {revision} is released and no previous revision is still running: {advice}")
     reason = f"aborted by {by}" + (f": {why}" if why else "")
-    aborted = failed(record, Reason.ABORTED, reason, now)
+    aborted = failed(record, Reason.ABORTED, reason, now, by=by or _UNNAMED)
     if record.is_return:  # the operator has changed their mind, which says nothing about the revision
-        aborted = evolve(aborted, proven=record.proven, failed=record.failed)
+        aborted = evolve(aborted, proven=record.proven, failed=record.failed, rejections=record.rejections, undo=None)
+        aborted = without_rejection(aborted, aborted.stable)
     return with_entry(aborted, EntryKind.ABORTED, now, by=by, why=why)
 
 
-def marked_failed(record: Record) -> Record:
+def interrupt(record: Record, revision: RevisionId, by: str, now: datetime, *, why: str = "") -> Record:
+    """Return the record with the attempt aborted by a job that was stopped. That rejects nothing.
+
+    A revision that is queued behind the attempt is another job's, and is left alone.
+    """
+    if revision == record.queued:  # the hook that it waits for may outlast the job
+        return abort_queued(record, revision, by, interrupted=True)
+    _must_be_current(record, revision, "abort")
+    if has_ended(record):
+        return record
+    aborted = abort(record, revision, by, now, why=why)
+    return evolve(aborted, interrupted=True, called_off=record.called_off, rejections=record.rejections)
+
+
+def marked_failed(record: Record, revision: RevisionId, *, by: str = "", crashed: bool = False) -> Record:
+    """Return the record with the revision marked as failed, and rejected. See `Rejection` for `by` and `crashed`."""
+    record = with_rejection(record, revision, by=by, crashed=crashed)
+    return evolve(record, failed=tuple(sorted({*record.failed, revision})))
+
+
+def attempt_failed(record: Record, *, by: str = "", crashed: bool = False) -> Record:
     """Return the record with the current revision marked as failed, unless it stays the stable one."""
     revision = record.current
     if revision is None or (revision == record.stable and not isinstance(record.phase, Healthy)):
         return record
-    proven = tuple(other for other in record.proven if other != revision)
-    return evolve(record, proven=proven, failed=tuple(sorted({*record.failed, revision})))
+    return marked_failed(record, revision, by=by, crashed=crashed)
 
 
-def failed(record: Record, reason: Reason, why: str, now: datetime) -> Record:
-    """Return a copy of the record in which the current attempt has failed.
+def with_stable(record: Record, earlier: RevisionId | None) -> Record:
+    """Return the record with an `earlier` revision as the stable one again. The notes on the other one go."""
+    return evolve(record, stable=earlier, previous=None, released_at=None, dead_since=None, hold=None, outage=None)
+
+
+def failed(record: Record, reason: Reason, why: str, now: datetime, *, by: str = "") -> Record:
+    """Return a copy of the record in which the current attempt has failed. `by` is the operator who has aborted it.
 
     If the release had already completed, the previous revision becomes stable again.
     """
-    stable = record.stable
-    previous = record.previous
-    if isinstance(record.phase, Healthy) and previous is not None:
-        stable = previous
-        previous = None
+    if reason is not Reason.REJECTED:  # nothing was tried
+        record = attempt_failed(record, by=by, crashed=reason in (Reason.DIED, Reason.NOT_AVAILABLE))
+    if isinstance(record.phase, Healthy) and record.previous is not None:
+        record = with_stable(record, record.previous)
     return evolve(
-        marked_failed(record).ended_runs(now, why),
+        record.ended_runs(now, why),
         phase=Degraded(record.current, now, reason, why, why),
-        stable=stable,
-        previous=previous,
         request=None,
-        dead_since=None,
-        hold=record.hold if previous else None,
+        dead_since=None if isinstance(record.phase, Promoting) else record.dead_since,
         layers=tuple(evolve(layer, off_since=None, heals=0) for layer in record.layers),
         findings=Findings(rollback=Rollback.REQUESTED, recreating=record.findings.recreating),
         interrupted=False,
@@ -244,7 +271,7 @@ def retry(record: Record, revision: RevisionId, by: str, now: datetime) -> Recor
         )
     if is_frozen(record):
         raise IllegalCommand(
-            f"revision {revision} failed, but is frozen with traffic left in place (onFailure: freeze), so it cannot "
+            f"revision {revision} failed, but is frozen with traffic left in place, so it cannot "
             "be retried: use abort to roll back, or promote --full to accept the revision"
         )
     if record.request:
@@ -300,5 +327,22 @@ def undo(
     `to_revision` is that revision's number or ID. If it is None, `choose_undo` picks the revision. Raises
     `IllegalCommand` if that refuses, or if the revision's template is not stored. Unless `force` is set, it also raises
     that for a revision from before an `afterRetirement` hook.
+
+    Applying the result is a revert, which rejects no revision. `Engine.undo` also keeps the undone revision out.
     """
     return rolled_back(rollout, choose_undo(record, workloads, to_revision).revision, record, workloads, force=force)
+
+
+def store_undo(record: Record, target: RevisionId, undone: Iterable[RevisionId], by: str, now: datetime) -> Record:
+    """Return the record with an `undo` to `target` in progress, and with the `undone` revisions rejected.
+
+    Save it no later than the rollout that `undo` returns. If the latest attempt for `target` has failed, it is retried.
+    """
+    if target == record.current and has_failed(record):
+        record = retry(record, target, by, now)
+    if target == record.current == record.stable:  # no attempt will start and note it
+        record = evolve(record, is_return=True)
+    by = by or _UNNAMED
+    for revision in undone:
+        record = with_rejection(record, revision, by=by)
+    return evolve(record, undo=Undo(target, by, now))

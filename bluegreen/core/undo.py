@@ -1,4 +1,4 @@
-"""Says which attempts are returns, and chooses the revision that `undo` declares.
+"""Says which attempts are returns, and chooses the revisions that `undo` declares and rejects.
 
 A return is an attempt that goes back to the stable revision after another was declared, or to a revision that first
 became stable before the one that it leaves.
@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from attrs import evolve, frozen
 
-from bluegreen.core.record import EntryKind, Healthy, Record, has_ended, has_failed
+from bluegreen.core.record import EntryKind, Healthy, Record, has_ended, has_failed, rejection_of
 from bluegreen.core.record.stable_order import is_earlier, stable_before
 from bluegreen.core.release_variables import container_images
 from bluegreen.core.retirement import unfit_reason
@@ -22,6 +22,9 @@ def is_return(record: Record, workloads: WorkloadsState) -> bool:
     declared = workloads.template
     if declared == record.current:
         return record.is_return
+    is_requested = record.undo is not None and record.undo.target == declared
+    if rejection_of(record, declared) and not is_requested:
+        return False
     if declared == record.stable:
         return record.current is not None
     if declared in record.stable_order:
@@ -60,6 +63,7 @@ def choose_undo(record: Record, workloads: WorkloadsState, to_revision: int | st
 
     1. A rollback is declared and has not completed: choose its revision again. If it has failed, refuse.
     2. The declared revision is not the stable one: choose the stable one, or that of a rollback still in progress.
+       If the stable one is rejected, or has died while the one before it is good, choose the one before it.
     3. The latest attempt was a rollback: refuse.
     4. Choose the revision that was stable before.
 
@@ -71,6 +75,8 @@ def choose_undo(record: Record, workloads: WorkloadsState, to_revision: int | st
             if to_revision == state.id or str(to_revision).lstrip("0") == str(state.ordinal):
                 return UndoChoice(state, "it was requested")
         raise refusal("there is no such revision to roll back to", record, workloads)
+    if record.undo and rejection_of(record, record.stable):  # whatever was declared since
+        return _continued(record, evolve(workloads, template=record.undo.target))
     if is_return(record, workloads):
         return _continued(record, workloads)
     target, why = _target(record, workloads)
@@ -79,8 +85,8 @@ def choose_undo(record: Record, workloads: WorkloadsState, to_revision: int | st
         raise refusal("cannot undo: no earlier stable revision is known", record, workloads)
     if chosen is None:
         raise refusal(f"cannot undo: the revision to go back to, {target}, was deleted", record, workloads)
-    if target in record.failed:
-        raise refusal(f"cannot undo: the last release of {described(chosen)} failed", record, workloads)
+    if target in record.failed or rejection_of(record, target):
+        raise refusal(f"cannot undo: the last release of {described(chosen)} failed or was undone", record, workloads)
     return UndoChoice(chosen, why)
 
 
@@ -101,10 +107,39 @@ def _continued(record: Record, workloads: WorkloadsState) -> UndoChoice:
 def _target(record: Record, workloads: WorkloadsState) -> tuple[RevisionId | None, str]:
     if record.is_return and not has_ended(record):  # the stable revision is still the one that was undone
         return record.current, f"the rollback to it continues, and revision {workloads.template} is withdrawn"
-    if workloads.template == record.stable:
+    if workloads.template == record.stable or rejection_of(record, record.stable):
         return stable_before(record.stable_order), "it was stable before the current revision"
+    if (earlier := fallback_of(record)) and has_stable_died(record, workloads, earlier):
+        return earlier, f"the stable revision {record.stable} has died, and this one was stable before it"
     traffic = "no traffic moves" if set(record.may_show) == {record.stable} else "live traffic returns to it"
     return record.stable, f"it is the stable revision, and {traffic}"
+
+
+def fallback_of(record: Record) -> RevisionId | None:
+    """Return the revision that may replace the stable one if that dies, or None."""
+    if record.previous:
+        return None if rejection_of(record, record.previous) else record.previous
+    earlier = stable_before(record.stable_order)
+    return earlier if earlier in record.proven and not unfit_reason(record, earlier) else None
+
+
+def has_stable_died(record: Record, workloads: WorkloadsState, earlier: RevisionId) -> bool:
+    """Return True if the stable revision has nothing available and is not just starting, and `earlier` still exists."""
+    stable = _state(workloads, record.stable)
+    standby = _state(workloads, earlier)
+    if stable is None or standby is None or stable.available or not stable.replicas:
+        return False
+    return bool(stable.exited or standby.available) or (record.outage is not None and record.outage.is_dead)
+
+
+def undone_revisions(record: Record, workloads: WorkloadsState, target: RevisionId) -> tuple[RevisionId, ...]:
+    """Return the revisions that an `undo` to `target` rejects. One that goes forward rejects none."""
+    goes_back = is_earlier(record.stable_order, target) or _predates_record(record, evolve(workloads, template=target))
+    if target != record.stable and not goes_back:
+        return ()
+    left = {workloads.template, record.current, record.stable} - {target}
+    # An earlier revision is declared only by a rollback, which this one replaces.
+    return tuple(sorted(other for other in left if other and not is_earlier(record.stable_order, other)))
 
 
 def rolled_back(
@@ -156,6 +191,8 @@ def outcome(record: Record, revision: RevisionId) -> str:
         return "being released"
     if revision in record.failed:
         return "failed or aborted"
+    if revision not in record.stable_order and rejection_of(record, revision):
+        return "undone"
     if revision not in record.stable_order:
         return "not known to have been stable"
     return "was stable, and was undone" if was_undone(record, revision) else "was stable"

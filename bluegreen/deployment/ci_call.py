@@ -92,7 +92,6 @@ def job_options(
         abort_on_stop=abort_on_stop,
         rollback_timeout_s=rollback_timeout_s,
         until=Until(until or default),
-        retry_changed=True,
         retry=retry,
         keeps_pause=until == Until.PAUSED,
         requires_hooks=until == Until.RETIRED,

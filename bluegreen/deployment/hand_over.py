@@ -18,9 +18,10 @@ from attrs import evolve
 from bluegreen.backends.dependencies import POLL_S
 from bluegreen.backends.kubernetes.client.kinds import Object
 from bluegreen.backends.kubernetes.rollout_client import RolloutClient, RolloutStatus
-from bluegreen.controller.status.command_requests import ABORT_QUEUED, REQUEST_PREFIX, CommandRequest
+from bluegreen.controller.status.client_requests import argo_fields
+from bluegreen.controller.status.command_requests import INTERRUPT, REQUEST_PREFIX, CommandRequest
 from bluegreen.core.gate_names import AFTER_GATE_PREFIX, WINDOW_GATE
-from bluegreen.core.record import Healthy, Paused, PauseReason, Promoting, active_routes
+from bluegreen.core.record import Degraded, Healthy, Paused, PauseReason, Promoting, Reason, active_routes
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.core.standing import Standing
 from bluegreen.deployment.progress import ProgressOutput
@@ -91,7 +92,8 @@ class HandOver:
             f"{name} is a Rollout object in the cluster, so a controller runs the release. Watching its progress."
         )
         self._declared = await self._client.declare(self._document)
-        self._is_retry_due = self._options.retry and self._declared.aborted
+        was_interrupted = self._declared.record is not None and self._declared.record.interrupted
+        self._is_retry_due = self._options.retry or was_interrupted
         return await self._follow(progress, stop)
 
     async def follow_command(
@@ -145,7 +147,7 @@ class HandOver:
         outcome = self._outcome(status, stopped)
         if self._must_abort(status, outcome, stopped):
             try:
-                await self._abort(status)
+                await self._abort(status, stopped)
             except PermanentBackendError as error:
                 if stopped or outcome is None:
                     raise
@@ -168,7 +170,10 @@ class HandOver:
     async def _retry(self, status: RolloutStatus) -> bool:
         """Request a new attempt if the revision had failed before this job. Return False if it needs none."""
         assert self._declared is not None  # set by `run`
-        is_needed = status.aborted and status.current == self._declared.current and not self._is_superseded(status)
+        had_failed = self._declared.aborted and status.current == self._declared.current
+        phase = status.record.phase if status.record else None
+        is_rejected = self._options.retry and isinstance(phase, Degraded) and phase.reason is Reason.REJECTED
+        is_needed = status.aborted and (had_failed or is_rejected) and not self._is_superseded(status)
         try:
             if is_needed:
                 await self._client.retry(status)
@@ -224,6 +229,11 @@ class HandOver:
 
     def _outcome(self, status: RolloutStatus, stopped: Exit | None) -> JobOutcome | None:
         if self._is_superseded(status):
+            revision = self._evidence.revision
+            if status.record and status.record.undo and status.record.undo.target == revision:
+                return None  # it completes whatever is declared meanwhile
+            if status.record and revision and status.stable == _confirmed_live(status) == revision:
+                return outcome_for(Standing.RELEASED, None, "")
             result = ReleaseResult.REFUSED if status.active != self._evidence.revision else ReleaseResult.LATE
             return JobOutcome(result, SUPERSEDED, "another pod template was applied to the Rollout", Exit.DEGRADED)
         if not status.seen:
@@ -286,14 +296,19 @@ class HandOver:
         is_answered = self._aborted_at is not None and not _has_request(status)
         return is_answered and bool(status.queued) and status.called_off == status.queued
 
-    async def _abort(self, status: RolloutStatus) -> None:
+    async def _abort(self, status: RolloutStatus, stopped: Exit | None) -> None:
         """Request an abort. After a conflict or a transient error, the next status shows whether to try again."""
         try:
-            if status.seen:
+            if status.record is None:  # Argo's controller knows only the field
                 await self._client.abort(status)
             else:
-                request = CommandRequest(secrets.token_hex(4), ABORT_QUEUED, status.queued, by=self._options.by)
-                await self._client.add_condition(status, request.condition(datetime.now(UTC)))
+                command = INTERRUPT if stopped else "abort"
+                revision = status.current if status.seen else status.queued
+                request = CommandRequest(
+                    secrets.token_hex(4), command, revision, status.record.attempt, by=self._options.by
+                )
+                fields = argo_fields(request, status.record)
+                await self._client.add_condition(status, request.condition(datetime.now(UTC)), fields)
         except Conflict:
             return
         except BackendError as error:

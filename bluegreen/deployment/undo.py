@@ -15,7 +15,7 @@ from bluegreen.core.decide import Waits, predict_waits
 from bluegreen.core.gate_names import APPROVAL_GATE_PREFIX
 from bluegreen.core.hook_runs import running_hooks
 from bluegreen.core.outages import wrong_routes
-from bluegreen.core.record import Record, has_ended, has_failed, is_given_up
+from bluegreen.core.record import Record, has_ended, is_given_up, rejection_of
 from bluegreen.core.retirement import unfit_reason
 from bluegreen.core.snapshot import WorkloadsState
 from bluegreen.core.spec import JSON, RevisionId, Rollout
@@ -28,15 +28,16 @@ from bluegreen.core.undo import (
     refusal,
     rolled_back,
     stale_undo,
+    undone_revisions,
     was_undone,
     with_undo,
 )
-from bluegreen.deployment.commands import record_of, send_command
+from bluegreen.deployment.commands import record_of
 from bluegreen.deployment.operator_command import user
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.deployment.stores.observe import RolloutReader, read_state
 from bluegreen.engine.clock import Clock
-from bluegreen.engine.engine import Engine
+from bluegreen.engine.engine import Engine, declare_undo
 from bluegreen.engine.observation import Observation
 from bluegreen.errors import BluegreenError, IllegalCommand
 
@@ -52,7 +53,7 @@ READ_S: Final = 3.0
 class UndoPlan:
     """The plan of an `undo`. `headline` describes it in one line, with any wait and the command that ends it.
 
-    `undone` is the rollout to declare. `is_retry` is True if its revision is declared already, and has failed.
+    `undone` is the rollout to declare.
     """
 
     choice: UndoChoice
@@ -61,7 +62,6 @@ class UndoPlan:
     undone: Rollout
     source: StoredSource | ObjectSource = field(repr=False)
     to_revision: int | str | None = None
-    is_retry: bool = False
 
     @property
     def target(self) -> RevisionId:
@@ -93,11 +93,9 @@ async def plan_undo(
     if to_revision is not None and not is_exempt(record, evolve(source.workloads, template=target)):
         await handle.check_approvals(undone)  # this is a release, not a rollback
     now = Clock().now()
-    is_retry = target == record.current and has_failed(record)
-    if is_retry:
-        record = commands.retry(record, target, user(), now)
+    requested = commands.store_undo(record, target, undone_revisions(record, source.workloads, target), user(), now)
     observation, warnings = await source.try_out(undone, target, flags)
-    waits = predict_waits(observation.rollout, record, observation.snapshot, now)
+    waits = predict_waits(observation.rollout, requested, observation.snapshot, now)
     if waits.has_gates:  # a missing secret must not block a rollback that does not use it
         await handle.check_secrets(observation.rollout)
     if is_return(record, source.workloads) and not has_ended(record) and target != source.workloads.template:
@@ -105,12 +103,12 @@ async def plan_undo(
     for hook in running_hooks(record) if target != record.current else ():
         if (hook, record.current) not in waits.unskipped:
             warnings.append(f"this cancels hook {hook} of revision {record.current}, whose work may be half done")
-    if was_undone(record, target):
+    if was_undone(record, target) or (rejection_of(record, target) and target not in record.failed):
         warnings.insert(0, f"a rollback from {described(choice.revision)} was requested before, so it may be faulty")
     if reason := unfit_reason(record, target):
         warnings.insert(0, reason)
     headline = _headline(choice, waits, shlex.quote(handle.name), flags, is_stable=target == record.stable)
-    return UndoPlan(choice, headline, tuple(warnings), undone, source, to_revision, is_retry)
+    return UndoPlan(choice, headline, tuple(warnings), undone, source, to_revision)
 
 
 async def _route_warnings(handle: RolloutHandle, record: Record) -> list[str]:
@@ -140,14 +138,11 @@ def _headline(choice: UndoChoice, waits: Waits, name: str, flags: str, *, is_sta
 
 
 async def send_undo(handle: RolloutHandle, plan: UndoPlan, by: str = "") -> Receipt | None:
-    """Declare the plan's revision, and return without following the release. A controller's Rollout gives a receipt.
+    """Store the undo, declare its revision, and return at once. A controller's Rollout gives a receipt.
 
     Raises `StaleCommand` if the declaration has changed since the plan was made.
     """
-    receipt = await plan.source.declare(plan.undone, plan.target, plan.confirm, by)
-    if plan.is_retry:
-        return await send_command(handle, "retry", plan.target, attempt=plan.source.record.attempt, by=by)
-    return receipt
+    return await plan.source.declare(plan.undone, plan.target, plan.confirm, by)
 
 
 async def must_not_be_returning(handle: RolloutHandle, flags: str) -> None:
@@ -223,4 +218,4 @@ class StoredSource:
 
         async with self.handle.connect(self.rollout) as backend:
             record = (await backend.records.load()).record or self.record
-            await Engine(self.rollout, backend).change(change, by=by or user())
+            await declare_undo(Engine(self.rollout, backend), change, target, record, self.workloads, by or user())

@@ -5,12 +5,14 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable, Collection
 from datetime import datetime
+from typing import TypeAlias
 
 from attrs import evolve, frozen
 
 from bluegreen.core.check_gate import has_hold, with_hold, without_hold
 from bluegreen.core.history import note_declaration
 from bluegreen.core.record import Record
+from bluegreen.core.snapshot import WorkloadsState
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.engine.driver import Driver
 from bluegreen.errors import IllegalCommand, Problem, RecordConflict, SpecError
@@ -18,6 +20,9 @@ from bluegreen.ports import Backend, Stored
 from bluegreen.ports.abilities import DeclaringWorkloads, RevisionDeclarer, has_ability
 
 log = logging.getLogger("bluegreen")
+
+Amendment: TypeAlias = Callable[[Record, Rollout, WorkloadsState], Record]
+"""Returns the record to save with a rollout, given the stored record, that rollout and its workloads."""
 
 
 @frozen
@@ -49,10 +54,12 @@ async def declare(
     *,
     hold: bool = False,
     applied: bool = False,
+    amend: Amendment | None = None,
 ) -> Declaration:
     """Replace the stored rollout with `change(stored)`, and try again if another process saves first.
 
     `applied` is True if the result of `change` is a complete new rollout, not a modification of the stored one.
+    `amend` changes the record in the same save.
 
     With `hold`, the revision cannot be promoted until its check gate is approved. An existing hold remains for as long
     as the same revision is declared and is not stable. Raises `IllegalCommand` if the store cannot keep a hold.
@@ -67,8 +74,9 @@ async def declare(
         declarer = declarer_of(backend)
         if declarer and (applied or stored.rollout is None or rollout.template != stored.rollout.template):
             rollout = await declarer.declare(rollout, stored.rollout, applied=applied)
-        revision = (await backend.workloads.observe(rollout)).template
-        record = stored.record
+        workloads = await backend.workloads.observe(rollout)
+        revision = workloads.template
+        record = amend(stored.record, rollout, workloads) if amend and stored.record else stored.record
         is_stable = record is not None and record.stable == revision
         held = not is_stable and (hold or has_hold(stored.rollout, revision))
         rollout = with_hold(rollout, revision) if held else without_hold(rollout)

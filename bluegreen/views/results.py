@@ -25,6 +25,7 @@ _FAILURES: Final = {
     Reason.LAYER_DEADLINE: "router_failed",
     Reason.NOT_AVAILABLE: "unavailable",
     Reason.DIED: "unavailable",
+    Reason.REJECTED: "aborted",
 }
 
 

@@ -306,9 +306,9 @@ class RolloutClient:
         old_run = {"blueGreen": {"postPromotionAnalysisRunStatus": None}} if seen.record is None else {}
         await self._patch_status(seen, {"abort": False, **old_run})
 
-    async def add_condition(self, seen: RolloutStatus, condition: Object) -> None:
-        """Add a condition to the status. Raises `Conflict` if the object changed since."""
-        await self._patch_status(seen, {"conditions": [*seen.conditions, condition]})
+    async def add_condition(self, seen: RolloutStatus, condition: Object, fields: Object) -> None:
+        """Add a condition to the status, and set `fields` there. Raises `Conflict` if the object changed since."""
+        await self._patch_status(seen, {**fields, "conditions": [*seen.conditions, condition]})
 
     async def _patch_status(self, seen: RolloutStatus, fields: Object) -> None:
         body = {"metadata": {"resourceVersion": seen.version}, "status": fields}

@@ -50,13 +50,13 @@ async def undo(
     stable before it is released. Repeating the command follows the same rollback, and is refused once that has
     completed. A revision whose last release failed is released only with --to-revision.
 
-    A revision that was stable before goes live without gates within its scale-down delay or `rollbackWindow`. If the
-    rollback must wait, the first line says for what, and names the command that ends the wait.
+    A revision that was stable before goes live without gates or pauses, and the one that it replaces is stopped at
+    once. If the rollback must wait, the first line says for what.
 
     A revision from before an `afterRetirement` hook is refused, because the hook may have removed something that the
     revision needs. With --force, it is released and must pass the gates.
 
-    Your manifest file is not changed, so the next `bluegreen run` or GitOps sync releases its revision again.
+    Your manifest file is not changed. Applying it again releases nothing, until you use `bluegreen retry`.
 
     Example: bluegreen undo shop
     """

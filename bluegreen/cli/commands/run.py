@@ -123,9 +123,7 @@ async def run(
     if abort_on_stop and rollback_timeout_s is None:
         rollback_timeout_s = ROLLBACK_TIMEOUT_S
     stage = Until(until or Until.RETIRED)
-    options = JobOptions(
-        user(), None, abort_on_stop, rollback_timeout_s, stage, retry_changed=True, requires_hooks=requires_hooks
-    )
+    options = JobOptions(user(), None, abort_on_stop, rollback_timeout_s, stage, requires_hooks=requires_hooks)
     with StopSignal(timeout_s) as stop:
         if image is not None:
             await warn_of_image_option(store_of(common), rollouts[0], loaded.rollouts, screen.echo)

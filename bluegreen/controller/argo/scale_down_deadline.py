@@ -12,6 +12,7 @@ from attrs import evolve
 from bluegreen.backends.kubernetes.client.kinds import annotations_of
 from bluegreen.backends.kubernetes.workloads.revisions import DEADLINE, ReplicaSetRevision
 from bluegreen.controller.status.parser import format_time
+from bluegreen.core.decide.replicas import retention
 from bluegreen.core.record import Record, Retained
 from bluegreen.core.spec import Rollout
 
@@ -26,15 +27,15 @@ def with_edited_deadlines(record: Record, rollout: Rollout, revisions: Iterable[
 
     An edit never makes a delay shorter than the declared one.
     """
-    strategy = rollout.strategy
     edits = {revision.id: _edited(revision) for revision in revisions}
 
     def extended(entry: Retained) -> Retained:
         deadline = edits.get(entry.revision)
         if deadline is None or entry.delay_s is None:
             return entry
-        is_aborted = entry.revision == record.current
-        declared_s = strategy.abort_scale_down_delay_seconds if is_aborted else strategy.scale_down_delay_seconds
+        declared_s = rollout.strategy.scale_down_delay_seconds
+        if entry.revision == record.current or not entry.drains:
+            declared_s = retention(rollout, record, entry.revision).delay_s or 0
         if entry.since is None:  # a delay that was extended before a hold would count again from the hold's end
             return evolve(entry, delay_s=declared_s or entry.delay_s)
         edited_s = min(math.ceil((deadline - entry.since).total_seconds()), DELAY_MAX_S)

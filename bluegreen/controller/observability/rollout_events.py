@@ -165,6 +165,11 @@ def _entry_event(
             return RolloutEvent("RolloutCompleted", f"Rollout completed update to {revision}{live}")
         case EntryKind.ABORTED:
             return RolloutEvent("RolloutAborted", f"Rollout aborted update to {revision}{because}{by}", warning=True)
+        case EntryKind.ROLLED_BACK:
+            earlier = _format_revision(entry.stable, observation)
+            return RolloutEvent(
+                "RolloutAborted", f"Rollout went back from {revision} to {earlier}{because}", warning=True
+            )
         case EntryKind.FROZEN:
             return RolloutEvent(
                 "RolloutFrozen",

@@ -17,7 +17,7 @@ from typing import Any, Final, TypeAlias
 from attrs import frozen
 
 from bluegreen.backends.kubernetes.client.kinds import Object
-from bluegreen.controller.status.command_requests import CommandRequest, requests_in
+from bluegreen.controller.status.command_requests import INTERRUPT, CommandRequest, requests_in
 from bluegreen.controller.status.parser import status_in
 from bluegreen.core import commands
 from bluegreen.core.gate_names import APPROVAL_GATE_PREFIX, UNFIT_GATE
@@ -32,6 +32,7 @@ from bluegreen.core.record import (
     Promoting,
     Record,
     WaiverKind,
+    has_ended,
     has_failed,
     is_given_up,
     requests_full_promotion,
@@ -149,7 +150,7 @@ def argo_fields(request: CommandRequest, record: Record) -> dict[str, bool]:
     The controller gives priority to a Rollout whose `abort` is true. And unless a retry sets that field to false, a
     later abort by one of Argo's clients would not change the object.
     """
-    fields = {"abort": {"abort": True}, "retry": {"abort": False}}
+    fields = {"abort": {"abort": True}, INTERRUPT: {"abort": True}, "retry": {"abort": False}}
     return fields.get(request.command, {}) if request.is_for(record) else {}
 
 
@@ -180,14 +181,14 @@ def _pending(declared: Object, record: Record, now: datetime, rollout: Rollout |
     requests = list(requests_in(declared))
     written = [item for request in requests for item in _same_request(request, record).items()]
     fields = list(_requests(declared, status, record))
-    if ("abort", False) in written and status.get("abort") and ("abort", commands.abort) not in fields:
-        fields.append(("abort", commands.abort))  # it was set again after a retry, and so matches the record
+    if ("abort", False) in written and status.get("abort") and ("abort", _abort_release) not in fields:
+        fields.append(("abort", _abort_release))  # it was set again after a retry, and so matches the record
     pending = [
         _Pending(
             request.command or "request",
             request.author,
             partial(request.apply, rollout=rollout, now=now),
-            request.command == "abort",
+            request.command in ("abort", INTERRUPT),
             request.id,
         )
         for request in requests
@@ -195,7 +196,7 @@ def _pending(declared: Object, record: Record, now: datetime, rollout: Rollout |
     for field, command in fields:
         if (field, bool(status.get(field))) not in written:
             by = _client(declared, field)
-            aborts = command is commands.abort
+            aborts = command is _abort_release
             apply = partial(_apply_field, command, revision, by, now)
             pending.insert(len(pending) if aborts else len(pending) - len(requests), _Pending(field, by, apply, aborts))
     return pending
@@ -213,7 +214,7 @@ def _requests(declared: Object, status: Mapping[str, Any], record: Record) -> It
     expected = RequestFields.of(record)
     abort = status.get("abort")
     if abort and expected.aborted_at is None:
-        yield "abort", commands.abort
+        yield "abort", _abort_release
         return
     removed = expected.aborted_at and status.get("abortedAt") and not abort  # Argo CD retries by removing `abort`
     may_retry = isinstance(record.phase, Degraded) or failed_hook(record)
@@ -223,6 +224,14 @@ def _requests(declared: Object, status: Mapping[str, Any], record: Record) -> It
         yield "promoteFull", commands.promote_full
     if expected.pause and status.get("controllerPause") and not status.get("pauseConditions"):
         yield "pauseConditions", _resume(declared, expected.pause)
+
+
+def _abort_release(record: Record, revision: RevisionId, by: str, now: datetime) -> Record:
+    """Abort, unless that would cancel a rollback. Whoever sets the field may not know that a rollback has started."""
+    if record.is_return and not has_ended(record):
+        anyway = f"to cancel that, use bluegreen abort --revision {record.current}"
+        raise IllegalCommand(f"the rollout is already rolling back to revision {record.current}: {anyway}")
+    return commands.abort(record, revision, by, now)
 
 
 def _resume(declared: Object, pause: PauseCondition) -> _Command:

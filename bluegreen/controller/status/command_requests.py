@@ -1,4 +1,4 @@
-"""The requests that `bluegreen promote`, `abort`, `approve` and `retry` leave in a Rollout's status.
+"""The requests that `bluegreen promote`, `abort`, `approve`, `retry` and `undo` leave in a Rollout's status.
 
 Only the controller writes the record. Argo's status fields cannot carry a gate, a reason or a user's name, and Argo's
 CRD drops any other field. So each request is a status condition of its own, with JSON as its message. The controller
@@ -28,9 +28,13 @@ from bluegreen.errors import IllegalCommand
 
 REQUEST_PREFIX: Final = "bluegreen.dev/Request-"
 """The start of the type of a request's condition. The rest is the request's ID."""
-ABORT_QUEUED: Final = "abort-queued"
-"""The command of a stopped job whose revision waits to start. `abort` would also stop the release that it waits for."""
+INTERRUPT: Final = "interrupt"
+"""The command of a stopped job. Unlike `abort`, it rejects nothing, and stops no release but the job's own."""
+UNDO: Final = "undo"
+"""The command that precedes the spec edit of an `undo`. It holds in any attempt, so a push cannot make it stale."""
 _NAME_MAX: Final = 100
+_UNDONE_MAX: Final = 3
+"""An `undo` rejects at most the declared, the current and the stable revision."""
 
 
 @frozen
@@ -44,6 +48,8 @@ class CommandRequest:
     gate: str = ""
     by: str = ""
     reason: str = ""
+    undone: tuple[RevisionId, ...] = ()
+    """The revisions that an `undo` rejects. `revision` is then its target."""
 
     @property
     def author(self) -> str:
@@ -66,10 +72,13 @@ class CommandRequest:
         Without `rollout`, the name of an ordinary gate is not checked.
         """
         revision = RevisionId(self.revision)
-        if self.command == ABORT_QUEUED:
-            return commands.abort_queued(record, revision, self.author)
-        must_be_in_attempt(record, revision, self.attempt)
+        if self.command == UNDO:
+            return commands.store_undo(record, revision, self.undone, self.author, now)
+        if not (self.command == INTERRUPT and revision == record.queued):
+            must_be_in_attempt(record, revision, self.attempt)
         match self.command:
+            case "interrupt":
+                return commands.interrupt(record, revision, self.author, now, why=self.reason)
             case "promote":
                 return commands.promote(record, revision, self.author, now)
             case "promote-full":
@@ -115,7 +124,9 @@ def _parse(request_id: str, message: Any) -> CommandRequest:
         fields = json.loads(message)
         texts = {name: _text(fields.get(name, ""), WHY_MAX) for name in ("command", "revision", "gate", "reason")}
         by = _text(fields.get("by", ""), _NAME_MAX)
-        return CommandRequest(request_id, attempt=int(fields.get("attempt", 0)), by=" ".join(by.split()), **texts)
+        undone = tuple(RevisionId(_text(revision, _NAME_MAX)) for revision in fields.get("undone", ())[:_UNDONE_MAX])
+        attempt = int(fields.get("attempt", 0))
+        return CommandRequest(request_id, attempt=attempt, by=" ".join(by.split()), undone=undone, **texts)
     except (ValueError, TypeError, AttributeError, KeyError, OverflowError, RecursionError):
         return CommandRequest(request_id, "")
 

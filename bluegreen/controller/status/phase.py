@@ -17,7 +17,7 @@ from bluegreen.core.outages import (
     with_router_warnings,
     with_unready_reasons,
 )
-from bluegreen.core.record import Degraded, Promoting, Reason, Record
+from bluegreen.core.record import Degraded, Promoting, Reason, Record, has_ended, is_rollback
 from bluegreen.core.snapshot import Snapshot, Unobserved
 from bluegreen.core.spec import Rollout
 from bluegreen.core.standing import COMPLETED, FAILED, Serving, Standing, standing_of
@@ -77,7 +77,7 @@ def phase_status(
         return PhaseStatus(ArgoPhase.DEGRADED, f"{reason}: {detail}", reason, detail)
     if snapshot is not None and not record.request and lost_revision_text(rollout, record, snapshot):
         return PhaseStatus(ArgoPhase.DEGRADED, f"{Reason.NOT_AVAILABLE}: {detail}", str(Reason.NOT_AVAILABLE), detail)
-    if rollout.paused:
+    if rollout.paused and (has_ended(record) or not is_rollback(record)):
         return PhaseStatus(ArgoPhase.PAUSED, "manually paused", PAUSED, detail)
     if record.findings.awaits_policy and not requests.pause:
         return PhaseStatus(ArgoPhase.PROGRESSING, detail, "RolloutPolicyAwaited", detail)

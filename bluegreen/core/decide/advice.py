@@ -18,6 +18,7 @@ from bluegreen.core.record.stable_order import is_earlier
 from bluegreen.core.snapshot import Unobserved
 from bluegreen.core.spec import RevisionId
 from bluegreen.core.standing import unconfirmed_probes
+from bluegreen.core.undo import fallback_of, has_stable_died
 
 FAILING_S = 2
 """Seconds for which an action must have been failing before the status message names it."""
@@ -57,6 +58,7 @@ def _whereabouts(plan: Plan, stable: RevisionId) -> tuple[Rollback, bool, str]:
     """Return how far the rollback has come, whether to report an outage, and the words for that."""
     current = plan.record.current
     promote_full = f"Use promote --full to send traffic to revision {current}"
+    way_out = _undo_advice(plan) or promote_full
     off = {name: state for name, state in plan.layers if state is None or state.active != stable}
     routers = router_names(off)
     is_down = plan.workloads is not None and not plan.available(stable)
@@ -66,7 +68,7 @@ def _whereabouts(plan: Plan, stable: RevisionId) -> tuple[Rollback, bool, str]:
         text = f"revision {stable} has nothing available, so traffic is not rolled back to it. {_RETRY}"
         return Rollback.BLOCKED, True, text
     if not off and is_down and plan.rollout.replicas:
-        text = f"live traffic is routed to revision {stable}, which has nothing available. {promote_full}"
+        text = f"live traffic is routed to revision {stable}, which has nothing available. {way_out}"
         return Rollback.BLOCKED, True, text
     if not off:
         return Rollback.DONE, False, f"{_switched_back(plan, stable)}. {_RETRY}"
@@ -113,7 +115,7 @@ def report_open_connections(plan: Plan) -> None:
     record = plan.record
     if not (plan.given_up or record.is_return):
         return
-    for revision in (entry.revision for entry in record.retained):
+    for revision in (entry.revision for entry in record.retained if entry.drains):
         if _was_rolled_back(plan, revision) and _may_have_clients(plan, revision):
             due = scale_down_at(record, revision)
             when = f"is due at {due.astimezone(UTC):%Y-%m-%d %H:%M:%S} UTC or later" if due else "is not scheduled"
@@ -155,9 +157,18 @@ def report_outage(plan: Plan) -> None:
     for dead, names in down.items():
         is_own = dead in plan.revisions or dead == plan.record.stable
         scope = "" if is_own else " in this rollout"  # after a rename, the old rollout's replicas serve
-        notes.append(f"revision {dead} (active on {router_names(names)}) has nothing available{scope}")
+        advice = f". {_undo_advice(plan)}" if dead == plan.record.stable and _undo_advice(plan) else ""
+        notes.append(f"revision {dead} (active on {router_names(names)}) has nothing available{scope}{advice}")
     plan.add_message(lost_revision_text(plan.rollout, plan.record, plan.snapshot) or "; ".join(notes))
     plan.found(outage=True)
+
+
+def _undo_advice(plan: Plan) -> str:
+    """Advise `undo` if the stable revision has died, and that command would go back to the one before it."""
+    earlier = fallback_of(plan.record)
+    if plan.record.outage and plan.workloads and earlier and has_stable_died(plan.record, plan.workloads, earlier):
+        return f"Use undo to roll back to revision {earlier}"
+    return ""
 
 
 def report_recreation(plan: Plan) -> None:

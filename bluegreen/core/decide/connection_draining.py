@@ -6,6 +6,7 @@ from collections.abc import Collection
 from datetime import datetime
 
 from bluegreen.core.decide.decision import Plan
+from bluegreen.core.record import Retained
 from bluegreen.core.snapshot import Everything, RouterState
 from bluegreen.core.spec import RevisionId
 
@@ -46,19 +47,19 @@ def is_unserved(plan: Plan, revision: RevisionId) -> bool:
     return revision in plan.record.unserved
 
 
-def drain_seconds(plan: Plan, revision: RevisionId) -> float:
+def drain_seconds(plan: Plan, entry: Retained) -> float:
     """Return how many seconds a revision must keep running after every router has switched away from it.
 
     The result is 0 if the revision never had live traffic. Otherwise it is the sum of two times:
 
     - The time for the switch to reach clients (`settleSeconds`), during which new connections may still arrive. Routers
       with an HTTP probe add nothing here, because the probe has already confirmed the switch.
-    - The policy's minimum drain time, in which requests in flight can finish.
+    - The policy's minimum drain time, in which requests in flight can finish. A rollback does not wait for them.
     """
-    if is_unserved(plan, revision):
+    if is_unserved(plan, entry.revision):
         return 0
     settle_times = (settle_seconds(plan, state) for _, state in plan.layers if state is not None and not state.probed)
-    return plan.rollout.policy.drain_min_seconds + max(settle_times, default=0)
+    return max(settle_times, default=0) + (plan.rollout.policy.drain_min_seconds if entry.drains else 0)
 
 
 def settle_seconds(plan: Plan, state: RouterState) -> float:

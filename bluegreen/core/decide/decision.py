@@ -21,8 +21,10 @@ from bluegreen.core.record import (
     Record,
     Write,
     is_given_up,
+    is_rollback,
     is_switching,
 )
+from bluegreen.core.rejections import declared_rejection, with_digests
 from bluegreen.core.runs import AnalysisPhase, AnalysisRun
 from bluegreen.core.snapshot import Key, Observed, RevisionState, RouterState, Slot, Snapshot, WorkloadsState
 from bluegreen.core.spec import RevisionId, Rollout
@@ -71,6 +73,10 @@ class Plan:
     """Revisions whose scale-down delay has expired. They are scaled down as soon as that is safe."""
     deadline_since: datetime | None = None
     """The start of the progress or router deadline that this decision found running, if any."""
+    ignores_spec: bool = False
+    """Whether the spec holds a rejected template during an `undo`. `workloads.template` is then the undo's target."""
+    undo_target: RevisionId | None = None
+    """The target of an `undo`, if it runs beside the current attempt."""
     findings: Findings = NO_FINDINGS
     """The facts behind the message so far. Until this decision ends, the record has those of the one before."""
 
@@ -84,7 +90,13 @@ class Plan:
         if not isinstance(seen, Observed):
             return Plan(rollout, record, snapshot, now, layers)
         revisions = {state.id: state for state in seen.value.revisions}
-        return Plan(rollout, record, snapshot, now, layers, seen.value, revisions)
+        plan = Plan(rollout, record, snapshot, now, layers, seen.value, revisions)
+        if record.rejections:
+            plan.record = with_digests(record, rollout, seen.value)
+        if record.undo and record.undo.target in revisions and declared_rejection(plan.record, rollout, seen.value):
+            plan.workloads = evolve(seen.value, template=record.undo.target)
+            plan.ignores_spec = True
+        return plan
 
     # Queries.
 
@@ -105,6 +117,11 @@ class Plan:
         False if the rollout is Degraded but may still recover, or is frozen (failed, with traffic left in place).
         """
         return is_given_up(self.record)
+
+    @property
+    def is_paused(self) -> bool:
+        """Whether `spec.paused` holds the current attempt. No pause holds a rollback."""
+        return self.rollout.paused and not is_rollback(self.record)
 
     @property
     def is_superseded(self) -> bool:

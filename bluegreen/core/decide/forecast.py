@@ -10,7 +10,6 @@ from bluegreen.core.decide.decision import Plan
 from bluegreen.core.decide.gates import ask
 from bluegreen.core.decide.release_lifecycle import begin, follow_template
 from bluegreen.core.decide.restrictions import restrictions
-from bluegreen.core.decide.rollback_window import update_hold
 from bluegreen.core.gates import Stage
 from bluegreen.core.record import Healthy, Promoting, Record
 from bluegreen.core.snapshot import Snapshot
@@ -37,7 +36,6 @@ def predict_waits(rollout: Rollout, record: Record, snapshot: Snapshot, now: dat
     if plan.workloads is None:
         return Waits()
     target = plan.workloads.template
-    update_hold(plan)  # it may give a fast track
     is_queued = follow_template(plan) and plan.record.current != target
     unskipped = [(key.run, key.revision) for key in record.asked if is_queued]  # hooks of the last attempt
     if confirmed_live(snapshot) == target:
@@ -53,4 +51,4 @@ def predict_waits(rollout: Rollout, record: Record, snapshot: Snapshot, now: dat
     restricting = restrictions(plan)
     unskipped += [(gate.name, target) for gate in restricting if ask(plan, Stage.PRE_PROMOTION, (gate,))]
     pending = {waiting[0].name for stage in (Stage.PRE_PREVIEW, Stage.PRE_PROMOTION) if (waiting := ask(plan, stage))}
-    return Waits(missing, rollout.paused, bool(pending - {gate.name for gate in restricting}), tuple(unskipped))
+    return Waits(missing, plan.is_paused, bool(pending - {gate.name for gate in restricting}), tuple(unskipped))

@@ -24,10 +24,10 @@ from bluegreen.core.decide.refusals import (
     refused_backend,
     unanswered_routers,
 )
-from bluegreen.core.decide.release_lifecycle import complete, fail
+from bluegreen.core.decide.release_lifecycle import complete, fail, fall_back
 from bluegreen.core.decide.restrictions import restrictions
 from bluegreen.core.decide.retirement_hooks import schedule_hooks
-from bluegreen.core.decide.rollback_window import DEAD_AFTER_S, watch_for_death
+from bluegreen.core.decide.rollback_window import has_died
 from bluegreen.core.decide.suspension import SUSPENDED, resume_analysis, suspend_analysis
 from bluegreen.core.decide.timekeeping import in_time
 from bluegreen.core.decide.traffic import (
@@ -52,6 +52,7 @@ from bluegreen.core.record import (
     Promoting,
     Reason,
     WaiverKind,
+    is_rollback,
     waiver_kind,
 )
 from bluegreen.core.snapshot import ActionFailure, RouterState, Unobserved
@@ -157,7 +158,7 @@ def _switch_routers(plan: Plan, current: RevisionId, stable: RevisionId | None, 
         if _has_switched(plan, name, state, current):
             continue
         if why := _switch_failure(plan, name, refusal(plan, name, state, current), moved=moved):
-            fail(plan, Reason.LAYER_DEADLINE, why)
+            _fail_switch(plan, current, why)
             return
         message = f"switching router {name} to revision {current}" if state else f"cannot observe router {name}"
         plan.enter(Promoting(current, plan.record.phase.since, message))
@@ -169,6 +170,15 @@ def _switch_routers(plan: Plan, current: RevisionId, stable: RevisionId | None, 
             bring_back(plan, stable, empty_only=True, but=name)  # the other routers must serve until their turn
         return
     _ask_after_promotion(plan, current)
+
+
+def _fail_switch(plan: Plan, current: RevisionId, why: str) -> None:
+    """Fail the promotion, unless it is a rollback. That keeps the routers that have moved, and tries the rest."""
+    if is_rollback(plan.record):
+        fall_back(plan, current, Reason.LAYER_DEADLINE, why)
+        plan.enter(Progressing(current, plan.now))
+    else:
+        fail(plan, Reason.LAYER_DEADLINE, why)
 
 
 def _is_suspended(plan: Plan, current: RevisionId) -> bool:
@@ -199,7 +209,8 @@ def _suspend_promotion(plan: Plan, current: RevisionId) -> None:
     message = f"the promotion of revision {current} is {SUSPENDED}, and continues when it has replicas"
     plan.enter(Promoting(current, plan.record.phase.since, message))
     plan.found(suspended=True)
-    _watch_rollback_window(plan, current, plan.record.stable)
+    if why := has_died(plan, current, plan.record.stable):
+        fail(plan, Reason.DIED, why, may_freeze=True)
 
 
 def _has_switched(plan: Plan, name: str, state: RouterState | None, current: RevisionId) -> bool:
@@ -255,11 +266,7 @@ def _ask_after_promotion(plan: Plan, current: RevisionId) -> None:
 
 
 def healthy(plan: Plan) -> None:
-    """Handle the Healthy phase: keep every router on the stable revision.
-
-    If the stable revision dies while the previous revision is still fully available, fail the release, so that traffic
-    is rolled back.
-    """
+    """Handle the Healthy phase: keep every router on the stable revision."""
     stable = plan.record.stable
     assert stable is not None  # Healthy always has a stable revision
     plan.preparing = True
@@ -270,17 +277,6 @@ def healthy(plan: Plan) -> None:
     plan.set_message(f"cannot observe {', '.join(unobserved)}, so scale-downs are on hold" if unobserved else "")
     report_stranded(plan, stable)
     plan.add_message(run_always_hooks(plan, stable))
-    _watch_rollback_window(plan, stable, plan.record.previous)
-
-
-def _watch_rollback_window(plan: Plan, live: RevisionId, previous: RevisionId | None) -> None:
-    """Fail the release if `live` is dead, and `previous` can take over."""
-    if watch_for_death(plan, live, previous):
-        why = (
-            f"revision {live} had no available replicas, and still or again had none {DEAD_AFTER_S} s or more later, "
-            f"while revision {previous} was fully available"
-        )
-        fail(plan, Reason.DIED, why, may_freeze=True)
 
 
 def degraded(plan: Plan) -> None:

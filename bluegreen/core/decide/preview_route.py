@@ -100,6 +100,8 @@ def _keeps_preview(plan: Plan, name: str, aborted: RevisionState, shown: Shown) 
     if not (aborted.replicas and (aborted.ready or aborted.available)) or plan.pending("revision", aborted.id):
         return False
     entry = next((entry for entry in plan.record.retained if entry.revision == aborted.id), None)
+    if entry is not None and not entry.drains:  # a rollback has left it
+        return False
     if entry is None or entry.since is None or entry.delay_s is None:
         return True
     # An engine whose clock is behind must not undo the move that another engine has just made.

@@ -71,7 +71,7 @@ def _advance(plan: Plan) -> None:
     current = plan.record.current
     stable = plan.record.stable
     assert current is not None  # every attempt has a revision
-    forced = waiver_kind(plan.record) is WaiverKind.PROMOTE_FULL and current != stable and not plan.rollout.paused
+    forced = waiver_kind(plan.record) is WaiverKind.PROMOTE_FULL and current != stable and not plan.is_paused
     if stable is not None:
         track(plan, stable)
         if not forced:
@@ -169,7 +169,7 @@ def _gates_passed(plan: Plan, stage: Stage, only: tuple[Gate, ...] | None = None
 
 def _way_around(plan: Plan, current: RevisionId) -> str:
     """Return the advice for when the stable revision cannot take the traffic back, so that only the new one can."""
-    if plan.rollout.paused:
+    if plan.is_paused:
         return f". Use resume to send traffic to revision {current}"
     if plan.record.waived() or unknown_live_revision(plan.snapshot):  # it is on its way, or users are served
         return ""
@@ -340,7 +340,7 @@ def _keep_progressing(plan: Plan, message: str, *, working: bool = True) -> None
         if plan.rollout.progress_deadline_abort:  # it was set after the deadline expired
             fail(plan, Reason.ABORTED, phase.why)
         return  # stay Degraded until the revision makes progress
-    if plan.rollout.paused:
+    if plan.is_paused:
         _pause(plan, PauseReason.SPEC, _PAUSED_MESSAGE)
         return
     plan.enter(Progressing(current, since, message, best, progressed_at))
@@ -392,7 +392,7 @@ def _promote_if_ready(plan: Plan, current: RevisionId, stable: RevisionId | None
         _keep_progressing(plan, f"cannot observe {router_names(unobserved)}, so promotion is on hold", working=False)
     elif plan.pending_layers() and not forced:
         _keep_progressing(plan, "cancelling an unconfirmed traffic switch before promotion", working=False)
-    elif plan.rollout.paused:
+    elif plan.is_paused:
         _pause(plan, PauseReason.SPEC, _PAUSED_MESSAGE)
     else:
         _start_promoting(plan, current, stable)

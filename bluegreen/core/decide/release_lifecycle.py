@@ -2,23 +2,22 @@
 
 from __future__ import annotations
 
-import math
 from datetime import timedelta
 
 from attrs import evolve
 
-from bluegreen.core.commands import abort, failed, marked_failed
+from bluegreen.core.commands import abort, attempt_failed, failed, interrupt, with_stable
 from bluegreen.core.decide.advice import awaited_route, frozen_message
 from bluegreen.core.decide.awaited_policy import must_wait_for_policy
-from bluegreen.core.decide.connection_draining import is_unserved, mark_unserved
+from bluegreen.core.decide.connection_draining import mark_unserved
 from bluegreen.core.decide.decision import Plan
+from bluegreen.core.decide.fast_track import fast_track
 from bluegreen.core.decide.gates import follow_started_hooks
 from bluegreen.core.decide.hook_rules import preview_hooks, started_hooks
 from bluegreen.core.decide.lost_record import find_stable, has_rival, is_first_deployment, may_be_restored
 from bluegreen.core.decide.queued_release import must_wait_for_hooks, note_queued, returns
 from bluegreen.core.decide.restrictions import may_be_another_template
 from bluegreen.core.decide.retirement_hooks import NEXT_RELEASE_S, close_hooks
-from bluegreen.core.decide.rollback_window import is_held
 from bluegreen.core.decide.traffic import all_followed, bring_back, end_all_pending
 from bluegreen.core.hook_runs import point_of, preview_results
 from bluegreen.core.record import (
@@ -30,20 +29,23 @@ from bluegreen.core.record import (
     Progressing,
     Promoting,
     Reason,
-    Retained,
     Rollback,
     Waiver,
     WaiverKind,
     has_ended,
+    has_failed,
     is_frozen,
+    is_known_good,
+    rejection_of,
     requests_full_promotion,
     waiver_kind,
 )
-from bluegreen.core.retirement import failed_hook, unfit_reason
+from bluegreen.core.rejections import declared_rejection, rejection_text, without_declared_rejection, without_rejection
+from bluegreen.core.retirement import failed_hook
+from bluegreen.core.snapshot import WorkloadsState
 from bluegreen.core.spec import HookPoint, OnFailure, RevisionId
 from bluegreen.core.undo import is_return
 
-_SKIPPED = "gates and hooks are skipped"
 _STILL_APPLY: dict[WaiverKind | None, str] = {
     WaiverKind.FIRST_DEPLOYMENT: ": only beforePreview hooks, approvals, dependencies and windows apply",
     WaiverKind.PROMOTE_FULL: ": only beforePreview hooks, approvals, dependencies and windows apply",
@@ -107,8 +109,8 @@ def follow_template(plan: Plan) -> bool:
         return False
     template = plan.workloads.template if plan.workloads else record.current
     request = record.request
-    has_failed = isinstance(record.phase, Degraded) or failed_hook(record)
-    if request and (not has_failed or request.revision != record.current):
+    may_retry = isinstance(record.phase, Degraded) or failed_hook(record)
+    if request and (not may_retry or request.revision != record.current):
         plan.remember(request=None)
         request = None
     if template is None or (template == record.current and request is None):
@@ -136,12 +138,23 @@ def follow_template(plan: Plan) -> bool:
     for gate in started_hooks(plan):  # only a return does not wait for them
         plan.note(EntryKind.GATE_FAILED, gate=gate.name, why=f"cancelled by the rollback to revision {template}")
     close_hooks(plan, is_retry=template == record.current and failed_hook(record) is not None)
+    if template != record.current and plan.workloads and (why := _why_rejected(plan, plan.workloads)):
+        begin(plan, template, is_rejected=True)
+        fail(plan, Reason.REJECTED, why)
+        plan.remember(skips_on_abort=True)
+        return True
     begin(plan, template, waiver)
     if called_off and called_off.revision == template:
+        stop = interrupt if called_off.interrupted else abort
         why = called_off.why or "the release was waiting to start"
-        plan.record = abort(plan.record, template, called_off.by, plan.now, why=why)
-        plan.remember(skips_on_abort=True, interrupted=called_off.interrupted)
+        plan.record = stop(plan.record, template, called_off.by, plan.now, why=why)
+        plan.remember(skips_on_abort=True)
     return True
+
+
+def _why_rejected(plan: Plan, workloads: WorkloadsState) -> str:
+    rejection = declared_rejection(plan.record, plan.rollout, workloads)
+    return rejection_text(rejection, workloads.template) if rejection else ""
 
 
 def _end_superseded(plan: Plan) -> bool:
@@ -204,10 +217,11 @@ def _close_attempt(plan: Plan, template: RevisionId) -> None:
     bring_back(plan, stable)
 
 
-def begin(plan: Plan, revision: RevisionId, waiver: Waiver | None = None) -> None:
+def begin(plan: Plan, revision: RevisionId, waiver: Waiver | None = None, *, is_rejected: bool = False) -> None:
     """Start a new attempt to release `revision`, discarding earlier gate results, approvals and measurements.
 
-    `waiver`, if given, is the reason why this attempt skips its gates, such as promote-full.
+    `waiver`, if given, is the reason why this attempt skips its gates, such as promote-full. Unless the attempt
+    `is_rejected`, and so fails at once, it lifts the revision's rejection.
     """
     _accept_frozen(plan, revision)
     if runs := [memory.run.ended(plan.now, "the attempt ended") for memory in plan.record.gates if memory.run]:
@@ -222,6 +236,10 @@ def begin(plan: Plan, revision: RevisionId, waiver: Waiver | None = None) -> Non
         waiver = evolve(waiver, may_be_restored=may_be_restored(plan, revision))
     elif waiver is None and revision != record.stable and (why := fast_track(plan, revision)):
         waiver = Waiver(revision, attempt, why, "", plan.now, kind=WaiverKind.FAST_TRACK)
+    if record.rejections and not is_rejected:
+        plan.record = without_rejection(record, revision)
+        if plan.workloads is not None:
+            plan.record = without_declared_rejection(plan.record, plan.rollout, plan.workloads)
     plan.remember(
         phase=Progressing(revision, plan.now),
         current=revision,
@@ -236,7 +254,7 @@ def begin(plan: Plan, revision: RevisionId, waiver: Waiver | None = None) -> Non
         gates=(),
         approvals=(),
         outcomes=(),
-        dead_since=None,
+        dead_since=None if isinstance(record.phase, Promoting) else record.dead_since,
         interrupted=False,
     )
     plan.reset_router_deadlines()
@@ -274,68 +292,28 @@ def _accept_frozen(plan: Plan, revision: RevisionId) -> None:
     """
     record = plan.record
     if is_frozen(record) and revision not in (record.current, record.stable) and record.current:
-        plan.remember(stable=record.current, previous=record.stable)
-        why = f"the failed revision still had the live traffic (onFailure: freeze) when revision {revision} started"
+        plan.record = without_rejection(record, record.current)
+        plan.remember(stable=record.current, previous=_fit_to_return_to(plan), released_at=plan.now)
+        why = f"the failed revision was frozen, and still had the live traffic when revision {revision} started"
         plan.note(EntryKind.ACCEPTED, why=why)
 
 
-def fast_track(plan: Plan, revision: RevisionId) -> str:
-    """Return the reason why releasing `revision` counts as a quick rollback, which skips gates and hooks, or "".
-
-    All of these must be true:
-
-    - The revision was stable before, and has not failed or been undone since.
-    - No `afterRetirement` hook has started since then.
-    - Its scale-down delay has not expired, its scale-down is held, or it is within the rollout's `rollbackWindow`.
-    - If the rollout has hooks, the attempt is a return. Otherwise the effects of their earlier run may be out of date.
-    """
-    record = plan.record
-    state = plan.revisions.get(revision)
-    if revision not in record.proven or state is None or record.stable is None:
-        return ""
-    if unfit_reason(record, revision) or (plan.rollout.policy.hooks and not record.is_return):
-        return ""
-    window = plan.rollout.rollback_window_revisions
-    ordinal = state.ordinal
-    stable_ordinal = plan.revisions[record.stable].ordinal if record.stable in plan.revisions else math.inf
-    kept = next((entry for entry in record.retained if entry.revision == revision), None)
-    still_runs = state.replicas and not is_unserved(plan, revision)  # not started again by an unfinished attempt
-    if still_runs and kept is not None and _within_delay(plan, kept):
-        return f"fast track: the revision served before and is still running; {_SKIPPED}"
-    between = sum(ordinal < other.ordinal < stable_ordinal for other in plan.revisions.values())
-    if window is not None and ordinal < stable_ordinal and between < window:
-        return f"fast track: the revision is within the rollback window of {window}; {_SKIPPED}"
-    return ""
-
-
-def _within_delay(plan: Plan, kept: Retained) -> bool:
-    """Return True if the scale-down of an old revision (`kept`) is held, or its delay has not expired.
-
-    Only the timer counts, not whether the revision's replicas are still running. A timer that has not started counts
-    only for a return.
-
-    scaleDownDelayRevisionLimit cancels delays. While it is exceeded, only the previous revision's delay counts.
-    """
-    if is_held(plan, kept.revision):
-        return True
-    limit = plan.rollout.strategy.scale_down_delay_revision_limit
-    rank = 1 if kept.revision == plan.record.previous else len(plan.record.retained)
-    if limit is not None and rank > limit:
-        return False
-    if kept.since is None:
-        return plan.record.is_return and kept.delay_s != 0
-    return kept.delay_s is None or not plan.passed(kept.since, kept.delay_s)
+def _fit_to_return_to(plan: Plan) -> RevisionId | None:
+    """Return the stable revision, which is about to be replaced, unless it must not get the traffic back."""
+    return None if rejection_of(plan.record, plan.record.stable) else plan.record.stable
 
 
 def fail(plan: Plan, reason: Reason, why: str, *, may_freeze: bool = False) -> None:
     """Fail the current attempt, so that traffic is rolled back.
 
-    If `may_freeze` is true and the policy has `onFailure: freeze`, leave the traffic where it is instead.
+    If `may_freeze` is true, the traffic has moved. It then stays where it is if the policy has `onFailure: freeze`, or
+    if a gate of a return has failed: that gate may still be measuring the revision that the return has left.
     """
-    if may_freeze and plan.rollout.policy.on_failure is OnFailure.FREEZE:
-        plan.record = marked_failed(plan.record)
+    is_gate_of_return = plan.record.is_return and reason in (Reason.GATE_FAILED, Reason.GATE_DEADLINE)
+    if may_freeze and (plan.rollout.policy.on_failure is OnFailure.FREEZE or is_gate_of_return):
+        plan.record = attempt_failed(plan.record)
         if isinstance(plan.record.phase, Healthy):  # a later abort needs a revision to roll back to
-            plan.remember(stable=plan.record.previous, previous=None)
+            plan.record = with_stable(plan.record, plan.record.previous)
         plan.record = plan.record.ended_runs(plan.now, why)
         plan.enter(Degraded(plan.record.current, plan.now, Reason.FROZEN, why))
         plan.note(EntryKind.FROZEN, why=why)
@@ -343,6 +321,17 @@ def fail(plan: Plan, reason: Reason, why: str, *, may_freeze: bool = False) -> N
     plan.record = failed(plan.record, reason, why, plan.now)
     plan.findings = plan.record.findings
     plan.note(EntryKind.ABORTED, why=why)
+
+
+def fall_back(plan: Plan, earlier: RevisionId, reason: Reason, why: str) -> None:
+    """Make an `earlier` revision the stable one again. Only an attempt for the revision that it replaces fails."""
+    left = plan.record.stable
+    plan.record = with_stable(plan.record, earlier)
+    plan.reset_router_deadlines()
+    if plan.record.current == left and not has_failed(plan.record):
+        fail(plan, reason, why)
+    else:
+        plan.note(EntryKind.ROLLED_BACK, revision=left, stable=earlier, why=why)
 
 
 def complete(plan: Plan) -> None:
@@ -354,17 +343,20 @@ def complete(plan: Plan) -> None:
     if record.is_return and record.current not in order:  # it was stable before the record can tell
         order = (record.current, *order)
     # The first stable revision may have been adopted. It cannot have been undone, because none came before it.
-    was_first = order[:1] == (left,) and left not in record.failed
+    was_first = order[:1] == (left,) and is_known_good(record, left)
     proven = (*record.proven, left) if was_first else record.proven
     plan.remember(
         phase=Healthy(record.current, plan.now),
         stable=record.current,
-        previous=left if left != record.current else record.previous,
+        previous=_fit_to_return_to(plan) if left != record.current else record.previous,
         stable_order=order,
         proven=tuple(sorted({record.current, *(revision for revision in plan.revisions if revision in proven)})),
         failed=tuple(revision for revision in record.failed if revision != record.current),
+        rejections=tuple(rejection for rejection in record.rejections if rejection.lasts or record.is_return),
+        released_at=plan.now,
         dead_since=None,
         hold=None,
+        outage=None,
     )
     plan.record = plan.record.ended_runs(plan.now, "the attempt completed")
     plan.note(EntryKind.COMPLETED)

@@ -24,10 +24,12 @@ from bluegreen.core.decide.timekeeping import backend_confirms
 from bluegreen.core.decide.traffic import all_followed, followed, is_reconfirming
 from bluegreen.core.history import without_forgotten
 from bluegreen.core.outages import unknown_live_revision
-from bluegreen.core.record import Healthy, Promoting, Retained, is_frozen
+from bluegreen.core.record import RECOVERY_S, Healthy, Promoting, Record, Retained, is_frozen, is_rollback, rejection_of
 from bluegreen.core.snapshot import Everything, RevisionState, Target
-from bluegreen.core.spec import RevisionId
+from bluegreen.core.spec import RevisionId, Rollout
 
+ABORT_DELAY_S = 30
+"""The default of `abortScaleDownDelaySeconds` for a revision that never had live traffic."""
 RESTART_GRACE_S = 30
 """Seconds after a process starts during which it scales no old revision down. A shorter delay shortens this too.
 
@@ -131,8 +133,7 @@ def _retained_entries(plan: Plan) -> list[Retained]:
     These are the ones already in the record, plus any other revision that has replicas but is no longer needed.
     """
     record = plan.record
-    strategy = plan.rollout.strategy
-    needed = {record.stable} if plan.given_up else {record.stable, record.current}
+    needed = {record.stable, plan.undo_target, None if plan.given_up else record.current}
     if record.stable is None:  # no revision can take over, so keep every revision that has traffic
         needed |= _with_traffic(plan)
         needed |= {revision for revision in plan.revisions if _is_referenced(plan, revision)}
@@ -141,11 +142,28 @@ def _retained_entries(plan: Plan) -> list[Retained]:
     for state in sorted(plan.revisions.values(), key=lambda state: state.ordinal):
         if not state.replicas or state.id in needed or state.id in known:
             continue
-        delay: int | None = strategy.scale_down_delay_seconds
-        if state.id == record.current:
-            delay = strategy.abort_scale_down_delay_seconds or None
-        entries.append(Retained(state.id, delay))
+        entries.append(retention(plan.rollout, record, state.id))
     return entries
+
+
+def retention(rollout: Rollout, record: Record, revision: RevisionId) -> Retained:
+    """Return for how long a revision keeps running, now that it is no longer needed.
+
+    A client that keeps its connection stays with a replica until that stops. So a rollback is complete only once the
+    revision that it has left is scaled down.
+    """
+    rejection = rejection_of(record, revision)
+    has_served = revision not in record.unserved
+    is_rolled_back = has_served and (rejection is not None or is_rollback(record))
+    written_s = rollout.strategy.abort_scale_down_delay_seconds
+    if revision != record.current and not is_rolled_back:
+        return Retained(revision, rollout.strategy.scale_down_delay_seconds)
+    if written_s is not None:
+        return Retained(revision, written_s or None)
+    if not has_served:
+        return Retained(revision, ABORT_DELAY_S)
+    # The cause of a crash may be one that the stable revision shares, and that shows only once it has the traffic.
+    return Retained(revision, RECOVERY_S if rejection and rejection.crashed else 0, drains=False)
 
 
 def _is_last_resort(plan: Plan, revision: RevisionId) -> bool:
@@ -213,13 +231,14 @@ def _expired(plan: Plan, entries: list[Retained]) -> set[RevisionId]:
         delay = 0 if entry.revision in excess else entry.delay_s
         if entry.since is None or delay is None or stands_by(plan, entry.revision):
             continue
-        drain = drain_seconds(plan, entry.revision)
+        drain = drain_seconds(plan, entry)
         due = plan.passed(entry.since, delay) and plan.passed(left_at(plan, entry.since), drain)
         keep_s = max(delay, drain)
         grace_over = plan.passed(plan.snapshot.running_since, min(keep_s, RESTART_GRACE_S))
         if due and not grace_over:
             grace_over = backend_confirms(plan, entry, keep_s)
-        if due and grace_over and (not in_use(plan, entry.revision) or _max_drain_expired(plan, entry.since, keep_s)):
+        is_in_use = entry.drains and due and grace_over and in_use(plan, entry.revision)
+        if due and grace_over and (not is_in_use or _max_drain_expired(plan, entry.since, keep_s)):
             expired.add(entry.revision)
         elif due and grace_over and _has_clients(plan, entry.revision):
             report_held(plan, entry.revision, "clients are still connected to it")
@@ -261,7 +280,7 @@ def ensure_replicas(plan: Plan) -> None:
         return
     record = plan.record
     desired = plan.rollout.replicas
-    kept = {record.stable, record.previous, *record.may_show} - plan.expired
+    kept = {record.stable, record.previous, plan.undo_target, *record.may_show} - plan.expired
     if not plan.given_up and plan.preparing:
         kept.add(record.current)
     for revision in sorted(revision for revision in kept if revision is not None):
@@ -280,7 +299,7 @@ def ensure_replicas(plan: Plan) -> None:
 
 def _is_standby(plan: Plan, state: RevisionState) -> bool:
     """Return True if the revision runs only in case of a rollback."""
-    return state.id not in (plan.record.stable, plan.record.current, *plan.record.may_show)
+    return state.id not in (plan.record.stable, plan.record.current, plan.undo_target, *plan.record.may_show)
 
 
 def _is_switching(plan: Plan) -> bool:

@@ -17,7 +17,16 @@ from bluegreen.core.gate_names import APPROVER_PREFIX, WINDOW_GATE
 from bluegreen.core.gate_order import window_name
 from bluegreen.core.gates import Gate
 from bluegreen.core.python_gates import StandInGate
-from bluegreen.core.record import Approval, ApprovalKind, DependencyNeed, EntryKind, Record, WaiverKind, waiver_kind
+from bluegreen.core.record import (
+    Approval,
+    ApprovalKind,
+    DependencyNeed,
+    EntryKind,
+    Record,
+    WaiverKind,
+    is_known_good,
+    waiver_kind,
+)
 from bluegreen.core.restrictions.approvals import ApprovalGate
 from bluegreen.core.restrictions.dependencies import DependencyGate, dependency_gates, older_dependencies
 from bluegreen.core.restrictions.windows import WindowGate
@@ -182,8 +191,7 @@ def _approver_entries(plan: Plan, rule: ApprovalRule) -> list[Approval]:
 def _rollback_exemption(plan: Plan) -> str:
     """Return why the attempt is a rollback, or "". Its revision must have been stable, and not have failed since."""
     record = plan.record
-    is_known_good = record.current in record.stable_order and record.current not in record.failed
-    is_rollback = record.current in record.proven or (record.is_return and is_known_good)
+    is_rollback = record.current in record.proven or (record.is_return and is_known_good(record, record.current))
     return "not required, because this revision was stable before" if is_rollback else ""
 
 

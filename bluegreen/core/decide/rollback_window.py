@@ -35,7 +35,7 @@ def update_hold(plan: Plan) -> None:
 
 def _next_hold(plan: Plan) -> Hold | None:
     hold = plan.record.hold
-    if plan.record.previous is None or not plan.rollout.replicas:
+    if not (plan.record.previous or plan.record.outage) or not plan.rollout.replicas:
         return None
     if plan.workloads is None:  # no evidence of a failure, nor of a recovery without a break
         return hold and Hold()
@@ -52,18 +52,31 @@ def is_held(plan: Plan, revision: RevisionId) -> bool:
     return plan.record.hold is not None and revision == plan.record.previous
 
 
-def watch_for_death(plan: Plan, live: RevisionId, previous: RevisionId | None) -> bool:
-    """Return True if `live` has nothing available, and also had nothing `DEAD_AFTER_S` or more ago in the same hold.
+def is_down(plan: Plan, revision: RevisionId) -> bool:
+    """Return True if the revision should have replicas, and was observed without an available one."""
+    return plan.workloads is not None and plan.available(revision) == 0 and plan.rollout.replicas > 0
+
+
+def can_take_over(plan: Plan, revision: RevisionId | None) -> bool:
+    """Return True if the revision is fully available, and no scale-down of it is in flight."""
+    return revision is not None and plan.is_fully_available(revision) and not plan.pending("revision", revision)
+
+
+def has_died(plan: Plan, live: RevisionId, previous: RevisionId | None) -> str:
+    """Return why `live` counts as dead, or "": it has nothing available, as `DEAD_AFTER_S` or more ago in this hold.
 
     `previous` must have been able to take over ever since. Otherwise the cause may be one that both revisions share.
     """
-    is_down = plan.workloads is not None and plan.available(live) == 0 and plan.rollout.replicas > 0
-    can_take_over = previous and plan.is_fully_available(previous) and not plan.pending("revision", previous)
     since = plan.record.dead_since
-    if not (can_take_over and (is_down or plan.record.hold)):
+    if not (can_take_over(plan, previous) and (is_down(plan, live) or plan.record.hold)):
         since = None
-    elif is_down:
+    elif is_down(plan, live):
         since = since or plan.now
     if since != plan.record.dead_since:
         plan.remember(dead_since=since)
-    return is_down and since is not None and plan.passed(since, DEAD_AFTER_S)
+    if not (is_down(plan, live) and since and plan.passed(since, DEAD_AFTER_S)):
+        return ""
+    return (
+        f"revision {live} had no available replicas, and still or again had none {DEAD_AFTER_S} s or more later, "
+        f"while revision {previous} was fully available"
+    )

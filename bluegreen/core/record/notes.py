@@ -24,6 +24,23 @@ class Hold:
 
 
 @frozen
+class Outage:
+    """The stable revision had no available replica at `since`, and has not recovered for long enough to end the hold.
+
+    - `is_dead`: it also had none 30 s or more later.
+    - `is_shared`: it has crashed while the revision before it could not take over.
+    - `fatal_exits`: the value of its `RevisionState.exits` that causes a rollback, once that is known.
+    - `crashed_at`: when it reached that value.
+    """
+
+    since: datetime
+    is_dead: bool = False
+    is_shared: bool = False
+    fatal_exits: int | None = None
+    crashed_at: datetime | None = None
+
+
+@frozen
 class FreedCapacity:
     """An old revision was scaled down to make room for the rejected replicas of the stable `revision`.
 

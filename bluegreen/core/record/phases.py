@@ -23,6 +23,7 @@ class Reason(StrEnum):
     PROGRESS_DEADLINE = "ProgressDeadlineExceeded"
     BACKEND = "BackendError"
     FROZEN = "Frozen"
+    REJECTED = "RevisionRejected"
 
 
 RECOVERING: Final = frozenset({Reason.PROGRESS_DEADLINE, Reason.BACKEND})

@@ -208,7 +208,8 @@ def ending_of(goal: Goal, current: RolloutObject) -> Ending:
         return _rollback_ending(goal, current)
     if status.reason == INVALID_SPEC and status.seen:
         return Ending(Exit.DEGRADED)
-    if record.request or not current.is_up_to_date:
+    is_undoing = record.undo is not None and record.undo.target == goal.revision != record.current
+    if record.request or is_undoing or not current.is_up_to_date:
         return NOT_DONE
     has_failed = standing_of(record) in FAILED
     if has_failed and runs_abort_hooks(record):

@@ -8,10 +8,9 @@ from contextlib import suppress
 from functools import partial
 from typing import Final
 
-from attrs import evolve, frozen
+from attrs import frozen
 
 from bluegreen.backends.kubernetes.client.errors import Forbidden
-from bluegreen.backends.kubernetes.client.kinds import annotations_of
 from bluegreen.backends.kubernetes.rollout_client import INVALID_SPEC, RolloutStatus
 from bluegreen.controller.declaration.fallback_rollout import fallback_rollout
 from bluegreen.controller.declaration.spec_reader import SpecReader
@@ -21,8 +20,10 @@ from bluegreen.core import commands
 from bluegreen.core.record import Record, is_given_up
 from bluegreen.core.snapshot import Observed, Unobserved, WorkloadsState
 from bluegreen.core.spec import RevisionId, Rollout
-from bluegreen.deployment.controlled.receipt import SpecReceipt
+from bluegreen.core.undo import undone_revisions
+from bluegreen.deployment.controlled.receipt import Receipt
 from bluegreen.deployment.controlled.rollout_object import RolloutObject
+from bluegreen.deployment.controlled.send import request_undo
 from bluegreen.deployment.controlled.spec import EditedObject, NotEditable
 from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.deployment.stores.observe import RolloutReader
@@ -33,11 +34,6 @@ from bluegreen.errors import CommandError, Conflict, IllegalCommand, SpecError
 
 CATCH_UP_S: Final = 3.0
 """How long, in seconds, a plain `undo` waits for the controller to act on the latest spec."""
-UNDONE_IN: Final = "bluegreen.dev/undone-in-attempt"
-"""The annotation that an `undo` leaves if it withdraws a pod template whose release never started.
-
-The record shows no return then, so a second `undo` would otherwise go one revision further back.
-"""
 
 
 @frozen
@@ -82,7 +78,7 @@ class ObjectSource:
         """Let the API server check the change, and refuse it unless the controller would then release `target`."""
         refusal = partial(_refusal, self.handle, self.record, target, flags=flags)
         try:
-            edited = await self._patch(undone, target, None)
+            edited = await self._patch(undone, target, dry_run=True)
             rollout, problems = await _resolve(edited, self.record)
         except (NotEditable, SpecError) as error:
             raise refusal(str(error)) from error
@@ -102,32 +98,36 @@ class ObjectSource:
             raise refusal(f"the controller cannot move the traffic: {errors[0]}")
         return observation, warnings
 
-    async def declare(self, undone: Rollout, target: RevisionId, confirm: Callable[..., None], by: str) -> SpecReceipt:
-        """Patch the pod template. A spec has no field for the author."""
-        return (await self._patch(undone, target, confirm)).receipt(target)
+    async def declare(self, undone: Rollout, target: RevisionId, confirm: Callable[..., None], by: str) -> Receipt:
+        """Leave the undo in the status, and only then patch the pod template, which a sync may reverse at once."""
+        receipt = await self._request(target, confirm, by)
+        edited = await self._patch(undone, target, dry_run=False)
+        return receipt if self.workloads.template == target else edited.receipt(target)
 
-    async def _patch(self, undone: Rollout, target: RevisionId, confirm: Callable[..., None] | None) -> EditedObject:
-        """Declare `target`, and return the object as the API server stores it. Without `confirm`, do a dry run."""
+    async def _request(self, target: RevisionId, confirm: Callable[..., None], by: str) -> Receipt:
+        while True:
+            edited = await EditedObject.holding_template(await RolloutObject.read(self.handle))
+            record = _record_of(edited)
+            if edited.template == self.edited.template or (await edited.workloads(self.handle)).template != target:
+                confirm(edited.outline.template, record)  # otherwise another operator has sent the same undo
+            undone = undone_revisions(record, self.workloads, target)
+            with suppress(Conflict):
+                return await request_undo(edited.current, target, undone, by)
+
+    async def _patch(self, undone: Rollout, target: RevisionId, *, dry_run: bool) -> EditedObject:
+        """Declare `target`, and return the object as the API server stores it. A later declaration is left alone."""
         while True:
             edited = await EditedObject.holding_template(await RolloutObject.read(self.handle))
             is_same = edited.template == self.edited.template
-            if (self.workloads if is_same else await edited.workloads(self.handle)).template == target:
+            if (is_same and self.workloads.template == target) or not (is_same or dry_run):
                 return edited
-            record = _record_of(edited)
-            fields = edited.template_field(undone.template)
-            if confirm is not None:
-                confirm(edited.outline.template, record)
-            if target == record.current == record.stable:
-                fields["/metadata/annotations"] = {**annotations_of(edited.body), UNDONE_IN: str(record.attempt)}
             with suppress(Conflict):
-                return await edited.patch(fields, dry_run=confirm is None)
+                return await edited.patch(edited.template_field(undone.template), dry_run=dry_run)
 
 
 def _record_of(edited: EditedObject) -> Record:
     """Return the record as the controller will have it once it has carried out the requests that wait."""
-    record = apply_client_requests(edited.current.body, edited.current.record, Clock().now())
-    is_undone = annotations_of(edited.body).get(UNDONE_IN) == str(record.attempt)
-    return evolve(record, is_return=True) if is_undone else record
+    return apply_client_requests(edited.current.body, edited.current.record, Clock().now())
 
 
 async def _resolve(edited: EditedObject, record: Record) -> tuple[Rollout, str]:

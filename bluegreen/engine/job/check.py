@@ -126,4 +126,4 @@ def failed(record: Record, revision: RevisionId, by: str, now: datetime, why: st
         return record
     name = CheckGate(revision).name
     gates = tuple(evolve(gate, answer="no", why=why) if gate.gate == name else gate for gate in record.gates)
-    return commands.abort(commands.marked_failed(evolve(record, gates=gates)), revision, by, now, why=why)
+    return commands.abort(commands.attempt_failed(evolve(record, gates=gates)), revision, by, now, why=why)

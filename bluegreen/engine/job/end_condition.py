@@ -9,6 +9,7 @@
 - With `closePreview`, a release that has ended is not done until every preview route is closed.
 - On a timeout, the exit code is 3 if the release has already failed, and 5 otherwise.
 - A command whose release fails waits for the scale-down of its own revision, but not for the delay of an earlier one.
+- No command ends before the revision that a rollback has left is scaled down, if that is due at once.
 - The rules are the same whether the command reconciles the rollout itself or watches another process do so.
 - `afterRetirement` hooks count as part of the scale-down, and their failure does not fail the release. A command
   that does not wait for the scale-down still finishes a hook that its own engine has started.
@@ -33,6 +34,7 @@ from bluegreen.core.outages import unknown_live_revision
 from bluegreen.core.preview import must_be_closed
 from bluegreen.core.record import (
     Degraded,
+    EntryKind,
     Healthy,
     Paused,
     Promoting,
@@ -42,6 +44,7 @@ from bluegreen.core.record import (
     is_called_off,
     is_given_up,
     is_switching,
+    owes_rollback,
     waits_aborted,
 )
 from bluegreen.core.retirement import declared_hooks, scheduled, unfinished_hooks
@@ -147,6 +150,8 @@ def ending_of(goal: Goal, rollout: Rollout, decision: Decision, snapshot: Snapsh
     if (unobserved := _unobserved_routers(snapshot)) and not isinstance(record.phase, Degraded):
         return Ending(None, unobserved)
     template = workloads.value.template
+    if record.undo and record.undo.target == goal.revision == record.current:  # no rejected template supersedes it
+        template = goal.revision
     if record.request or template != record.current:
         return Ending(None, _awaited_hook(rollout, record))
     ending = _release_ending(goal, rollout, decision, snapshot, now)
@@ -180,6 +185,11 @@ def superseded_ending(goal: Goal, record: Record, live: str | None) -> Ending:
     if has_succeeded and not goal.requires_hooks:  # its `afterRetirement` hooks wait until it is declared again
         later = f"The later release of revision {record.current} has failed or was aborted."
         return Ending(Exit.OK, f"Revision {goal.revision} has the live traffic. {later}")
+    was_restored = any(entry.kind is EntryKind.ROLLED_BACK and entry.stable == live for entry in record.history)
+    if goal.revision == record.stable == live and was_restored:
+        return Ending(
+            Exit.OK, f"Revision {goal.revision} has the live traffic. Revision {record.current} was declared since."
+        )
     failure = "has failed, and " if goal.revision in record.failed else ""
     return Ending(Exit.DEGRADED, f"revision {goal.revision} {failure}was superseded by revision {record.current}")
 
@@ -215,6 +225,8 @@ def status_ending(state: RolloutState) -> Ending:
     stored = state.observation.stored.record
     if decision is None or stored is None or decision.record.current != stored.current:
         return NOT_DONE  # no supervisor has started this release, even if it has no traffic to move
+    decision = evolve(decision, record=evolve(decision.record, retained=()))
+    state = evolve(state, decision=decision)
     if state.driver is None and isinstance(decision.record.phase, Degraded):
         actions = tuple(action for action in decision.actions if not _moves_preview(action))
         rollout = state.observation.rollout
@@ -281,7 +293,7 @@ def _release_ending(goal: Goal, rollout: Rollout, decision: Decision, snapshot: 
     standing = standing_of(record, serving)
     if standing is Standing.STALLED:  # the engine never stops trying
         return Ending(Exit.DEGRADED)
-    if record.asked or _is_busy(until, decision, snapshot):
+    if record.asked or _is_busy(until, decision, snapshot) or owes_rollback(record):
         return NOT_DONE
     if runs_abort_hooks(record):
         return NOT_DONE
@@ -366,6 +378,8 @@ def _rollback_ending(goal: Goal, decision: Decision, snapshot: Snapshot) -> Endi
     has_succeeded = goal.revision not in active and stable in (None, confirmed_live(snapshot))
     if runs_abort_hooks(record):
         return Ending(None, "the rollback is complete, but a hook has not finished" if has_succeeded else "")
+    if owes_rollback(record):
+        return NOT_DONE
     if has_succeeded:
         return Ending(Exit.OK, called_off_notice(record))
     if stable is None:

@@ -15,7 +15,7 @@ from bluegreen.codec import dump_rollout
 from bluegreen.core import commands
 from bluegreen.core.check_gate import CheckGate, without_hold
 from bluegreen.core.gates import PROMOTION
-from bluegreen.core.record import Degraded, Healthy, Paused, Promoting, Record, waits_aborted
+from bluegreen.core.record import Degraded, Healthy, Paused, Promoting, Record, owes_rollback, waits_aborted
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.engine.clock import Clock
 from bluegreen.engine.declaration import revision_to_apply, run_command, update_stored
@@ -58,9 +58,8 @@ class JobOptions:
     """How a job behaves. See `release` for `check`, `abort_on_stop`, `rollback_timeout_s` and `by`.
 
     `until` is the point at which the job ends. If it is None, the job ends as soon as the outcome is known. With
-    `retry_changed`, a failed revision gets a new attempt if another part of the rollout has changed, and with
-    `retry` in any case. With `keeps_pause`, a passed check does not end the manual pause. With `requires_hooks`, a
-    failed `afterRetirement` hook gives exit code 3.
+    `retry`, a revision that has failed or was rejected gets a new attempt. With `keeps_pause`, a passed check does not
+    end the manual pause. With `requires_hooks`, a failed `afterRetirement` hook gives exit code 3.
     """
 
     by: str = ""
@@ -68,7 +67,6 @@ class JobOptions:
     abort_on_stop: bool = False
     rollback_timeout_s: float | None = ROLLBACK_TIMEOUT_S
     until: Until | None = None
-    retry_changed: bool = False
     order: PlaceInOrder = field(factory=PlaceInOrder)
     retry: bool = False
     keeps_pause: bool = False
@@ -122,7 +120,9 @@ class ReleaseJob:
         # Note the revision first, so that a job that is stopped during the save still knows what to abort.
         evidence.revision = await revision_to_apply(engine.backend, rollout, stored)
         self._join(self.before or stored, evidence.revision)
-        declaration = await apply_with_hold(engine, rollout, self.options.by, hold=evidence.has_check)
+        declaration = await apply_with_hold(
+            engine, rollout, self.options.by, hold=evidence.has_check, retry=self.options.retry
+        )
         revision = evidence.revision = declaration.revision
         if declaration.rollout != declaration.before.rollout:  # otherwise an earlier try may have saved it
             self._join(declaration.before, revision)
@@ -131,8 +131,6 @@ class ReleaseJob:
         failed = before.record if before.record and is_rolling_back(revision, before.record) else None
         if failed is not None and failed.interrupted:
             self.retried = "its last attempt was only interrupted"
-        elif failed is not None and self.changed and self.options.retry_changed:
-            self.retried = "the manifest has changed"
         elif failed is not None and self.options.retry:
             self.retried = "a retry was requested"
         if self.retried:
@@ -254,6 +252,8 @@ class ReleaseJob:
             return NOT_DONE
         outcome = evidence.outcome()
         if evidence.is_superseded and outcome is not None:
+            if outcome.code is Exit.OK and evidence.stopped is None and owes_rollback(record):
+                return NOT_DONE
             return Ending(outcome.code, outcome.why if outcome.reason == SUPERSEDED else "")
         if evidence.stopped is None and self._is_checking(state.observation.rollout, record, revision):
             return NOT_DONE
@@ -273,9 +273,11 @@ class ReleaseJob:
             goal = Goal(until, revision, is_unchanged=not (self.changed or self.retried))
             ending = goal.ending(state) if state.is_saved else NOT_DONE
             return self.options.order.ending(ending, state)
-        if is_rolling_back(revision, record):  # wait for the routers and for the onAbort hooks
-            is_busy = record.asked or runs_abort_hooks(record)
+        if is_rolling_back(revision, record):  # wait for the routers, the onAbort hooks and the connections
+            is_busy = record.asked or runs_abort_hooks(record) or owes_rollback(record)
             return Ending(outcome.code) if outcome is not None and (overdue or not is_busy) else NOT_DONE
+        if evidence.stopped is None and owes_rollback(record):
+            return NOT_DONE
         return Ending(outcome.code if outcome is not None else evidence.stopped)
 
     def _abort_stalled(self, record: Record, revision: RevisionId) -> None:
@@ -349,13 +351,12 @@ class ReleaseJob:
         def abort(record: Record, _rollout: Rollout, now: datetime) -> Record:
             nonlocal started
             started = record.attempt >= self._attempt
-            if record.queued == revision:  # the hook that it waits for may outlast this job
-                return commands.abort_queued(record, revision, self._by, interrupted=interrupted)
-            if not self._may_abort(record, revision):
+            if record.queued != revision and not self._may_abort(record, revision):
                 return record
-            aborted = commands.abort(record, revision, self._by, now, why=why)
+            if interrupted:
+                return commands.interrupt(record, revision, self._by, now, why=why)
             # A queued revision is another job's.
-            return evolve(aborted, interrupted=interrupted, called_off=record.called_off)
+            return evolve(commands.abort(record, revision, self._by, now, why=why), called_off=record.called_off)
 
         while not started:
             try:

@@ -7,7 +7,7 @@ from typing import Final
 from attrs import frozen
 
 from bluegreen.core.check_gate import CheckGate
-from bluegreen.core.record import Record, is_switching
+from bluegreen.core.record import Record, is_switching, rejection_of
 from bluegreen.core.snapshot import Observed, Snapshot
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.core.standing import COMPLETED, GIVEN_UP, Standing, standing_of
@@ -37,11 +37,14 @@ def outcome_of(revision: RevisionId, rollout: Rollout, record: Record, snapshot:
     if not isinstance(snapshot.workloads, Observed):
         return None
     declared = snapshot.workloads.value.template
+    if record.undo and record.undo.target == revision:  # it completes whatever is declared meanwhile
+        declared = revision
     serving = serving_in(rollout, record, snapshot)
     standing = standing_of(record, serving)
     why = record.phase.message
     # The job has succeeded even if its revision is short of some replicas, or if the next one is declared already.
-    completed = record.stable == revision and (declared != revision or standing in COMPLETED)
+    is_stable = record.stable == revision and not rejection_of(record, revision)
+    completed = is_stable and (declared != revision or standing in COMPLETED)
     available = any(state.id == revision and state.available for state in snapshot.workloads.value.revisions)
     has_traffic = serving.live == revision and not is_switching(record)
     serves_as_declared = available or not rollout.replicas

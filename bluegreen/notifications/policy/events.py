@@ -27,6 +27,7 @@ from bluegreen.core.gates import PROMOTION
 from bluegreen.core.json_values import printable
 from bluegreen.core.outages import unserved_routers, with_unready_reasons
 from bluegreen.core.record import Entry, EntryKind, Paused, Reason, Record, Rollback, elapsed
+from bluegreen.core.record.stable_order import stable_before
 from bluegreen.core.release_variables import container_images, main_image
 from bluegreen.core.snapshot import Observed, RevisionState, Snapshot
 from bluegreen.core.spec import JSON, RevisionId, Rollout
@@ -125,6 +126,10 @@ def events_in(change: RecordChange) -> Iterator[ReleaseEvent]:
                 yield ReleaseEvent("rolledBack", change, before, _ROLLING_BACK, why)
             case EntryAdded(entry, attempt) if entry.kind is EntryKind.COMPLETED and entry.stable != entry.revision:
                 yield _completed(change, entry, attempt)
+            case EntryAdded(entry) if entry.kind is EntryKind.ROLLED_BACK:
+                yield ReleaseEvent(
+                    "rolledBack", change, evolve(after, current=entry.revision), _ROLLING_BACK, entry.why
+                )
             case AttemptStalled(phase):
                 yield ReleaseEvent("unhealthy", change, after, "is not making progress", phase.why)
             case OutageBegan() if _has_lost_its_replicas(change):
@@ -172,11 +177,11 @@ def _failed(change: RecordChange, failure: FailureHandled) -> ReleaseEvent:
 
 def _completed(change: RecordChange, completion: Entry, attempt: Attempt) -> ReleaseEvent:
     after = change.after
-    if after.previous and attempt.is_undo:
+    if attempt.is_undo and (left := stable_before(after.stable_order)):
         # As in any other rollback, the event is about the revision that lost the traffic.
         image = _image(change, after.current)
         why = f"revision {after.current}{f' ({image})' if image else ''} was declared again, and is live"
-        return ReleaseEvent("rolledBack", change, evolve(after, current=after.previous), _ROLLED_BACK, why)
+        return ReleaseEvent("rolledBack", change, evolve(after, current=left), _ROLLED_BACK, why)
     summary = "is live" + (f", replacing revision {after.previous}" if after.previous else "")
     if attempt.start:
         took = elapsed(attempt.start.at, completion.at)

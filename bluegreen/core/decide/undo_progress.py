@@ -1,0 +1,77 @@
+"""Completes a stored `undo`, whatever is declared in the meantime.
+
+Normally the attempt for its target does the work. A rejected pod template does not supersede that attempt (see
+`Plan.of`). Any other one does, because it may be the fix. The target then keeps starting beside the new attempt, and
+becomes the stable revision once it is fully available.
+"""
+
+from __future__ import annotations
+
+from datetime import timedelta
+from typing import Final
+
+from bluegreen.core.decide.decision import Plan
+from bluegreen.core.decide.release_lifecycle import fall_back
+from bluegreen.core.decide.retirement_hooks import NEXT_RELEASE_S
+from bluegreen.core.decide.rollback_window import can_take_over
+from bluegreen.core.record import Healthy, Promoting, Reason, Undo, is_known_good, rejection_of
+from bluegreen.core.retirement import unfit_reason
+
+EDIT_S: Final = 5
+"""Seconds that the client of an `undo` may take to edit the spec, before the old spec counts as declared again."""
+
+
+def keep_undone_traffic(plan: Plan) -> None:
+    """Make the target stable if its promotion is superseded. The next attempt would otherwise move the traffic back."""
+    record = plan.record
+    if not (record.undo and _leaves_rejected(plan) and isinstance(record.phase, Promoting)):
+        return
+    if record.current == record.undo.target and plan.is_superseded:
+        _take_over(plan, record.undo)
+
+
+def start_target(plan: Plan) -> None:
+    """Run the target beside another attempt, and make it stable once it is fully available."""
+    undo = plan.record.undo
+    if undo is None or not _runs_beside_attempt(plan, undo):
+        return
+    plan.undo_target = undo.target
+    if plan.rollout.replicas and can_take_over(plan, undo.target):
+        _take_over(plan, undo)
+
+
+def end_undo(plan: Plan) -> None:
+    """Forget the `undo` once it has completed, failed or been superseded."""
+    undo = plan.record.undo
+    if undo is None or plan.workloads is None or _is_in_progress(plan, undo):
+        return
+    is_declared = plan.workloads.template == undo.target and not plan.ignores_spec
+    if is_declared or plan.passed(undo.at, EDIT_S):
+        plan.remember(undo=None)
+        if plan.ignores_spec:
+            plan.wake(plan.now + timedelta(seconds=NEXT_RELEASE_S))
+
+
+def _is_in_progress(plan: Plan, undo: Undo) -> bool:
+    record = plan.record
+    assert plan.workloads is not None  # checked by the caller
+    if plan.workloads.template != undo.target:
+        deadline_s = plan.rollout.progress_deadline_seconds
+        return _runs_beside_attempt(plan, undo) and not plan.passed(undo.at, deadline_s)
+    has_ended = isinstance(record.phase, Healthy) or (plan.given_up and not record.request)
+    return record.current != undo.target or not has_ended
+
+
+def _runs_beside_attempt(plan: Plan, undo: Undo) -> bool:
+    """Return True if the target needs no check, and has no attempt of its own."""
+    record = plan.record
+    is_good = is_known_good(record, undo.target) and not unfit_reason(record, undo.target)
+    return is_good and record.current != undo.target and undo.target in plan.revisions and _leaves_rejected(plan)
+
+
+def _leaves_rejected(plan: Plan) -> bool:
+    return rejection_of(plan.record, plan.record.stable) is not None
+
+
+def _take_over(plan: Plan, undo: Undo) -> None:
+    fall_back(plan, undo.target, Reason.ABORTED, f"revision {plan.record.stable} was undone by {undo.by}")

@@ -1,0 +1,23 @@
+"""The migration from record schema 2, which has no rejections and does not say when the last release completed."""
+
+from __future__ import annotations
+
+from attrs import evolve
+
+from bluegreen.core.record import EntryKind, Record, has_failed
+from bluegreen.core.rejections import with_rejection
+
+
+def migrated(record: Record) -> Record:
+    """Return a record of schema 2 with the facts that schema 3 has added, as far as it shows them.
+
+    Schema 2 does not tell an `undo` from a revert, so a revision that was undone is not rejected. For earlier attempts,
+    it also does not tell a failure from a stopped job, so only the latest attempt is rejected.
+    """
+    completions = [entry for entry in record.history if entry.kind is EntryKind.COMPLETED and entry.stable is None]
+    if completions and completions[-1].revision == record.stable:
+        record = evolve(record, released_at=completions[-1].at)
+    if not has_failed(record) or record.interrupted or record.current is None or record.current not in record.failed:
+        return record
+    aborts = [entry for entry in record.history if entry.kind is EntryKind.ABORTED and entry.at >= record.phase.since]
+    return with_rejection(record, record.current, by=aborts[-1].by if aborts else "")

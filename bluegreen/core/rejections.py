@@ -1,0 +1,107 @@
+"""Keeps a rejected revision out: declaring its pod template again releases nothing.
+
+An `undo`, an abort and a failure reject a revision. A revert does not, and neither does the abort by a job that was
+stopped. Only `retry`, `promote --full` and `undo --to-revision` lift a rejection.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Final
+
+from attrs import evolve
+
+from bluegreen.core.record import Promoting, Record, Rejection, is_frozen, rejection_of
+from bluegreen.core.snapshot import WorkloadsState
+from bluegreen.core.spec import JSON, RevisionId, Rollout
+from bluegreen.core.spec.rollout import revision_name
+
+LIMIT: Final = 50
+"""The number of rejections that a record keeps. The oldest one goes first, unless it lasts and another does not."""
+CHART_LABELS: Final = frozenset({"helm.sh/chart", "app.kubernetes.io/version"})
+"""The pod labels that change with every version of a Helm chart, even if only another of its services has changed."""
+
+
+def with_rejection(record: Record, revision: RevisionId, *, by: str = "", crashed: bool = False) -> Record:
+    """Return the record with `revision` rejected. `by` is the operator who did that, or "" after a failure."""
+    earlier = rejection_of(record, revision) or Rejection(revision)
+    served = earlier.served or _has_served(record, revision)
+    rejection = evolve(earlier, by=by or earlier.by, served=served, crashed=crashed or earlier.crashed)
+    rejections = [*(other for other in record.rejections if other is not earlier), rejection]
+    if len(rejections) > LIMIT:
+        rejections.remove(min(rejections[:-1], key=lambda other: other.lasts))
+    proven = tuple(other for other in record.proven if other != revision)
+    return evolve(record, rejections=tuple(rejections), proven=proven)
+
+
+def _has_served(record: Record, revision: RevisionId) -> bool:
+    is_promoted = revision == record.current and (isinstance(record.phase, Promoting) or is_frozen(record))
+    return is_promoted or revision in (*record.stable_order, *record.may_show)
+
+
+def without_rejection(record: Record, revision: RevisionId | None) -> Record:
+    """Return the record without the rejection of `revision`."""
+    return evolve(record, rejections=tuple(other for other in record.rejections if other.revision != revision))
+
+
+def without_declared_rejection(record: Record, rollout: Rollout, workloads: WorkloadsState) -> Record:
+    """Return the record without every rejection that keeps the declared pod template out."""
+    while rejection := declared_rejection(record, rollout, workloads):
+        record = without_rejection(record, rejection.revision)
+    return record
+
+
+def declared_rejection(record: Record, rollout: Rollout, workloads: WorkloadsState) -> Rejection | None:
+    """Return the rejection that keeps the declared pod template out, or None."""
+    declared = workloads.template
+    if record.undo and record.undo.target == declared:
+        return None
+    if rejection := rejection_of(record, declared):
+        return rejection
+    if declared in record.stable_order or not any(rejection.digest for rejection in record.rejections):
+        return None
+    digest = _digest(workloads.referenced_template or rollout.template)
+    rejection = next((rejection for rejection in record.rejections if rejection.digest == digest), None)
+    return rejection if rejection and not _is_digest_of_good_revision(digest, record, workloads) else None
+
+
+def _is_digest_of_good_revision(digest: str, record: Record, workloads: WorkloadsState) -> bool:
+    """Return True if only the labels tell a good revision from the rejected one. They must then count."""
+    return any(
+        state.template is not None and _digest(state.template) == digest
+        for state in workloads.revisions
+        if state.id in record.stable_order and not rejection_of(record, state.id)
+    )
+
+
+def with_digests(record: Record, rollout: Rollout, workloads: WorkloadsState) -> Record:
+    """Return the record with the digest of each rejected template that has a chart label. A command cannot see it."""
+    templates = {state.id: state.template for state in workloads.revisions}
+    templates[workloads.template] = workloads.referenced_template or rollout.template
+
+    def completed(rejection: Rejection) -> Rejection:
+        template = templates.get(rejection.revision)
+        if rejection.digest or template is None or CHART_LABELS.isdisjoint(_labels(template)):
+            return rejection
+        return evolve(rejection, digest=_digest(template))
+
+    rejections = tuple(map(completed, record.rejections))
+    return record if rejections == record.rejections else evolve(record, rejections=rejections)
+
+
+def _labels(template: Mapping[str, JSON]) -> Mapping[str, str]:
+    return (template.get("metadata") or {}).get("labels") or {}
+
+
+def _digest(template: Mapping[str, JSON]) -> str:
+    labels = {name: value for name, value in _labels(template).items() if name not in CHART_LABELS}
+    return revision_name({**template, "metadata": {**(template.get("metadata") or {}), "labels": labels}})
+
+
+def rejection_text(rejection: Rejection, declared: RevisionId) -> str:
+    """Say why the `declared` revision is not released."""
+    cause = f"was rejected by {rejection.by}" if rejection.by else "has failed before"
+    if rejection.revision == declared:
+        return f"revision {declared} is not released, because it {cause}"
+    twin = f"revision {rejection.revision}, which {cause}"
+    return f"revision {declared} is not released, because only its chart labels differ from {twin}"
