@@ -34,7 +34,7 @@ def _cause(plan: Plan, revision: RevisionId) -> str:
         return "undo returns to a revision that served before"
     if revision not in record.proven:  # a revert has left it
         return ""
-    if _is_still_running(plan, revision):
+    if _is_within_delay(plan, revision):
         return "the revision served before and is still running"
     if window != 0 and _was_replaced_recently(plan, revision):
         return "the revision served until the last release"
@@ -43,11 +43,12 @@ def _cause(plan: Plan, revision: RevisionId) -> str:
     return ""
 
 
-def _is_still_running(plan: Plan, revision: RevisionId) -> bool:
-    """Return True if the revision has run since it had the traffic. An unfinished attempt may have started it again."""
-    state = plan.revisions.get(revision)
-    is_retained = any(entry.revision == revision for entry in plan.record.retained)
-    return is_retained and state is not None and state.replicas > 0 and not is_unserved(plan, revision)
+def _is_within_delay(plan: Plan, revision: RevisionId) -> bool:
+    """Return True if the revision has run since it had the traffic, and its scale-down delay has not expired."""
+    kept = next((entry for entry in plan.record.retained if entry.revision == revision), None)
+    if kept is None or is_unserved(plan, revision):  # an unfinished attempt has started it again
+        return False
+    return kept.since is None or kept.delay_s is None or not plan.passed(kept.since, kept.delay_s)
 
 
 def _was_replaced_recently(plan: Plan, revision: RevisionId) -> bool:

@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from attrs import evolve
 
-from bluegreen.core.record import EntryKind, Record, has_failed
-from bluegreen.core.rejections import with_rejection
+from bluegreen.core.record import EntryKind, Record, Rejection, has_failed
 
 
 def migrated(record: Record) -> Record:
@@ -20,4 +19,5 @@ def migrated(record: Record) -> Record:
     if not has_failed(record) or record.interrupted or record.current is None or record.current not in record.failed:
         return record
     aborts = [entry for entry in record.history if entry.kind is EntryKind.ABORTED and entry.at >= record.phase.since]
-    return with_rejection(record, record.current, by=aborts[-1].by if aborts else "")
+    served = record.current in (*record.stable_order, *record.may_show)
+    return evolve(record, rejections=(Rejection(record.current, aborts[-1].by if aborts else "", served),))
