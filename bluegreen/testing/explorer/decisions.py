@@ -34,7 +34,7 @@ from bluegreen.engine.events import SnapshotTaken
 from bluegreen.testing.assumed_dependencies import ready_dependencies
 from bluegreen.testing.explorer.bounds import Scope
 from bluegreen.testing.explorer.canonical_records import NOW, RecordTable
-from bluegreen.testing.explorer.replica_model import placed
+from bluegreen.testing.explorer.replica_model import exits_of, placed
 from bluegreen.testing.explorer.safety import InvariantChecker
 from bluegreen.testing.explorer.states import (
     ALL_REVISIONS,
@@ -93,8 +93,7 @@ class DecisionResult(NamedTuple):
       token like resourceVersion. Its flag is `FRESH` if that token matches the snapshot, and otherwise `STALE`.
     - `wake_s`: the number of seconds until the next decision is due.
     - `broken`: a description of the first invariant that the decision violates, or "".
-    - `turn`: the decision with its snapshot, for the invariants that also depend on history. It is None if no
-      previous revision runs, because only those need it.
+    - `turn`: the decision with its snapshot, for the invariants that also depend on history.
     """
 
     record_id: int
@@ -103,7 +102,7 @@ class DecisionResult(NamedTuple):
     wake_s: float | None
     decision: Decision
     broken: str
-    turn: Turn | None
+    turn: Turn
 
 
 class DecisionCache:
@@ -185,7 +184,7 @@ class DecisionCache:
             wake_s,
             decision,
             self._checker.check_decision(turn),
-            turn if decision.record.previous or (record and record.previous) else None,
+            turn,
         )
 
     # Converting a state into an observation.
@@ -228,6 +227,8 @@ class DecisionCache:
             rejected=desired - placed(counts),
             awaiting_traffic=placed(counts) - available if self._scope.needs_traffic else 0,
             marked_stable=number == marked,
+            exited=placed(counts) - available if exits_of(counts) else 0,
+            exits=(placed(counts) - available) * exits_of(counts),
         )
 
     def _layer(self, number: int, layer: LayerState | None, live: bool) -> LayerSeen:

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from bluegreen.testing.explorer.decisions import DecisionInput, DecisionResult
 from bluegreen.testing.explorer.record_loss import check_adoption, with_gates_tracked
 from bluegreen.testing.explorer.replica_model import scaled_down, scaled_up
-from bluegreen.testing.explorer.safety import check_held, check_landing
+from bluegreen.testing.explorer.safety import check_history, check_landing
 from bluegreen.testing.explorer.state_tables import StateSpace
 from bluegreen.testing.explorer.states import (
     CANCELLED,
@@ -24,7 +24,6 @@ from bluegreen.testing.explorer.states import (
     WorldState,
     WorldTransition,
 )
-from bluegreen.testing.invariants.hold import held_after
 
 # Transition labels are trace script lines, with `{}` in place of the engine's name. `coverage` and `counterexample`
 # match on them.
@@ -93,7 +92,7 @@ class EngineTransitions:
         inputs, fresh = self._space.decision_input(world, engine)
         result = self._space.decisions.decide(inputs)
         broken = result.broken or check_adoption(world, result.decision.record, self._scope.revisions)
-        if broken := broken or check_held(world, result.turn):
+        if broken := broken or check_history(world, result.turn):
             yield self._step(SAVES, world, engine, violation=broken)
             return
         yield from self._save(world, engine, result, inputs, fresh)
@@ -111,7 +110,7 @@ class EngineTransitions:
         outstanding = self._outstanding(world, engine, result, inputs, fresh)
         after = world._replace(record_id=result.record_id, outstanding=outstanding)
         after = with_gates_tracked(after, result.decision.record, self._scope.revisions)
-        after = after._replace(held_s=held_after(world.held_s, result.turn) if result.turn else 0.0)
+        after = after._replace(watch=world.watch.after(result.turn))
         after = self._space.with_returns_tracked(world, after)
         if engine.loaded is not None:
             after = after._replace(declared=engine.loaded.declared)
@@ -282,7 +281,7 @@ class EngineTransitions:
         In the new state, the record's timestamps are that much older, and the engine's uptime is that much longer.
         """
         record_id = self._space.records.older(world.record_id, seconds)
-        after = world._replace(record_id=record_id, held_s=max(world.held_s - seconds, 0.0))
+        after = world._replace(record_id=record_id, watch=world.watch.older(seconds, seconds))
         change = self._space.changes.intern(Change(TIME, seconds=seconds))
         older = -1
         if engine is not None:

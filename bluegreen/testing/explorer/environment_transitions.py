@@ -12,12 +12,13 @@ from attrs import evolve
 from bluegreen.core import commands
 from bluegreen.core.record import Record
 from bluegreen.core.snapshot import Observed
+from bluegreen.core.undo import undone_revisions
 from bluegreen.errors import IllegalCommand, StaleCommand
 from bluegreen.testing.explorer.canonical_records import NOW
 from bluegreen.testing.explorer.coverage import add_phase_change
 from bluegreen.testing.explorer.engine_transitions import EngineTransitions
 from bluegreen.testing.explorer.record_loss import fully_restored, losses
-from bluegreen.testing.explorer.replica_model import can_be_ready, scaled_up, with_available
+from bluegreen.testing.explorer.replica_model import can_be_ready, crashed, placed, scaled_up, with_available
 from bluegreen.testing.explorer.state_tables import StateSpace
 from bluegreen.testing.explorer.states import (
     ALL_REVISIONS,
@@ -82,6 +83,7 @@ class EnvironmentTransitions:
         return WorldTransition(label, self._space.worlds.intern(after), -1, change, self._space.cost[cost])
 
     def _pods(self, world: WorldState) -> Iterator[WorldTransition]:
+        record = self._space.records.record(world.record_id)
         for number, replicas in enumerate(world.workloads):
             if replicas is None:
                 continue
@@ -97,6 +99,9 @@ class EnvironmentTransitions:
                 after = _with_replicas(world, number, with_available(replicas, fewer))
                 label = f"pods of {name} fail {available - fewer}"
                 yield self._step(label, world, after, WORKLOADS, cost="fail")
+            if self._scope.pod_failures and placed(replicas) and record and record.stable == name and number:
+                after = _with_replicas(world, number, crashed(replicas))
+                yield self._step(f"pods of {name} die after 0s", world, after, WORKLOADS, cost="fail")
 
     def _exits(self, world: WorldState) -> Iterator[WorldTransition]:
         """Let terminating pods exit. Engines never read that late, because it would only make them wait longer."""
@@ -133,19 +138,23 @@ class EnvironmentTransitions:
             add_phase_change(self._space.decisions.phase_changes, record, after)
             if changed != world:
                 label = "promote --full" if name == "promote-full" else name
-                yield self._saved(label, world, changed, name)
-        last = len(self._names) - 1
-        if "apply" in allowed and world.declared < last:
-            label = f"apply {self._names[world.declared + 1]}"
-            yield self._saved(label, world, world._replace(declared=world.declared + 1), "apply")
+                yield self._saved(label, world, self._space.with_returns_tracked(world, changed, is_command=True), name)
+        for later in range(world.declared + 1, len(self._names)) if "apply" in allowed else ():
+            yield self._declared(world, later, "apply")
         if "undo" in allowed and world.declared:
-            label = f"apply {self._names[world.declared - 1]}"
-            yield self._saved(label, world, world._replace(declared=world.declared - 1), "undo")
+            yield self._declared(world, world.declared - 1, "undo")
         if "undo" in allowed:
             yield from self._plain_undo(world, record)
+        if world.editing != NO_REVISION:
+            yield self._declared(world, world.editing, "")
+
+    def _declared(self, world: WorldState, number: int, cost: str) -> WorldTransition:
+        """Declare a revision. An `undo` that has yet to edit the spec leaves this declaration alone."""
+        after = world._replace(declared=number, editing=NO_REVISION)
+        return self._saved(f"apply {self._names[number]}", world, after, cost)
 
     def _plain_undo(self, world: WorldState, record: Record) -> Iterator[WorldTransition]:
-        """Run the real `undo` without a revision. Yield nothing if it refuses, or leaves the declaration as it is."""
+        """Run the real `undo` without a revision: in one save, and with the spec edit as a later step."""
         inputs, _ = self._space.decision_input(world, self._space.idle)
         _, snapshot = self._space.decisions.look(inputs)
         if not isinstance(snapshot.workloads, Observed):
@@ -154,18 +163,21 @@ class EnvironmentTransitions:
         states = tuple(evolve(state, template={"revision": state.id}) for state in workloads.revisions)
         try:
             undone = commands.undo(self._scope.rollout, record, evolve(workloads, revisions=states))
+            chosen = undone.template["revision"]
+            stored = commands.store_undo(record, chosen, undone_revisions(record, workloads, chosen), "ann", NOW)
         except IllegalCommand:
             return
-        chosen = undone.template["revision"]
-        if chosen == workloads.template:
-            return
-        after = world._replace(declared=self._names.index(chosen))
-        if chosen == record.current == record.stable:  # as in `engine.declaration`, because no attempt will start
-            after = after._replace(record_id=self._space.records.intern(evolve(record, is_return=True)))
-        if self._scope.commands.count("undo") > 1:  # only a later undo depends on this one
-            after = after._replace(returns=world.returns._replace(undone_to=chosen))
-        problem = world.returns.undo_problem(workloads.template, chosen)
-        yield self._saved("undo", world, after, "undo")._replace(violation=problem and f"invariant 15: {problem}")
+        declared = workloads.template
+        log = world.returns.after_undo(record, chosen, declared).after(record, stored, is_command=True)
+        if self._scope.commands.count("undo") > 1 and chosen != declared:  # only a later undo depends on this one
+            log = log._replace(undone_to=chosen)
+        problem = world.returns.undo_problem(declared, chosen) if chosen != declared else ""
+        target = self._names.index(chosen)
+        after = world._replace(record_id=self._space.records.intern(stored), returns=log, editing=NO_REVISION)
+        step = self._saved("undo", world, after._replace(declared=target), "undo")
+        yield step._replace(violation=problem and f"invariant 15: {problem}")
+        if chosen != declared:  # a script replays the edit that is still to come as one that a sync has reversed
+            yield self._saved(f"undo\napply {declared}", world, after._replace(editing=target), "undo")
 
     def _saved(self, label: str, before: WorldState, after: WorldState, cost: str) -> WorldTransition:
         return WorldTransition(

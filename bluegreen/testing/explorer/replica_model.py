@@ -14,16 +14,28 @@ from bluegreen.testing.trace import Turn
 
 def placed(counts: ReplicaCounts) -> int:
     """Return the number of a revision's replicas that hold capacity."""
-    return counts[0] - sum(counts[2:]) if counts else 0
+    return counts[0] - sum(counts[2:3]) if counts else 0
 
 
-def _counts(desired: int, available: int, running: int) -> tuple[int, ...]:
+def exits_of(counts: tuple[int, ...]) -> int:
+    """Return how often each of a revision's unavailable replicas has exited."""
+    return sum(counts[3:])
+
+
+def _counts(desired: int, available: int, running: int, exits: int) -> tuple[int, ...]:
+    if exits and available < running:
+        return desired, available, desired - running, exits
     return (desired, available) if running == desired else (desired, available, desired - running)
 
 
 def with_available(counts: tuple[int, ...], available: int) -> tuple[int, ...]:
     """Return a revision's counts with another number of available replicas."""
-    return (counts[0], available, *counts[2:])
+    return _counts(counts[0], available, placed(counts), exits_of(counts))
+
+
+def crashed(counts: tuple[int, ...]) -> tuple[int, ...]:
+    """Return a revision's counts after each of its replicas has exited once more."""
+    return _counts(counts[0], 0, placed(counts), exits_of(counts) + 1)
 
 
 def scaled_up(scope: Scope, workloads: Workloads, number: int, replicas: int) -> tuple[int, ...]:
@@ -31,12 +43,12 @@ def scaled_up(scope: Scope, workloads: Workloads, number: int, replicas: int) ->
     counts = workloads[number] or (0, 0)
     desired = max(counts[0], replicas)
     free = desired if scope.capacity is None else max(scope.capacity - sum(map(placed, workloads)), 0)
-    return _counts(desired, counts[1], min(desired, placed(counts) + free))
+    return _counts(desired, counts[1], min(desired, placed(counts) + free), exits_of(counts))
 
 
 def scaled_down(counts: tuple[int, ...], replicas: int) -> tuple[int, ...]:
     """Return a revision's counts after it is scaled to at most `replicas`. Available replicas are removed last."""
-    return _counts(min(counts[0], replicas), min(counts[1], replicas), min(placed(counts), replicas))
+    return _counts(min(counts[0], replicas), min(counts[1], replicas), min(placed(counts), replicas), exits_of(counts))
 
 
 def can_be_ready(scope: Scope, world: WorldState, number: int) -> int:

@@ -13,7 +13,6 @@ from bluegreen.core.retirement import unfit_reason
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.testing.explorer.states import PendingAction, WorldState
 from bluegreen.testing.invariants import INVARIANTS
-from bluegreen.testing.invariants.hold import held_after, hold_problem
 from bluegreen.testing.invariants.promotion import UNPROVEN_FAST_TRACK, skipped_gates_text
 from bluegreen.testing.invariants.trace_queries import Broken, Facts
 from bluegreen.testing.invariants.traffic import BACK_AFTER_S, EARLY_ROLLBACK
@@ -107,7 +106,8 @@ def _is_excused_by_record(broken: Broken, facts: Facts) -> bool:
     if record is None:
         return False
     if UNPROVEN_FAST_TRACK in sentence:
-        return any(skipped_gates_text(revision) in sentence for revision in record.proven)
+        undone_to = {record.undo.target} & {*record.stable_order} - {*record.failed} if record.undo else ()
+        return any(skipped_gates_text(revision) in sentence for revision in (*record.proven, *undone_to))
     if EARLY_ROLLBACK not in sentence:
         return False
     layer = facts.landed[broken.number].action.layer  # type: ignore[union-attr]
@@ -115,9 +115,11 @@ def _is_excused_by_record(broken: Broken, facts: Facts) -> bool:
     return since is not None and (turn.look.at - since).total_seconds() >= BACK_AFTER_S
 
 
-def check_held(world: WorldState, turn: Turn | None) -> str:
-    """Return how the decision of `turn` violates invariant 16, given the hold that `world` has counted, or ""."""
-    problem = hold_problem(held_after(world.held_s, turn), turn) if turn else ""
+def check_history(world: WorldState, turn: Turn) -> str:
+    """Return how the decision of `turn` violates invariant 15 or 16, given the history that `world` keeps, or ""."""
+    if problem := world.returns.decision_problem(turn):
+        return f"invariant 15: {problem}"
+    problem = world.watch.problem(turn)
     return problem and f"invariant 16: {problem}"
 
 

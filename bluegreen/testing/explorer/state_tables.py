@@ -152,12 +152,12 @@ class StateSpace:
         late = tuple(action for action in world.late if not self._is_fenced(action, part, bit))
         return world._replace(outstanding=outstanding, late=late)
 
-    def with_returns_tracked(self, before: WorldState, after: WorldState) -> WorldState:
+    def with_returns_tracked(self, before: WorldState, after: WorldState, *, is_command: bool = False) -> WorldState:
         """Return the state `after`, with the history for invariant 15 updated by the change of the record."""
         if "undo" not in self.scope.commands:
             return after
         records = self.records.record(before.record_id), self.records.record(after.record_id)
-        return after._replace(returns=before.returns.after(*records))
+        return after._replace(returns=before.returns.after(*records, is_command=is_command))
 
     def changed(self, before: WorldState, after: WorldState, part: int, rewritten: int = 0) -> int:
         """Store how one component differs between the model checker's states `before` and `after`.

@@ -11,6 +11,7 @@ from __future__ import annotations
 from typing import Generic, NamedTuple, TypeAlias, TypeVar
 
 from bluegreen.core.snapshot import DependencyState
+from bluegreen.testing.invariants.hold import Watch
 from bluegreen.testing.invariants.returns import ReturnLog
 
 T = TypeVar("T")
@@ -36,7 +37,8 @@ CANCELLED = -1
 ReplicaCounts: TypeAlias = tuple[int, ...] | None
 """A revision's desired and available replica counts, or None if the revision does not exist.
 
-A third number follows while some of its replicas are rejected for lack of capacity.
+A third number follows while some of its replicas are rejected for lack of capacity. A fourth says how often each
+unavailable replica has exited, if it has.
 """
 Workloads: TypeAlias = tuple[ReplicaCounts, ...]
 
@@ -69,7 +71,8 @@ class WorldState(NamedTuple):
     - `terminating`: a bit mask of the revisions that were scaled to zero, but whose pods have not exited yet.
     - `dependencies`: the observed states of the rollouts in `after`. None means that they are ready.
     - `returns`: the history that invariant 15 needs. It stays empty unless the search has the command `undo`.
-    - `held_s`: the seconds of hold that are left, as invariant 16 counts them.
+    - `watch`: the history that invariant 16 needs.
+    - `editing`: the index of the revision that an `undo` has stored as its target, but has yet to declare.
     """
 
     workloads: Workloads
@@ -88,7 +91,8 @@ class WorldState(NamedTuple):
     terminating: int = 0
     dependencies: tuple[DependencyState, ...] | None = None
     returns: ReturnLog = ReturnLog()
-    held_s: float = 0.0
+    watch: Watch = Watch()
+    editing: int = NO_REVISION
 
 
 class PendingAction(NamedTuple):

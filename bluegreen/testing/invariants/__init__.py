@@ -3,7 +3,7 @@
     invariants.check(trace)
 
 Invariants 1 to 8 are the safety rules in `bluegreen.core.decide`. One example is that live traffic is routed only to an
-available revision. Invariants 9 to 19 cover a lost record, limited capacity, the status, hooks,
+available revision. Invariants 9 to 20 cover a lost record, limited capacity, the status, hooks,
 `closePreview` and rollbacks.
 
 An engine's action is checked against the snapshot that the engine saw, not against the actual state. This is because
@@ -29,7 +29,7 @@ from bluegreen.testing.invariants.preview import check_preview_is_closed
 from bluegreen.testing.invariants.promotion import check_all_gates_passed
 from bluegreen.testing.invariants.replicas import check_needed_replicas_kept
 from bluegreen.testing.invariants.retirement import check_retirement_hooks
-from bluegreen.testing.invariants.returns import check_returns_are_final
+from bluegreen.testing.invariants.returns import check_returns_are_final, check_rollback_stops_replicas
 from bluegreen.testing.invariants.status import check_cause_is_named, check_status_needs_ready_replica
 from bluegreen.testing.invariants.trace_queries import Broken, Facts
 from bluegreen.testing.invariants.traffic import check_no_router_left_empty, check_traffic_needs_availability
@@ -54,11 +54,12 @@ INVARIANTS: Final[dict[int, tuple[str, Invariant]]] = {
     12: ("a rollout that waits or fails names the cause", check_cause_is_named),
     13: ("an afterRetirement hook starts only when no other revision can get traffic", check_retirement_hooks),
     14: ("with closePreview, the preview reaches nothing between releases", check_preview_is_closed),
-    15: ("only a declaration or an outage reverses a completed return", check_returns_are_final),
-    16: ("the previous revision is kept during a hold, and takes over only from a dead one", check_hold),
+    15: ("a rollback is final, and no check delays an undo", check_returns_are_final),
+    16: ("the previous revision is kept during a hold, and replaces only a dead one", check_hold),
     17: ("no hook starts while another runs or is being stopped", check_hooks_do_not_overlap),
     18: ("only an abort, a return, an approval or its deadline cuts a hook short", check_hooks_finish),
     19: ("an attempt that skips its checks skips no work", check_no_work_is_skipped),
+    20: ("the revision that a rollback leaves stops at once", check_rollback_stops_replicas),
 }
 """The description and the check function of each invariant, by number."""
 
@@ -91,14 +92,20 @@ def check(trace: Trace) -> None:
     - 14: With `closePreview`, the preview reaches nothing between releases.
     - 15: After a completed return to an earlier revision, the revision that it left gets live traffic again only if it
       is declared, or if the live revision has nothing available. An `undo` without a revision never declares it, and
-      never reverses another such `undo`.
+      never reverses another such `undo`. A revision that has failed, or was aborted or undone, gets no replicas and no
+      traffic until an operator asks for it. An `undo` to a good revision waits for no check and no pause, and no
+      declaration cancels it. A failed gate of a return sends no traffic back.
     - 16: After a shortage, the previous revision is kept until the live one has had 75% of its replicas available for
-      60 seconds. An automatic rollback needs two observations with nothing available, 30 seconds apart, and a previous
-      revision that was fully available in between. Only what an engine observed and stored counts.
+      60 seconds. An automatic rollback needs a previous revision that has stayed fully available, and either two
+      observations with nothing available, 30 seconds apart, or two exits that leave no replica running. If both
+      revisions were down, it needs another exit. After those 30 seconds it is required, whatever the latest attempt is
+      doing. Only what an engine observed and stored counts.
     - 17: No hook starts while another runs or is being stopped. Only the `onAbort` hooks of one attempt run together.
     - 18: Only an abort, a return, an approval or its deadline cuts a hook short.
     - 19: A promotion needs a result of each `beforePreview` hook, except in a return. A completed release has run each
       hook with `always`.
+    - 20: A rejected revision that had live traffic stops once the switch back has propagated, or 60 seconds later if it
+      has crashed, unless `abortScaleDownDelaySeconds` is set.
     """
     failures = list(_violations_with_moments(trace))
     if not failures:
@@ -112,7 +119,7 @@ def check(trace: Trace) -> None:
 def _violations_with_moments(trace: Trace, *numbers: int) -> Iterator[tuple[int, str]]:
     """Yield (index of the trace entry, message) for each invariant violation in the trace.
 
-    `numbers` selects the invariants to check, from 1 to 19. By default, all are checked.
+    `numbers` selects the invariants to check, from 1 to 20. By default, all are checked.
     """
     facts = Facts.of(trace)
     for number in numbers or INVARIANTS:

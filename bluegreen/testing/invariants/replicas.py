@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from bluegreen.core.actions import Ensure, Forget, Point, Retire
 from bluegreen.core.record import Record
+from bluegreen.core.record.stable_order import is_earlier
 from bluegreen.core.snapshot import Everything
 from bluegreen.core.spec import RevisionId
 from bluegreen.testing.invariants.trace_queries import (
@@ -139,22 +140,38 @@ def _needed_by_layers(turn: Turn, stable: RevisionId | None, revision: RevisionI
                 yield f"while its snapshot showed router {name} routing to {state.active}, and no revision was stable"
         elif state.active != stable or not is_confirmed:
             yield f"while its snapshot showed router {name} routing to {state.active}, not fully switched to {stable}"
-        if state.busy(revision) and turn.look.rollout.policy.drain_max_seconds is None:
+        may_cut = turn.look.rollout.policy.drain_max_seconds is not None or _was_rolled_back(turn, revision)
+        if state.busy(revision) and not may_cut:
             yield f"while router {name} still had open connections to that revision"
+
+
+def _was_rolled_back(turn: Turn, revision: RevisionId) -> bool:
+    """Return True if the record says that a rollback has left the revision, and no release can have replaced it."""
+    record = turn.decision.record
+    is_replaced = is_earlier(record.stable_order, revision) and revision in record.proven
+    return not is_replaced and any(kept.revision == revision and not kept.drains for kept in record.retained)
 
 
 def _check_scale_down_delay(facts: Facts, landed: Landed) -> Iterator[Broken]:
     """Check that a revision was not scaled down too soon after an engine moved live traffic away from it.
 
-    The required wait is the shortest of the revision's scale-down delays, capped at `GRACE_S` (30 seconds).
+    The required wait is the shortest of the revision's scale-down delays, capped at `GRACE_S` (30 seconds). After a
+    rollback, it is only the time that the switch needs to propagate.
     """
     revision = landed.action.revision  # type: ignore[union-attr]
     turn = landed.turn
     strategy = turn.look.rollout.strategy
     if strategy.scale_down_delay_revision_limit is not None:
         return
-    delays = [strategy.scale_down_delay_seconds, strategy.abort_scale_down_delay_seconds or GRACE_S, GRACE_S]
+    delays: list[float] = [
+        strategy.scale_down_delay_seconds,
+        strategy.abort_scale_down_delay_seconds or GRACE_S,
+        GRACE_S,
+    ]
     delays += [kept.delay_s for kept in turn.decision.record.retained if kept.revision == revision and kept.delay_s]
+    if strategy.abort_scale_down_delay_seconds is None and _was_rolled_back(turn, revision):
+        is_probed = all(state.probed for state in turn.layers.values())
+        delays.append(0 if is_probed else turn.look.rollout.policy.settle_seconds)
     for other in reversed(facts.landed):
         point = other.action
         if other.number >= landed.number or not isinstance(point, Point) or not is_active_point(point):

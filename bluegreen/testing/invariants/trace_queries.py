@@ -130,3 +130,8 @@ def has_failed(record: Record) -> bool:
 def scale_down_pending(record: Record, revision: RevisionId) -> bool:
     """Return True if the record lists a scale-down of the revision that is unconfirmed and may still take effect."""
     return any(write.object == f"revision:{revision}" for write in record.outstanding)
+
+
+def seconds_between(earlier: Turn, later: Turn) -> tuple[float, float]:
+    """Return the time between two decisions on the simulation's clock, and on the engines' clocks."""
+    return later.at_s - earlier.at_s, (later.look.at - earlier.look.at).total_seconds()

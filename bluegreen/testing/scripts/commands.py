@@ -69,6 +69,15 @@ def _pods_fail(run: ScriptRuntime, build: str, count: int | None = None, duratio
     run.outsider(f"fails pods of {build}", lambda: run.world.fail(pods.id, count, for_s=duration))
 
 
+def _pods_die(run: ScriptRuntime, build: str, duration: float) -> None:
+    """Make the pods of the application version `build` exit once they have been ready for `duration` seconds."""
+    revision = run.revision(build)
+    run.world.set_dies_after(revision, duration)
+    for replica in run.world.revisions[revision].replicas if revision in run.world.revisions else ():
+        replica.dies_at = max(replica.ready_at + duration, run.world.time())
+    run.world.touch("workloads")
+
+
 def _set_startup_time(run: ScriptRuntime, build: str, duration: float = NEVER) -> None:
     """Set how many seconds the pods of the application version `build` take to become ready (default: never)."""
     revision = run.revision(build)
@@ -215,9 +224,7 @@ COMMANDS: Final[Mapping[str, Callable[..., Awaitable[object] | None]]] = {
     "pods of {build} fail {count}": _pods_fail,
     "pods of {build} fail {count} for {duration}": _pods_fail,
     "pods of {build} never get ready": _set_startup_time,
-    "pods of {build} die after {duration}": lambda run, build, duration: run.world.set_dies_after(
-        run.revision(build), duration
-    ),
+    "pods of {build} die after {duration}": _pods_die,
     "pods of {build} become ready": _pods_ready,
     "pods of {build} become ready {count}": _pods_ready,
     "pods of {build} need traffic": lambda run, build: run.world.set_needs_traffic(run.revision(build)),

@@ -17,7 +17,7 @@ from bluegreen.core.record import Healthy
 from bluegreen.core.snapshot import ApprovalDecision, DependencyState
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.engine import Engine
-from bluegreen.errors import BluegreenError, IllegalCommand, RolloutDegraded, WaitTimedOut
+from bluegreen.errors import BluegreenError, RolloutDegraded, WaitTimedOut
 from bluegreen.ports import Backend, Hooks, MetricProvider
 from bluegreen.testing.assumed_dependencies import ready_dependencies
 from bluegreen.testing.simulator.engine_process import START, EngineProcess, simulated_clock
@@ -166,15 +166,10 @@ class Harness:
         """Run `undo` as a user would. Without `to_revision`, the command chooses the revision, or refuses."""
 
         async def apply() -> None:
-            rollout = self.world.stored.rollout or self.rollout
-            workloads = await self.backend().workloads.observe(rollout)
-            if self.world.record is None:
-                raise IllegalCommand("nothing is recorded yet")
-            undone = commands.undo(rollout, self.world.record, workloads, to_revision=to_revision)
-            chosen = revision_of(undone.template)
-            if to_revision is None and chosen != workloads.template:
-                self.trace.undos[len(self.trace.moments)] = workloads.template, chosen
-            await self.person.apply(undone)
+            declared = revision_of((self.world.stored.rollout or self.rollout).template)
+            chosen = await self.person.undo(by="ann", to_revision=to_revision)
+            if to_revision is None and chosen != declared:
+                self.trace.undos[len(self.trace.moments)] = declared, chosen
 
         await self.ask("undoes it", apply)
 
