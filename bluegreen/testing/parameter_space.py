@@ -53,7 +53,7 @@ BLUE_GREEN: Final[Choices] = {
     "auto_promotion_seconds": (0, 0, 0, 5, 60),
     "scale_down_delay_seconds": (30, 30, 0, 5, 600),
     "scale_down_delay_revision_limit": (None, None, None, 0, 1),
-    "abort_scale_down_delay_seconds": (30, 30, 0, 5, 600),
+    "abort_scale_down_delay_seconds": (None, None, 0, 5, 600),
 }
 POLICY: Final[Choices] = {
     "layer_deadline_seconds": (120, 20, 10),

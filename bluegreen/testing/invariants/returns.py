@@ -147,13 +147,14 @@ class ReturnLog(NamedTuple):
         is_accepted = is_frozen(before) and record.stable == before.current
         if record.stable != before.stable and record.stable in self.rejected and not is_accepted:
             yield f"made the rejected revision {record.stable} stable"
-        needed = {record.stable, *before.may_show, *(state.active for state in turn.layers.values())}
+        kept = {record.stable, record.current if is_frozen(record) else None}
+        needed = {*kept, *before.may_show, *(state.active for state in turn.layers.values())}
         for action in turn.decision.actions:
             if isinstance(action, Ensure) and action.revision in self.rejected - needed:
                 yield f"started the rejected revision {action.revision}"
         for write in traffic_writes(turn):
             source = turn.layers[write.layer].active if write.layer in turn.layers else None
-            is_spared = write.revision == record.stable and not (source == self.undoing and available(turn, source))
+            is_spared = write.revision in kept and not (source == self.undoing and available(turn, source))
             if write.revision in self.rejected and source != write.revision and not is_spared:
                 yield f"pointed router {write.layer} at the rejected revision {write.revision}"
 

@@ -9,9 +9,10 @@ from typing import TypeAlias
 from attrs import define, evolve, field
 
 from bluegreen.backends.memory import World
+from bluegreen.core.decide.replicas import ABORT_DELAY_S
 from bluegreen.core.gate_order import window_name
 from bluegreen.core.gates import PROMOTION
-from bluegreen.core.record import RECOVERY_S, Paused, PauseReason, Promoting, Record
+from bluegreen.core.record import Paused, PauseReason, Promoting, Record
 from bluegreen.core.spec import Analysis, Metric, Rollout
 from bluegreen.testing import virtual_time
 from bluegreen.testing.simulator.engine_process import START, simulated_clock
@@ -92,11 +93,9 @@ def long_enough_s(rollout: Rollout) -> float:
     measuring_s = sum(_analysis_s(analysis) for analysis in strategy.analyses)
     deadlines_s = rollout.progress_deadline_seconds + policy.layer_deadline_seconds * (1 + len(policy.routers))
     hooks_s = sum(hook.deadline_seconds for hook in policy.hooks)
-    delays_s = (
-        strategy.scale_down_delay_seconds
-        + (strategy.abort_scale_down_delay_seconds or RECOVERY_S)
-        + rollout.min_ready_seconds
-    )
+    abort_s = strategy.abort_scale_down_delay_seconds
+    abort_s = ABORT_DELAY_S if abort_s is None else abort_s
+    delays_s = strategy.scale_down_delay_seconds + abort_s + rollout.min_ready_seconds
     total_s = measuring_s + deadlines_s + hooks_s + delays_s + strategy.auto_promotion_seconds + PATIENCE_S
     return min(total_s, LONGEST_S)
 

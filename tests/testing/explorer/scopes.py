@@ -73,6 +73,33 @@ def bad_days(engines: int = 2) -> dict[str, Scope]:
     }
 
 
+def rollbacks(engines: int = 1) -> dict[str, Scope]:
+    """Return the searches in which undos, syncs, pushes, aborts and crashes come in any order, by name.
+
+    After an undo, `apply` either declares the undone revision again, as a sync does, or pushes the next one.
+    """
+
+    def scope(*commands: str, gates: tuple[Check, ...] = (), fields: Any = (), **bounds: Any) -> Scope:
+        usual_fields = {"layers": ("edge",), "abort_scale_down_delay_seconds": None, "gates": gates}
+        usual = {"engines": engines, "begins": "promoted", "templates": ("v2", "v3"), "answers": (True, False)}
+        declared = quick(**{**usual_fields, **dict(fields)})
+        return Scope(declared, **{**CALM, **usual, "commands": commands, "ticks": 2, **bounds})
+
+    analysis = (Check("after", Stage.POST_PROMOTION),)
+    stopped = {"scale_down_delay_seconds": 0}
+    return {
+        "an undo after the scale-down": scope("undo", gates=analysis, fields=stopped, templates=("v2",)),
+        "a sync or a push after an undo": scope("undo", "apply", "apply"),
+        "a push between two undos": scope("undo", "undo", "apply", fields=stopped, ticks=1),
+        "a sync and an abort": scope("undo", "apply", "abort", "retry", ticks=1),
+        "a gated revert": scope("undo", "undo", gates=analysis, fields={**stopped, "rollback_window_revisions": 0}),
+        "an undo on two routers": scope("undo", "apply", fields={"layers": ("edge", "mesh")}, ticks=1),
+        "a crash and a push": scope("apply", gates=(Check(),), pod_failures=1),
+        "a crash and an undo": scope("undo", "apply", fields={"replicas": 2}, pod_failures=1, ticks=1),
+        "a crash after the scale-down": scope(fields=stopped, pod_failures=3, ticks=3),
+    }
+
+
 def api(layers: tuple[str, ...] = ("edge",), **bounds: Any) -> Scope:
     """Return a search of api, whose analysis after the promotion may fail, and which an operator may undo."""
     declared = evolve(quick(layers=layers, gates=(Check("analysis", Stage.POST_PROMOTION),)), name="api")
