@@ -59,7 +59,7 @@ def replace_analyses(rollout: Rollout) -> Rollout:
 
 
 COMMANDS: Final = ("abort", "promote", "promote-full", "retry", "apply", "undo", "freeze")
-"""The user commands that the model checker can try. `apply` deploys the next template, and `undo` goes back.
+"""The user commands that the model checker can try. `apply` deploys a later template, and `undo` goes back.
 
 Each `undo` is tried in two forms: as the command of that name, which chooses a revision or refuses, and as a revert
 that declares the previous template.

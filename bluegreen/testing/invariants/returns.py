@@ -112,7 +112,7 @@ class ReturnLog(NamedTuple):
             return log
         if record.stable in log._earlier(before.stable) or (log.replaced and before.stable == record.stable):
             return log._replace(left=(log.left | {before.stable, log.replaced}) - {record.stable, None}, replaced=None)
-        return log._replace(rejected=log.lasting & log.rejected, replaced=None)
+        return log._replace(rejected=log.lasting & log.rejected, replaced=None, undoing=None)
 
     def _earlier(self, revision: RevisionId | None) -> tuple[RevisionId, ...]:
         return self.order[: self.order.index(revision)] if revision in self.order else ()

@@ -47,8 +47,6 @@ The time given by the `detect` assumption is simulated as well.
 """
 DEAD_S = 600.0
 """How long the new revision's replicas stay down in the scenarios where they all crash, in seconds."""
-CRASH_LOOP = "restarts-in-a-loop"
-"""The name of the scenario in which the new revision's replicas crash, and are restarted, over and over."""
 ONE_METRIC_BAD = "turns-bad-in-"
 """The start of the name of a scenario in which one metric of the live revision turns bad. The metric's name follows."""
 CRASHES_AFTER_S = 12.0
@@ -234,21 +232,16 @@ class SecondFamily(_Family):
             yield Scenario(f"abort-despite-{name}", story, self.build(), (fault, Ask(at_s, "abort")))
 
     def _undone(self) -> Iterator[Scenario]:
-        """Yield scenarios in which a user rolls back after the previous revision has been scaled down.
-
-        Such a rollback is an ordinary deployment of the previous application version.
-        """
+        """Yield a scenario in which a user rolls back after the previous revision has been scaled down."""
         if self.good.retired_at_s is None or self.good.healthy_at_s is None:
             return
         at_s = max(self.good.retired_at_s, self.good.healthy_at_s) + 60
-        story = f"is rolled back {span(at_s - self.live_s)} after going live, by deploying the previous revision again"
-        for name, how, command in (
-            ("undo-through-the-gates", "which an operator promotes immediately", "promote"),
-            ("undo-at-once", "with promote --full", "promote-full"),
-        ):
-            forced = [Ask(at_s + 1, f"approve {UNFIT_GATE}")] if declared_hooks(self.rollout) else []
-            commands = (Ask(at_s, "apply stable"), *forced, Ask(at_s + 1, command))
-            yield Scenario(name, f"{story}, {how}", self.build(), commands)
+        commands = [Ask(at_s, "undo")]
+        forced = [Ask(at_s + 1, f"approve {UNFIT_GATE}")] if declared_hooks(self.rollout) else []
+        if forced or not self.rollout.revision_history_limit:  # a plain undo is refused
+            commands = [Ask(at_s, "apply stable"), *forced, Ask(at_s + 1, "promote-full")]
+        story = f"is rolled back {span(at_s - self.live_s)} after going live, when the previous revision has stopped"
+        yield Scenario("undo-at-once", story, self.build(), tuple(commands))
 
     def _good_once(self) -> Iterator[Scenario]:
         """Yield a scenario in which each metric passes its first measurement and fails all later ones.
@@ -352,9 +345,8 @@ class SecondFamily(_Family):
         In one more scenario, they crash soon after each start.
         """
         looping = self.build(dies_after_s=self.rollout.min_ready_seconds + CRASHES_AFTER_S, restarts=True)
-        yield Scenario(
-            CRASH_LOOP, f"crashes {span(CRASHES_AFTER_S)} after each time that it becomes available", looping
-        )
+        story = f"crashes {span(CRASHES_AFTER_S)} after each time that it becomes available"
+        yield Scenario("restarts-in-a-loop", story, looping)
         healthy_s = self.good.healthy_at_s
         retired_s = self.good.retired_at_s
         moments = [("when-live", self.live_s + 5)]

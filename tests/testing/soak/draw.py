@@ -221,7 +221,7 @@ def _faults(rng: Random, rollout: Rollout) -> Faults:
     known = {
         **known,
         "scale_ups": ((Ask, {"what": (f"scale {rollout.replicas + 1}", f"scale {2 * rollout.replicas}")}),),
-        "rollbacks": ((Ask, {"what": ("undo", "undo", "abort")}),),
+        "rollbacks": ((Ask, {"what": ("undo", "undo", "undo", "abort", "apply next", "apply later")}),),
     }
     names = rng.choice(_FAULT_MIXES)
     at_s = _seconds(rng, 20)

@@ -24,7 +24,7 @@ from tests.testing.verification.support import AS_WRITTEN, TWO_LAYERS, WITH_LOAD
 
 pytestmark = [pytest.mark.search, pytest.mark.property, pytest.mark.timeout(900)]
 
-ALL = ((AS_WRITTEN,), ("no-way-back", "detect=4s,react=0s"))
+ALL = ((AS_WRITTEN,), ("nothing-after", "detect=4s,react=0s"))
 
 
 @pytest.fixture
@@ -69,13 +69,12 @@ def test_the_build_before_is_retained_from_the_verdict_on(article: Report) -> No
     assert "12m8s" in kept.says
 
 
-def test_the_way_back_is_a_moment_and_later_a_deployment(article: Report) -> None:
+def test_the_way_back_is_a_moment_and_later_the_start_of_a_replica(article: Report) -> None:
     while_retained, afterwards = answers(article, "How long does the way back take?")
     assert while_retained.says.startswith("An abort takes at most 1s while")
     # A layer that is out of reach just before the abort comes back a minute later, and follows a second after that.
     assert while_retained.says.endswith("engine crash happens just before the abort, the abort takes at most 1m1s.")
-    # A replica takes 30 s, the preview 2 s to settle; then there are five measurements of 1 s, 30 s apart.
-    assert "31s with undo and promote --full, or 3m7s if the gates are not skipped" in afterwards.says
+    assert afterwards.says.endswith("It takes 30s.")  # that is the start of a replica, because an undo runs no gate
 
 
 @pytest.mark.parametrize("name", [AS_WRITTEN, WITH_LOAD])
@@ -101,8 +100,8 @@ def test_the_invariants_hold_throughout(article: Report) -> None:
 
 def test_what_is_assumed_changes_what_is_answered(reports: Reports) -> None:
     """The build before is retained for the 5 s that a layer is drained: enough for whoever sees a bad one after 4 s."""
-    report = reports("no-way-back", "detect=4s,react=0s", ahead=ALL)
-    assert "no-way-back" not in {one.fault for one in report.answers}
+    report = reports("nothing-after", "detect=4s,react=0s", ahead=ALL)
+    assert "too early for a manual abort" not in named(report, "retained-too-briefly").says
     assert named(report, "nothing-would-notice").verdict is Verdict.WARNING
 
 
@@ -189,7 +188,7 @@ def test_two_layers_differ_for_as_long_as_one_that_has_moved_is_out_of_reach() -
 
 
 def test_a_gate_of_ones_own_without_a_deadline_is_named() -> None:
-    rollout = evolve(rollout_of("no-way-back"), gates=(ManualGate("change-board"),))
+    rollout = evolve(rollout_of("nothing-after"), gates=(ManualGate("change-board"),))
     found = list(check_stuck(asked(Assumptions(), "good", "nobody-comes", rollout=rollout)))
     assert [one.fault for one in found] == ["gate-without-deadline"]
     assert found[0].says.startswith("Gate change-board has no deadline")
@@ -259,6 +258,6 @@ def test_a_report_is_read_as_it_was_written(article: Report) -> None:
 
 @pytest.mark.nightly
 def test_the_same_is_answered_by_two_processes_as_by_one(reports: Reports) -> None:
-    rollout = rollout_of("no-way-back")
-    alone = reports("no-way-back", "capacity=50")
+    rollout = rollout_of("nothing-after")
+    alone = reports("nothing-after", "capacity=50")
     assert verify(rollout, Assumptions.of("capacity=50"), processes=2).answers == alone.answers

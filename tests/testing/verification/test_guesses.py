@@ -85,15 +85,9 @@ def test_how_long_anybody_waits_is_a_guess_too() -> None:
 
 @pytest.mark.search
 @pytest.mark.property
-@pytest.mark.parametrize(
-    ("delay", "assume", "found"),
-    [(20, "", "retained-too-briefly"), (20, "detect=30s", "no-way-back"), (0, "", "no-way-back")],
-)
-def test_when_a_bad_build_shows_is_a_guess_but_what_is_retired_at_once_is_gone(
-    delay: int, assume: str, found: str
-) -> None:
+@pytest.mark.parametrize(("delay", "assume"), [(20, ""), (20, "detect=30s"), (0, "")])
+def test_an_early_scale_down_is_only_a_warning_because_undo_starts_the_revision_again(delay: int, assume: str) -> None:
     strategy = evolve(SOUND.strategy, post_promotion_analysis=None, scale_down_delay_seconds=delay)
     rollout = evolve(SOUND, strategy=strategy)
     told = next(iter(check_retention(asked(Assumptions.of(assume), "good", "bad-after-30s", rollout=rollout))))
-    assert told.fault == found
-    assert (told.verdict is Verdict.FAULT) == (found == "no-way-back")
+    assert (told.fault, told.verdict) == ("retained-too-briefly", Verdict.WARNING)

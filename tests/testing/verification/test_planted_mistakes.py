@@ -7,7 +7,7 @@ from attrs import evolve
 
 from bluegreen.core.spec import Hook, HookPoint, OnDeadline, OnFailure, OnHookFailure, OnNoData, RouterSpec
 from bluegreen.core.spec.windows import Window, WindowKind
-from bluegreen.testing.verification import Assumptions, Verdict
+from bluegreen.testing.verification import Assumptions, Verdict, scenario
 from tests.testing.verification.analyses import (
     COUNTS,
     ERRORS,
@@ -58,7 +58,6 @@ FAULTS = {
     "accepts-bad-value": case(rollout_with([evolve(ERRORS, success_condition="result[0] < 5")]), bad={"errors": 0.08}),
     "rejects-good-value": case(rollout_with([ERRORS]), good={"errors": 0.06}),
     "live-too-long": case(rollout_with([], [SEQUENTIAL]), "bad-after-0s", assume="detect=0s,tolerate=10s"),
-    "no-way-back": case(rollout_with([JOB], scale_down_delay_seconds=0), "bad-after-30s"),
     "preview-too-small": case(SMALL_PREVIEW, assume="capacity=50"),
 }
 WARNINGS = {
@@ -75,7 +74,6 @@ WARNINGS = {
     "cannot-pass": case(rollout_with([metric("web", "abs(result) < 0")])),
     "nothing-would-notice": case(GATED, "bad-after-30s"),
     "later-is-not-noticed": case(rollout_with([], [LONG]), "bad-after-30s", "bad-after-2m"),
-    "crash-loop-stays-live": case(rollout_with(scale_down_delay_seconds=5), "bad-after-30s", "restarts-in-a-loop"),
     "retained-too-briefly": case(GATED),
     "kept-for-good": case(rollout_with(abort_scale_down_delay_seconds=0)),
     "no-history": case(evolve(rollout_with(), revision_history_limit=0)),
@@ -88,15 +86,14 @@ WARNINGS = {
     "no-probe": case(with_policy(routers=(RouterSpec(), RouterSpec("service", "edge")))),
     "undo-refused": case(
         with_policy(hooks=(Hook("drop", HookPoint.AFTER_RETIREMENT, "command", {"argv": ["true"]}),)),
-        "undo-through-the-gates",
         "undo-at-once",
     ),
 }
 
 
 def test_every_finding_on_the_page_has_a_planted_mistake():
-    # The first needs no simulation. No mistake in a policy is known to cause the other two.
-    others = {"no-replicas", "invariant-broken", "kept-by-a-fault"}
+    # The first needs no simulation. No mistake in a policy is known to cause the others.
+    others = {"no-replicas", "invariant-broken", "kept-by-a-fault", "no-way-back"}
     assert {*FAULTS, *WARNINGS, *others} == {finding for finding, _ in rows("Findings")}
 
 
@@ -117,9 +114,11 @@ def test_a_planted_risk_is_a_warning(finding):
 
 
 @pytest.mark.search
-def test_a_crash_loop_is_rolled_back_with_the_default_delay():
-    answers = findings(rollout_with(scale_down_delay_seconds=30), "bad-after-30s", "restarts-in-a-loop")
-    assert not {"crash-loop-stays-live", "invariant-broken"} & {answer.fault for answer in answers}
+@pytest.mark.parametrize("delay_s", [30, 5])
+def test_a_crash_loop_is_rolled_back_even_after_the_scale_down(delay_s):
+    rollout = rollout_with(scale_down_delay_seconds=delay_s)
+    outcome = scenario(rollout, "restarts-in-a-loop", Assumptions()).seen(rollout, Assumptions())
+    assert (outcome.keeps_traffic, outcome.violations) == (False, ())
 
 
 @pytest.mark.search

@@ -11,7 +11,6 @@ from tests.testing.verification.support import CAPACITY, POLICIES, named, rollou
 pytestmark = [pytest.mark.search, pytest.mark.property, pytest.mark.timeout(900)]
 
 WRONG = {  # the policy: the fault's name, words of its sentence, the scenario that shows it, the policy put right
-    "no-way-back": ("no-way-back", "no gate detects them", "bad-after-30s", "sound"),
     "no-data-passes": ("no-data", "A new revision is promoted with no data in any metric", "no-data", "sound"),
     "forgives-everything": ("forgives-everything", "one success in 3 measurements", "good-once", "sound"),
     "no-progress-deadline": ("no-progress-deadline", "68 years", "never-ready", "sound"),
@@ -75,7 +74,9 @@ def played(name: str, *assume: str) -> tuple[str, str, bool]:
 
 
 def test_without_a_gate_after_the_promotion_a_bad_build_stays() -> None:
-    assert played("no-way-back") == ("Healthy", "", True)
+    rollout, assumptions = rollout_of("nothing-after"), Assumptions()
+    seen = scenario(rollout, "bad-after-30s", assumptions).seen(rollout, assumptions)
+    assert (seen.last.phase, seen.keeps_traffic, seen.violations) == ("Healthy", True, ())
 
 
 def test_where_no_data_passes_a_build_of_which_nothing_is_known_is_promoted() -> None:

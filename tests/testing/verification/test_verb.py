@@ -14,8 +14,8 @@ from tests.testing.verification.support import POLICIES, verified
 
 pytestmark = [pytest.mark.property, pytest.mark.timeout(600)]
 
-WRONG, WARNED = str(POLICIES / "no-way-back.yaml"), ("detect=4s", "react=0s")
-"""A policy with one fault; and what has to be assumed for it to have none."""
+WRONG, WARNED = str(POLICIES / "nothing-after.yaml"), ("detect=4s", "react=0s")
+"""A policy that has a fault only with `tolerate`, and assumptions under which it has none."""
 
 
 def typed(*words: str) -> Result:
@@ -25,14 +25,14 @@ def typed(*words: str) -> Result:
 
 @pytest.mark.search
 def test_the_verdict_comes_first_then_the_findings_by_severity_and_a_fault_exits_with_3() -> None:
-    done = typed("-f", WRONG, "--processes", "1", "--assume", "ready=20s", "--bad", "errors=0.08")
+    done = typed("-f", WRONG, "--processes", "1", "--assume", "tolerate=1m", "--bad", "errors=0.08")
     assert done.exit_code == Exit.DEGRADED
     lines = done.stdout.splitlines()
     assert lines[0].startswith("shop: 1 fault, ")
     headings = [line for line in lines if line.startswith(("FAULT", "WARNING", "ok"))]
-    assert headings == ["FAULT    no-way-back", "WARNING  nothing-would-notice", "WARNING  crash-loop-stays-live"]
+    assert headings == ["FAULT    live-too-long", "WARNING  nothing-would-notice", "WARNING  retained-too-briefly"]
     (replay,) = (line.strip() for line in lines if "replay:" in line)
-    options = "--assume ready=20s --bad errors=0.08"
+    options = "--assume tolerate=1m --bad errors=0.08"
     assert replay == f"replay: bluegreen verify -f {WRONG} {options} --scenario bad-after-30s"
     assert "  errors: good 0.005 (assumed), bad 0.08 (given)" in lines
     assert len(lines) < 25
@@ -41,7 +41,7 @@ def test_the_verdict_comes_first_then_the_findings_by_severity_and_a_fault_exits
 @pytest.fixture(scope="module")
 def warned() -> Report:
     """The report that both of the next look at."""
-    return verified("no-way-back", *WARNED)
+    return verified("nothing-after", *WARNED)
 
 
 @pytest.mark.parametrize(("strict", "code"), [((), Exit.OK), (("--strict",), Exit.DEGRADED)])

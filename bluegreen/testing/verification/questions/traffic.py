@@ -12,7 +12,7 @@ from bluegreen.core.retirement import declared_hooks
 from bluegreen.core.spec import HookPoint
 from bluegreen.core.spec.check import POST_ANALYSIS
 from bluegreen.testing.simulator import Ask
-from bluegreen.testing.verification.families import CRASH_LOOP, ONE_METRIC_BAD
+from bluegreen.testing.verification.families import ONE_METRIC_BAD
 from bluegreen.testing.verification.phrases import FOREVER, listed, span, with_verb
 from bluegreen.testing.verification.report import (
     FROM_MANIFEST,
@@ -71,7 +71,6 @@ def check_bad_build_duration(evidence: Evidence) -> Iterator[Answer]:
     yield from too_long or _slow_detection(evidence)
     yield from _slow_hooks(evidence)
     yield from _dying_builds(evidence)
-    yield from _crash_loop(evidence)
 
 
 def _longer_than_tolerated(evidence: Evidence, worst: ScenarioResult, family: list[ScenarioResult]) -> Iterator[Answer]:
@@ -210,7 +209,7 @@ def _late_failures(evidence: Evidence) -> Iterator[Answer]:
 def _dying_builds(evidence: Evidence) -> Iterator[Answer]:
     """Yield a finding on how fast the engine rolls back if all replicas of the new revision crash.
 
-    Such a rollback does not depend on any metric, but the previous revision must still be running.
+    Such a rollback does not depend on any metric.
     """
     deaths = evidence.starting_with("dies-")
     back = [result for result in deaths if not result.outcome.keeps_traffic]
@@ -221,20 +220,8 @@ def _dying_builds(evidence: Evidence) -> Iterator[Answer]:
     downtime = f"with at most {span(worst.outcome.dark_s)} of downtime" if worst.outcome.dark_s >= 1 else "at once"
     message = f"A new revision that loses all its replicas is rolled back automatically, {downtime}"
     if stays:
-        message += ". Once the previous revision is scaled down, there is nothing to roll back to"
+        message += ". A previous revision that is scaled down starts again only for a crash soon after the release"
     yield BAD_BUILD.fine(f"{message}.", worst, describe_evidence(deaths))
-
-
-def _crash_loop(evidence: Evidence) -> Iterator[Answer]:
-    """Yield a warning if a revision in a crash loop keeps the traffic, because the previous one is scaled down."""
-    result = evidence.get(CRASH_LOOP)
-    if result is None or not result.outcome.keeps_traffic or result.outcome.retired_at_s is None:
-        return
-    message = (
-        f"A revision that {result.scenario.story} is never rolled back, because the previous revision is scaled down "
-        f"before the crashes are noticed."
-    )
-    yield BAD_BUILD.warning("crash-loop-stays-live", message, _KEEP_LONGER, result)
 
 
 def check_rollback_time(evidence: Evidence) -> Iterator[Answer]:
@@ -282,9 +269,8 @@ def _abort_with_faults(
 
 
 def _after_scale_down(evidence: Evidence) -> Iterator[Answer]:
-    through = evidence.get("undo-through-the-gates")
-    at_once = evidence.get("undo-at-once")
-    if through is None or at_once is None:
+    undone = evidence.get("undo-at-once")
+    if undone is None:
         return
     if hooks := list(declared_hooks(evidence.rollout)):
         message = (
@@ -293,20 +279,15 @@ def _after_scale_down(evidence: Evidence) -> Iterator[Answer]:
         )
         remedy = "make scaleDownDelaySeconds long enough to notice a bad revision, and release a fix after that"
         yield ROLLBACK.warning("undo-refused", message, remedy, rests_on=FROM_MANIFEST)
-    if rollback_s(at_once) == FOREVER:
-        message = "Once the previous revision is scaled down, deploying it again fails, even with `promote --full`."
-        yield ROLLBACK.fault("no-way-back", message, _REPLAY, at_once, describe_evidence([through, at_once]))
+    if rollback_s(undone) == FOREVER:
+        message = "Once the previous revision is scaled down, a rollback does not return live traffic to it."
+        yield ROLLBACK.fault("no-way-back", message, _REPLAY, undone, describe_evidence([undone]))
         return
-    with_gates = (
-        f"or {span(rollback_s(through))} if the gates are not skipped"
-        if rollback_s(through) < FOREVER
-        else "and never completes if the gates are not skipped"
-    )
     message = (
-        f"Once the previous revision is scaled down, a rollback is a full deployment. It takes "
-        f"{span(rollback_s(at_once))} with {'undo --force' if hooks else 'undo'} and promote --full, {with_gates}."
+        f"Once the previous revision is scaled down, a rollback has to start its replicas again. It takes "
+        f"{span(rollback_s(undone))}{' with undo --force and promote --full' if hooks else ''}."
     )
-    yield ROLLBACK.fine(message, at_once, describe_evidence([through, at_once]))
+    yield ROLLBACK.fine(message, undone, describe_evidence([undone]))
 
 
 def rollback_s(result: ScenarioResult) -> float:
@@ -342,28 +323,12 @@ def _previous_build(evidence: Evidence, retained_s: float) -> Answer:
     remedy = _KEEP_LONGER
     kept = f"The previous revision is scaled down {span(retained_s)} after losing live traffic ({delay})."
     at_once = strategy.scale_down_delay_seconds == 0 or strategy.scale_down_delay_revision_limit == 0
-    if undetected and retained_s <= detect_s and assumptions.guessed("detect") and not at_once:
-        message = (
-            f"{kept} No gate detects a bad revision, and you did not say how long problems take to show in metrics. "
-            f"If they take {span(retained_s)} or more, a rollback needs a full deployment."
-        )
-        fix = (
-            f"{remedy}; or give the real time with --assume detect=TIME ({span(retained_s)} or more makes this "
-            f"warning a fault)"
-        )
-        return RETAINED.warning("retained-too-briefly", message, fix, baseline)
-    if undetected and retained_s <= detect_s:
-        message = (
-            f"No. {kept} A bad revision's problems show in metrics only after {span(detect_s)}, and no gate detects "
-            f"them. By then a rollback needs a full deployment."
-        )
-        return RETAINED.fault("no-way-back", message, f"{remedy}; add a postPromotionAnalysis", baseline)
     abort_s = detect_s + assumptions.react_s
     if retained_s <= abort_s and (undetected or strategy.post_promotion_analysis is None):
         message = (
             f"{kept} That is too early for a manual abort, which is assumed to come {span(abort_s)} after the traffic "
             f"switch: {span(detect_s)} until problems show in metrics, plus {span(assumptions.react_s)} for an "
-            f"operator to react."
+            f"operator to react. An undo then has to wait for the previous revision's replicas to start."
         )
         return RETAINED.warning("retained-too-briefly", message, remedy, evidence.results["good"])
     if at_once:
@@ -378,8 +343,11 @@ def _retention_settings(evidence: Evidence) -> Iterator[Answer]:
     rollout = evidence.rollout
     strategy = evidence.rollout.strategy
     if strategy.abort_scale_down_delay_seconds == 0:
-        message = "An aborted revision keeps its replicas indefinitely, because abortScaleDownDelaySeconds is 0."
-        remedy = "set abortScaleDownDelaySeconds to 1 or more, unless this is intended"
+        message = (
+            "A revision that is aborted or rolled back keeps its replicas and their open connections indefinitely, "
+            "because abortScaleDownDelaySeconds is 0."
+        )
+        remedy = "remove abortScaleDownDelaySeconds, unless this is intended"
         yield RETAINED.warning("kept-for-good", message, remedy)
     if rollout.revision_history_limit == 0:
         message = "`undo` cannot return to a revision that has been scaled down, because revisionHistoryLimit is 0."

@@ -1,4 +1,4 @@
-# Wrong: nothing is measured after the promotion, and the build before is gone at once: nobody can go back in time.
+# Risky: nothing is measured after the promotion, and the build before is scaled down at once.
 apiVersion: argoproj.io/v1alpha1
 kind: Rollout
 metadata: {name: shop}
