@@ -47,7 +47,7 @@ def test_the_defaults_are_argos() -> None:
         auto_promotion_seconds=0,
         scale_down_delay_seconds=30,
         scale_down_delay_revision_limit=None,
-        abort_scale_down_delay_seconds=30,
+        abort_scale_down_delay_seconds=None,
         anti_affinity=None,
     )
 

@@ -139,8 +139,8 @@ def test_a_revision_that_failed_once_is_chosen_after_it_has_completed_a_release(
     assert chosen(play) == V2
 
 
-def test_the_automatic_rollback_still_works_after_a_return():
-    play = after("v2", "v1", wait_s=1)
+def test_the_automatic_rollback_still_works_after_a_revert_whose_delay_is_written():
+    play = after("v2", "v1", wait_s=1, abort_scale_down_delay_seconds=30)
     play.world.fail(V1)
     play.go(30)
     assert (play.reason, play.live()) == (Reason.DIED, {"edge": V2})
@@ -234,8 +234,8 @@ def test_an_adopted_revision_of_an_older_record_is_not_called_undone():
     assert outcome(evolve(play.memory, proven=(V2,)), V1) == "was stable"
 
 
-def test_a_revision_whose_undo_never_finished_must_pass_its_gates_again():
-    play = after("v2", scale_down_delay_seconds=50)
+def test_a_revision_whose_revert_never_finished_must_pass_its_gates_again():
+    play = after("v2", scale_down_delay_seconds=50, rollback_window_revisions=0)
     play.apply("v1", auto_promotion_enabled=False)
     play.go(5)
     play.apply("v3", auto_promotion_enabled=True)
@@ -247,16 +247,16 @@ def test_a_revision_whose_undo_never_finished_must_pass_its_gates_again():
     assert (play.memory.current, play.live()) == (V2, {"edge": V3})
 
 
-@pytest.mark.parametrize(("wait_s", "live"), [(1, V1), (100, V2)])
-def test_the_retry_of_an_aborted_return_skips_gates_only_if_the_return_did(wait_s, live):
-    play = after("v2", wait_s=wait_s)
-    play.apply("v1", auto_promotion_enabled=False, paused=True)
+@pytest.mark.parametrize(("window", "live"), [(None, V1), (0, V2)])
+def test_the_retry_of_an_aborted_return_skips_gates_only_if_the_return_did(window, live):
+    play = after("v2", rollback_window_revisions=window)
+    play.world.revisions[V1].ready_after_s = 8
+    play.apply("v1", auto_promotion_enabled=False)
     play.go(5)
     play.command(commands.abort)
     play.go(5)
     play.command(commands.retry)
-    play.apply(paused=False)
-    play.go(5)
+    play.go(10)
     assert play.live() == {"edge": live}
 
 
@@ -301,7 +301,11 @@ def test_the_history_of_a_record_of_schema_1_gives_the_same_facts(seed):
     for _ in range(12):
         with suppress(CommandError):
             random_step(play, choices)
+        stable = play.memory.stable
         play.go(choices.choice([0, 1, 40]))
+        last = [entry.what for entry in play.memory.history if entry.revision == stable][-2:]
+        if play.did("RolledBack") or (last == ["Started", "Aborted"] and play.memory.stable != stable):
+            return  # with schema 1, only a Healthy revision could lose the traffic by dying
         old, new = migrated(play.memory), play.memory
         assert (old.stable_order, old.failed, old.is_return) == (new.stable_order, new.failed, new.is_return)
 
@@ -330,9 +334,11 @@ def waits(play: Play) -> Waits:
     ("wait_s", "fields", "expected"),
     [
         (1, {"auto_promotion_enabled": False}, Waits()),
-        (1, {"paused": True}, Waits(is_paused=True)),
+        (1, {"paused": True}, Waits()),
+        (100, {"paused": True, "rollback_window_revisions": 0}, Waits(2, is_paused=True)),
         (100, {}, Waits(2)),
-        (100, {"auto_promotion_enabled": False}, Waits(2, has_gates=True)),
+        (100, {"auto_promotion_enabled": False}, Waits(2)),
+        (100, {"auto_promotion_enabled": False, "rollback_window_revisions": 0}, Waits(2, has_gates=True)),
     ],
 )
 def test_the_forecast_says_what_an_undo_then_waits_for(wait_s, fields, expected):
@@ -343,14 +349,6 @@ def test_the_forecast_says_what_an_undo_then_waits_for(wait_s, fields, expected)
     play.go(5)
     assert play.live() == {"edge": V2 if expected.is_paused or expected.has_gates else V1}
     assert waits(play) == evolve(expected, missing_replicas=0)
-
-
-def test_the_forecast_knows_of_a_hold_that_no_engine_has_seen():
-    play = released()
-    play.seconds += 100
-    play.world.fail(V2)
-    play.apply("v1", auto_promotion_enabled=False)
-    assert waits(play) == Waits()
 
 
 def test_a_return_to_the_stable_revision_waits_only_for_its_replicas():

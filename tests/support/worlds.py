@@ -11,12 +11,14 @@ from attrs import evolve, field, frozen
 
 from bluegreen.backends.memory import World, backend_for
 from bluegreen.backends.memory.objects import revision_of
+from bluegreen.core import commands
 from bluegreen.core.actions import Action, Cancel, Ensure, Forget, Measure, Point, Prepare, Retire, RunHook, Task
 from bluegreen.core.decide import Decision, decide
 from bluegreen.core.gates import Answer, CannotSay, No, OnDeadline, Release, Stage, Yes
 from bluegreen.core.record import Degraded, Phase, Reason, Record
 from bluegreen.core.snapshot import Key, LayerSeen, Observed, Outcome, Shown, Snapshot, Unobserved
 from bluegreen.core.spec import BlueGreen, RevisionId, Rollout, RolloutPolicy, RouterSpec
+from bluegreen.core.undo import choose_undo, undone_revisions
 from bluegreen.errors import BackendError, Conflict
 from bluegreen.ports import Backend
 from bluegreen.testing.simulator.engine_process import START as START
@@ -268,6 +270,15 @@ class Play:
         """A command on the record, by ann: `play.command(commands.abort)`; for the current revision unless named."""
         revision = args[0] if args else self.memory.current
         self.record = command(self.memory, revision, "ann", self.now, **options)
+
+    def undo(self, to_revision: int | str | None = None, *, edits_spec: bool = True) -> None:
+        """`bluegreen undo`, by ann. Under a controller, the record is saved before the spec is edited."""
+        workloads = at_once(self.backend.workloads.observe(self.rollout))
+        chosen = choose_undo(self.memory, workloads, to_revision).revision
+        undone = undone_revisions(self.memory, workloads, chosen.id)
+        self.record = commands.store_undo(self.memory, chosen.id, undone, "ann", self.now)
+        if edits_spec:
+            self.rollout = self.rollout.with_template(chosen.template)
 
     def restart(self) -> None:
         """Another process goes on from the record."""

@@ -19,5 +19,6 @@ def migrated(record: Record) -> Record:
     if not has_failed(record) or record.interrupted or record.current is None or record.current not in record.failed:
         return record
     aborts = [entry for entry in record.history if entry.kind is EntryKind.ABORTED and entry.at >= record.phase.since]
-    served = record.current in (*record.stable_order, *record.may_show)
+    promoted = [entry.revision for entry in record.history if entry.kind is EntryKind.PROMOTING]
+    served = record.current in (*promoted, *record.stable_order, *record.may_show)
     return evolve(record, rejections=(Rejection(record.current, aborts[-1].by if aborts else "", served),))

@@ -360,9 +360,7 @@ def test_an_aborted_revision_that_served_is_kept_while_the_stable_one_lacks_repl
     play.go(500)
     assert play.wanted() == {V1: 4, V2: 4}
     play.world.recover(V1)
-    play.go(29)
-    assert play.wanted() == {V1: 4, V2: 4}
-    play.go(1)
+    play.go()
     assert play.wanted() == {V1: 4}
 
 
@@ -428,7 +426,7 @@ def without_connection_counts(snapshot: Snapshot) -> Snapshot:
     [
         ("abort", {"abort_scale_down_delay_seconds": 45}, "is due at 2026-01-01 12:01:45 UTC"),
         ("abort", {"abort_scale_down_delay_seconds": 0}, "is not scheduled"),
-        ("revert", {"scale_down_delay_seconds": 20}, "is due at 2026-01-01 12:01:20 UTC"),
+        ("revert", {"abort_scale_down_delay_seconds": 20}, "is due at 2026-01-01 12:01:20 UTC"),
     ],
 )
 def test_after_a_rollback_the_status_says_until_when_open_connections_reach_the_revision(way, fields, when) -> None:

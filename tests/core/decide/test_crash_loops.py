@@ -5,7 +5,7 @@ from datetime import timedelta
 import pytest
 
 from bluegreen import Healthy
-from bluegreen.core.record import Reason, WaiverKind, scale_down_at, waiver_kind
+from bluegreen.core.record import Reason, scale_down_at
 from bluegreen.errors import BackendError
 from tests.support.worlds import V1, V2, V3, Play, released
 
@@ -91,16 +91,6 @@ def test_a_hold_outlasts_the_start_of_the_next_release_and_ends_when_that_comple
     assert play.wanted() == {V1: 2, V2: 2, V3: 2}
     play.go(10)
     assert (play.live(), play.memory.hold, play.wanted()) == ({"edge": V3}, None, {V2: 2, V3: 2})
-
-
-def test_the_fast_track_lasts_as_long_as_the_hold():
-    for waited_s, waiver in ((64, WaiverKind.FAST_TRACK), (66, None)):
-        play = released()
-        play.world.fail(V2, 1, for_s=5)
-        play.go(waited_s)
-        play.apply("v1", auto_promotion_enabled=False)
-        play.go(5)
-        assert (waiver_kind(play.memory), play.live()) == (waiver, {"edge": V1 if waiver else V2})
 
 
 def test_a_held_revision_follows_an_autoscaler_after_its_delay_so_that_it_can_take_over():

@@ -73,8 +73,8 @@ def test_a_running_hook_keeps_its_image_when_another_is_declared_and_then_runs_f
     assert play.running == {task.key}
 
 
-def test_an_undo_gets_the_earlier_image() -> None:
-    play = healthy()
+def test_a_return_that_runs_its_hooks_gets_the_earlier_image() -> None:
+    play = healthy(rollback_window_revisions=0)
     play.apply("v2")
     play.go(1000)
     play.apply("v1", hooks=(hook(BEFORE_PREVIEW),))

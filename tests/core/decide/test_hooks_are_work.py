@@ -239,7 +239,7 @@ def test_promote_full_repeats_a_successful_hook_only_after_an_abort_hook(is_reve
 
 @pytest.mark.parametrize("is_aborted", [False, True])
 def test_promote_full_waits_for_no_hook_in_a_return(is_aborted: bool) -> None:
-    play = healthy()
+    play = healthy(rollback_window_revisions=0)
     play.apply("v2")
     play.go(1000)
     play.apply("v1", hooks=(hook(BEFORE_PREVIEW), hook(ON_ABORT)))

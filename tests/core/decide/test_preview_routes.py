@@ -55,8 +55,9 @@ def test_the_preview_stays_on_an_aborted_revision_that_is_kept_for_ever() -> Non
     assert preview(play) == V3
 
 
-def test_the_preview_stays_on_a_revision_that_was_rolled_back() -> None:
-    play = healthy(**PREVIEW)
+@pytest.mark.parametrize(("delay_s", "shown"), [(None, V1), (30, V2)])
+def test_the_preview_stays_on_a_revision_that_was_rolled_back_only_for_a_written_delay(delay_s, shown) -> None:
+    play = healthy(abort_scale_down_delay_seconds=delay_s, **PREVIEW)
     play.apply("v2")
     play.go(5)
     play.command(commands.promote)
@@ -64,7 +65,7 @@ def test_the_preview_stays_on_a_revision_that_was_rolled_back() -> None:
     assert play.live() == {"edge": V2}
     play.command(commands.abort)
     play.go(5)
-    assert (preview(play), play.live()) == (V2, {"edge": V1})
+    assert (preview(play), play.live()) == (shown, {"edge": V1})
 
 
 def test_the_preview_leaves_an_aborted_revision_while_no_replica_is_ready() -> None:

@@ -46,12 +46,28 @@ def test_a_pod_that_is_briefly_unavailable_does_not_lose_the_fast_track() -> Non
     assert play.live() == {"edge": V1}
 
 
-def test_back_to_a_revision_that_was_scaled_down_passes_its_gates() -> None:
+@pytest.mark.parametrize(("hours", "live"), [(23.9, V1), (24.1, V2)])
+def test_a_revert_to_the_revision_before_needs_no_gate_for_a_day(hours: float, live: str) -> None:
     play = lived_through("v2", **WAITING)
+    play.go(hours * 3600)
     play.apply("v1")
     play.go(100)
-    play.phase(Paused)
-    assert play.live() == {"edge": V2}
+    assert play.live() == {"edge": live}
+
+
+def test_a_revert_needs_no_gate_even_if_the_revision_before_was_deleted() -> None:
+    play = lived_through("v2", revision_history_limit=0, **WAITING)
+    assert V1 not in play.world.revisions
+    play.apply("v1")
+    play.go(1)
+    assert play.live() == {"edge": V1}
+
+
+def test_a_revert_to_an_older_revision_passes_its_gates() -> None:
+    play = lived_through("v2", "v3", **WAITING)
+    play.apply("v1")
+    play.go(100)
+    assert play.live() == {"edge": V3}
 
 
 @pytest.mark.parametrize(
@@ -90,26 +106,6 @@ def test_a_revision_that_is_only_draining_has_no_fast_track(delay_s: int) -> Non
     assert play.live() == {"edge": V3}
 
 
-@pytest.mark.parametrize(("delay_s", "live"), [(0, V2), (10, V1)])
-def test_before_the_scale_down_timer_starts_only_a_declared_delay_gives_a_fast_track(delay_s: int, live: str) -> None:
-    play = released(scale_down_delay_seconds=delay_s, drain_min_seconds=300)
-    play.record = evolve(play.memory, retained=(evolve(play.memory.retained[0], since=None),))
-    play.apply("v1", auto_promotion_enabled=False)
-    play.go(5)
-    assert play.live() == {"edge": live}
-
-
-@pytest.mark.parametrize(("back_to", "live"), [("v1", V3), ("v2", V2)])
-def test_a_draining_revision_beyond_the_revision_limit_has_no_fast_track(back_to: str, live: str) -> None:
-    play = healthy(scale_down_delay_seconds=1000, scale_down_delay_revision_limit=1, drain_min_seconds=300)
-    for image in ("v2", "v3"):
-        play.apply(image)
-        play.go(20)
-    play.apply(back_to, auto_promotion_enabled=False)
-    play.go(5)
-    assert play.live() == {"edge": live}
-
-
 def test_the_window_opens_backwards_only() -> None:
     play = lived_through("v2", rollback_window_revisions=5, **WAITING)
     play.apply("v3")
@@ -124,6 +120,8 @@ def test_a_revision_that_was_aborted_has_no_fast_track() -> None:
     play.apply("v3", auto_promotion_enabled=False)
     play.go(5)
     play.apply("v2")
+    play.go(5)
+    play.command(commands.retry)
     play.go(5)
     play.phase(Paused)
     assert play.live() == {"edge": V1}
@@ -148,6 +146,8 @@ def test_a_revision_whose_gate_said_no_has_no_fast_track() -> None:
     play.go(5)
     play.phase(Healthy)
     play.apply("v2")
+    play.go(5)
+    play.command(commands.retry)
     play.go(5)
     play.phase(Paused)
 
@@ -185,7 +185,7 @@ def test_the_window_opens_only_when_every_post_promotion_gate_has_decided() -> N
 
 def forward_again(*hooks: Hook) -> Play:
     """v2 was live and is still running when v1 was gone back to; then v2 is declared anew."""
-    play = released(scale_down_delay_seconds=1000)
+    play = released(abort_scale_down_delay_seconds=1000)
     play.go(10)
     play.apply("v1")
     play.go(10)
