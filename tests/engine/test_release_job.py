@@ -1,15 +1,19 @@
 """`release`: what a CI job is told, and what it can get wrong."""
 
 import asyncio
+from datetime import timedelta
 
 import pytest
 
 from bluegreen import Engine, Healthy, Paused, RevisionId
-from bluegreen.backends.memory import NEVER, World
+from bluegreen.backends.memory import NEVER, World, backend_for
 from bluegreen.engine import ReleaseResult, release
+from bluegreen.engine.clock import Clock
 from bluegreen.errors import RolloutDegraded
+from bluegreen.ports.metrics import NoData
+from tests.support.analyses import analysis
 from tests.support.engines import driving, engine_on, virtual
-from tests.support.worlds import V1, V2, rollout
+from tests.support.worlds import START, V1, V2, rollout
 
 WAITING = rollout(auto_promotion_enabled=False, preview_service="shop-preview")
 
@@ -138,3 +142,19 @@ async def test_an_engine_drives_each_time_it_is_entered_and_only_once_at_a_time(
         await engine.apply(rollout("v2"))
         await engine.wait_for(Healthy, timeout_s=60)
     assert world.live() == {"edge": V2}
+
+
+@virtual
+async def test_a_job_stays_to_roll_back_a_live_revision_without_data():
+    class Silent:
+        async def measure(self, _query: object) -> NoData:
+            return NoData([])
+
+    shop = rollout(post_promotion_analysis=analysis())
+    world = World(shop)
+    clock = Clock(wall=lambda: START + timedelta(seconds=world.time()))
+    async with Engine(shop, backend_for(world, metrics={"prometheus": Silent()}), clock=clock) as engine:
+        await engine.wait_for(Healthy, timeout_s=100)
+        report = await release(engine, shop.with_image("v2"))
+        assert (report.result, world.live()) == (ReleaseResult.REFUSED, {"edge": V1})
+        assert world.time() > shop.progress_deadline_seconds

@@ -2,24 +2,26 @@
 
 from __future__ import annotations
 
-from datetime import datetime
+from datetime import datetime, timedelta
 from typing import assert_never
 
 from attrs import evolve, field, frozen
 
 from bluegreen.core.analysis.run import Progress, RunContext, advance, definition_of
+from bluegreen.core.analysis.verdict import lacks_data
 from bluegreen.core.gates import Answer, CannotSay, No, OnDeadline, Release, Stage, WaitUntil, Yes
 from bluegreen.core.record import PauseReason
 from bluegreen.core.release_variables import image_fields
 from bluegreen.core.runs import AnalysisPhase, AnalysisRun
-from bluegreen.core.spec import Analysis
+from bluegreen.core.spec import Analysis, OnFailure
 
 
 @frozen
 class AnalysisGate:
     """A gate that passes if its analysis succeeds, and fails if the analysis fails or ends in an error.
 
-    If the analysis is inconclusive, the gate waits for an operator.
+    If the analysis is inconclusive, the gate waits for an operator. A revision that has the live traffic must not keep
+    it unjudged, so if the cause is missing data, the gate then fails after the rollout's progress deadline.
     """
 
     name: str
@@ -50,7 +52,7 @@ class AnalysisGate:
             case AnalysisPhase.ERROR:
                 return No(f"measurement error: {run.message}", run)
             case AnalysisPhase.INCONCLUSIVE:
-                return CannotSay(self._inconclusive_message(run), pause=PauseReason.INCONCLUSIVE, run=run)
+                return self._inconclusive(release, run, now)
             case AnalysisPhase.PENDING | AnalysisPhase.RUNNING:
                 images = image_fields(release.images, release.stable_images)
                 tasks = tuple(evolve(task, release=images) for task in progress.tasks)
@@ -90,6 +92,19 @@ class AnalysisGate:
             return WaitUntil(progress.when, reason, progress.tasks, run=progress.run)
         return CannotSay(reason, progress.tasks, run=progress.run)
 
-    def _inconclusive_message(self, run: AnalysisRun) -> str:
+    def _inconclusive(self, release: Release, run: AnalysisRun, now: datetime) -> Answer:
         options = f"Use promote to measure again, approve --gate {self.name} to continue, or abort to roll back"
-        return f"analysis inconclusive: {run.message}. {options}"
+        reason = f"analysis inconclusive: {run.message}. {options}"
+        if run.finished_at is None or not self._has_time_limit(release, run):
+            return CannotSay(reason, pause=PauseReason.INCONCLUSIVE, run=run)
+        seconds = release.rollout.progress_deadline_seconds
+        when = run.finished_at + timedelta(seconds=seconds)
+        if now >= when:
+            return No(f"{run.message}; no operator decided within {seconds} s (progressDeadlineSeconds)", run)
+        reason += f". Otherwise the release is rolled back at {when:%H:%M:%S} UTC"
+        return WaitUntil(when, reason, pause=PauseReason.INCONCLUSIVE, run=run)
+
+    def _has_time_limit(self, release: Release, run: AnalysisRun) -> bool:
+        """Return True if an inconclusive run lacks data, and a failure would take live traffic from the revision."""
+        may_roll_back = release.stable is not None and release.rollout.policy.on_failure is not OnFailure.FREEZE
+        return self.stage is Stage.POST_PROMOTION and may_roll_back and lacks_data(self.analysis, run)

@@ -68,7 +68,8 @@ def judge(metric: Metric, outcome: Outcome) -> Judged:
     if override := overriding_verdict(metric, outcome, judged.phase):
         phase, why = override
         counts = None if phase is AnalysisPhase.ERROR else judged.counts
-        return evolve(_judged_value(phase, ResultKind.VALUE, why), counts=counts)
+        came = ResultKind.NO_DATA if phase is AnalysisPhase.INCONCLUSIVE else ResultKind.VALUE  # the Job could not run
+        return evolve(_judged_value(phase, came, why), counts=counts)
     return judged
 
 

@@ -12,9 +12,9 @@ from bluegreen.core.analysis.measurement import Judged, judge, numbers
 from bluegreen.core.analysis.sequential import MEASUREMENTS_TO_FAIL, Cusum
 from bluegreen.core.json_values import printable, truncated
 from bluegreen.core.record import elapsed
-from bluegreen.core.runs import AnalysisPhase, Measurement, MetricResult, ResultKind, SequentialScore
+from bluegreen.core.runs import AnalysisPhase, AnalysisRun, Measurement, MetricResult, ResultKind, SequentialScore
 from bluegreen.core.snapshot import Outcome
-from bluegreen.core.spec import Metric, SequentialTest
+from bluegreen.core.spec import Analysis, Metric, SequentialTest
 from bluegreen.core.spec.analysis import ignores_revision
 from bluegreen.core.units import plural
 
@@ -187,6 +187,32 @@ def _sequential_verdict(metric: Metric, test: SequentialTest, result: MetricResu
         f"the sequential test needs {needed} measurements"
     )
     return _finished(result, AnalysisPhase.INCONCLUSIVE, why)
+
+
+def lacks_data(analysis: Analysis, run: AnalysisRun) -> bool:
+    """Return True if a metric of the run is inconclusive because it had no data, too little, or NaN or infinity.
+
+    The other causes are values that the conditions do not decide, a query that cannot compare the revisions, and a run
+    that was ended early.
+    """
+    return any(_metric_lacks_data(metric, run.metric(metric.name)) for metric in analysis.metrics)
+
+
+def _metric_lacks_data(metric: Metric, result: MetricResult) -> bool:
+    """Find the cause of the verdict in the stored counters. The cases follow the order of `settled`."""
+    if result.phase is not AnalysisPhase.INCONCLUSIVE or result.dry_run or result.cut_short:
+        return False
+    gaps = [entry.came in (ResultKind.NO_DATA, ResultKind.NOT_FINITE) for entry in result.measurements]
+    if result.consecutive_no_data or result.inconclusive > metric.inconclusive_limit:
+        return any(gaps[-1:])  # the measurement that exceeded the limit
+    if result.samples < max(metric.samples_wanted, 1):
+        return True
+    if not result.passed:
+        return result.successful > 0 or any(gaps[-1:])
+    if metric.comparison or metric.sequential_test:
+        return not ignores_revision(metric)
+    # Only a series of successes is missing. The counters also cover the measurements that are no longer stored.
+    return result.passed == result.samples or any(gaps[-metric.consecutive_success_limit :])
 
 
 def _percent(rate: float) -> str:

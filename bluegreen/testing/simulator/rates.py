@@ -18,6 +18,7 @@ from attrs import define, evolve, field, frozen
 from bluegreen.core.actions import Measure
 from bluegreen.core.analysis.measurement import judge
 from bluegreen.core.analysis.run import RunContext, advance
+from bluegreen.core.analysis.verdict import lacks_data
 from bluegreen.core.caches import LruDict
 from bluegreen.core.json_values import encoded
 from bluegreen.core.record import Degraded
@@ -32,8 +33,8 @@ from bluegreen.testing.simulator.simulation import simulate_with_providers
 from bluegreen.testing.simulator.world_spec import Build, SimulatedWorld
 from bluegreen.testing.trace import Trace
 
-_Verdicts: TypeAlias = tuple[AnalysisPhase, ...]
-"""The phase of each analysis that ran in a release, in order."""
+_Verdicts: TypeAlias = tuple[tuple[AnalysisPhase, bool], ...]
+"""The verdict of each analysis that ran, and whether it lacked data, which changes how the release ends."""
 
 
 @frozen(repr=False)
@@ -134,15 +135,18 @@ class _RepeatedRelease:
                 "promoted" if trace.promotions else "rolled_back" if isinstance(trace.phase, Degraded) else "paused"
             )
             self.examples.setdefault(ending, trace)
-            phases: dict[str, AnalysisPhase] = {}
+            runs: dict[str, AnalysisRun] = {}
             for moment in trace.since_release:
                 record = moment.truth.record
                 for memory in record.gates if record else ():
                     if memory.run and memory.gate in analyses_of(self.rollout):
                         self._timing.setdefault(memory.gate, (providers, moment.at_s))
-                        phases[memory.gate] = memory.run.phase
-            self._simulated[seed] = ending, tuple(phases.values())
+                        runs[memory.gate] = memory.run
+            self._simulated[seed] = ending, tuple(self._verdict(name, run) for name, run in runs.items())
         return self._simulated[seed]
+
+    def _verdict(self, name: str, run: AnalysisRun) -> tuple[AnalysisPhase, bool]:
+        return run.phase, lacks_data(analyses_of(self.rollout)[name], run)
 
     def count_by_analysis(self, seeds: range) -> Counter[str] | None:
         """Count the endings by running only the analyses. Return None if a full simulation contradicts them."""
@@ -160,7 +164,7 @@ class _RepeatedRelease:
 
     def _analyse(self, seed: int) -> tuple[_Verdicts, float]:
         """Run the analyses of one release, and return their verdicts and the seconds that they took."""
-        verdicts: list[AnalysisPhase] = []
+        verdicts: list[tuple[AnalysisPhase, bool]] = []
         took_s = 0.0
         taken = Counter[tuple[str, str]]()
         for name in analyses_of(self.rollout):
@@ -173,7 +177,7 @@ class _RepeatedRelease:
             if name not in self._judges:
                 self._judges[name] = _CachedConditions(analyses_of(providers.rollout)[name])
             run = _run_analysis(self._judges[name], providers, timing[1])
-            verdicts.append(run.phase)
+            verdicts.append(self._verdict(name, run))
             took_s += ((run.finished_at or run.started_at) - run.started_at).total_seconds()
             if run.phase is not AnalysisPhase.SUCCESSFUL:
                 break

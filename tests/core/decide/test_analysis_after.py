@@ -10,6 +10,7 @@ from bluegreen.core.record import PauseReason, Reason
 from bluegreen.core.runs import AnalysisPhase
 from bluegreen.core.snapshot import Key, Outcome
 from bluegreen.core.spec import Arg, OnFailure, OnNoData, PodTemplateHash, SecretKeyRef
+from bluegreen.core.standing import Standing, standing_of
 from bluegreen.errors import SpecError
 from tests.support.analyses import POST, PRE, after, analysis, answer, before, fault, metric, run_of
 from tests.support.worlds import START, V1, V2, V3, Play, Says, changed, healthy, rollout
@@ -48,8 +49,34 @@ def test_frozen_it_stays_where_it_is_with_both_kept() -> None:
     assert play.wanted() == {V1: 2, V2: 2}
 
 
-def test_without_a_verdict_after_the_promotion_traffic_stays_and_a_person_is_asked() -> None:
+def test_without_data_after_the_promotion_traffic_goes_back_at_the_progress_deadline() -> None:
     play = after(metric(count=1, on_no_data=OnNoData.INCONCLUSIVE))
+    play.finish(next(iter(play.running)), [])
+    play.go(590)
+    assert play.phase(Promoting).reason is PauseReason.INCONCLUSIVE
+    assert standing_of(play.record) is Standing.TIMED_PAUSE, "a job must not exit, because it has to roll back"
+    assert play.live() == {"edge": V2}
+    play.go(20)
+    assert play.reason is Reason.GATE_FAILED
+    assert play.live() == {"edge": V1}
+
+
+def test_measuring_again_ends_the_time_limit_of_the_earlier_run() -> None:
+    play = after(metric(count=1, on_no_data=OnNoData.INCONCLUSIVE))
+    play.finish(next(iter(play.running)), [])
+    play.go(590)
+    play.command(commands.promote)
+    play.go(1)
+    play.finish(next(iter(play.running)), [])
+    play.go(590)
+    assert play.live() == {"edge": V2}
+    play.command(commands.approve, gate=POST)
+    play.go(20)
+    play.phase(Healthy)
+
+
+def test_frozen_and_without_a_verdict_after_the_promotion_traffic_stays_and_a_person_is_asked() -> None:
+    play = after(metric(count=1, on_no_data=OnNoData.INCONCLUSIVE), on_failure=OnFailure.FREEZE)
     play.finish(next(iter(play.running)), [])
     play.go(10_000)
     promoting = play.phase(Promoting)

@@ -41,9 +41,16 @@ def test_the_report_has_the_shares_and_the_values_of_a_release_that_was_rolled_b
     assert "Measured values of errors for v2:" in example
 
 
-def test_an_inconclusive_analysis_is_neither_promoted_nor_rolled_back():
+def test_inconclusive_runs_with_and_without_data_are_counted_apart():
+    metric = evolve(SHORT, success_condition="result[0] < 0", failure_condition="result[0] > 1")
+    build = Build("v2", values={"errors": Errors(0, 0.04, unit="error ratio")})  # half of the windows are empty
+    result = outcome_rates(shop(metric), build, runs=20)
+    assert (result.promoted, result.paused > 0, result.rolled_back > 0) == (0, True, True)
+
+
+def test_a_live_build_with_too_few_requests_for_a_verdict_is_rolled_back():
     metric = evolve(SHORT, success_condition="", sequential_test=SequentialTest(0.01, 0.05))
-    assert outcome_rates(shop(metric), Build("v2", values={"errors": Errors(0, 0.5)}), runs=3).paused == 1
+    assert outcome_rates(shop(metric), Build("v2", values={"errors": Errors(0, 0.5)}), runs=3).rolled_back == 1
 
 
 @pytest.mark.parametrize(

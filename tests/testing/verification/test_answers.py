@@ -6,7 +6,7 @@ import pytest
 from attrs import evolve
 
 from bluegreen.core.gates import ManualGate
-from bluegreen.core.spec import Hook, HookPoint, OnDeadline, OnNoData, Rollout
+from bluegreen.core.spec import Hook, HookPoint, OnDeadline, OnFailure, OnNoData, Rollout
 from bluegreen.testing.verification import Assumptions, Report, Verdict, scenario, verify
 from bluegreen.testing.verification.declaration import fitting
 from bluegreen.testing.verification.phrases import with_verb
@@ -203,8 +203,7 @@ def test_a_gate_that_opens_by_being_late_is_named() -> None:
     assert late.says.endswith("at their deadline (onDeadline: continue): beforePromotion/smoke (after 10m).")
 
 
-def test_live_traffic_that_moves_with_no_data_is_said_to_stay() -> None:
-    """Nothing measures before, and what measures after comes to no verdict: it waits, and stays live."""
+def test_live_traffic_that_moves_with_no_data_is_said_to_stay_only_if_failures_freeze() -> None:
     sound = rollout_of("sound")
     rollout = evolve(sound, strategy=evolve(sound.strategy, pre_promotion_analysis=None))
     post = rollout.strategy.post_promotion_analysis
@@ -213,6 +212,9 @@ def test_live_traffic_that_moves_with_no_data_is_said_to_stay() -> None:
     rollout = evolve(rollout, strategy=evolve(rollout.strategy, post_promotion_analysis=waits))
     found = list(check_no_data(asked(Assumptions(), "no-data", rollout=rollout)))
     assert [one.fault for one in found] == ["nothing-measured-before", "live-with-no-data"]
+    assert "is rolled back" in found[1].says
+    freezing = evolve(rollout, policy=evolve(rollout.policy, on_failure=OnFailure.FREEZE))
+    found = list(check_no_data(asked(Assumptions(), "no-data", rollout=freezing)))
     assert "keeps the traffic until an operator acts" in found[1].says
 
 

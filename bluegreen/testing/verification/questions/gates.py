@@ -95,7 +95,6 @@ def _live_without_data(went_live: list[ScenarioResult], remedy: str) -> Answer:
         "A revision with no metric data goes live and keeps the traffic until an operator acts. The analysis only "
         "stops the release from completing."
     )
-    remedy = f"{remedy}, or set onNoData: fail in policy.metrics to roll back automatically"
     return NO_DATA.warning("live-with-no-data", message, remedy, still_live[0], rests_on)
 
 

@@ -244,9 +244,9 @@ def _without_progress(evidence: Evidence) -> Iterator[Answer]:
 
 
 def _without_verdict(evidence: Evidence) -> Iterator[Answer]:
-    """Yield a warning if missing metric data makes an analysis inconclusive.
+    """Yield a warning if missing metric data leaves a release waiting for an operator.
 
-    An inconclusive analysis has no deadline, so the release waits until a human intervenes.
+    That wait has no deadline before the promotion, or with `onFailure: freeze`.
     """
     waits = [
         result
