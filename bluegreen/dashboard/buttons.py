@@ -1,8 +1,9 @@
 """Selects the commands that the dashboard offers for a release.
 
-Promote, Retry and Measure again act with one click, so the page ignores a click for one second after an update has
-moved them. The other buttons open a confirmation. If another release starts while a page is open, its buttons stay
-hidden until the user acknowledges that.
+Promote, Measure again, and Retry of an attempt that was not given up act with one click. So the page ignores a click
+for one second after an update has moved them, and the first click after they have taken another button's place. The
+other buttons open a confirmation. Abort comes first, so that it stays in place while the others change. If another
+release starts while a page is open, its buttons stay hidden until the user acknowledges that.
 
 On the page of a rollout that the controller manages, a button that the user may not use is disabled. The refusal comes
 after the click for Promote in the list, for a rollout that has no controller or cannot be observed, and for Override
@@ -13,7 +14,7 @@ from __future__ import annotations
 
 from typing import Final, Literal
 
-from attrs import frozen
+from attrs import evolve, frozen
 
 from bluegreen.core.gate_names import AFTER_GATE_PREFIX, APPROVAL_GATE_PREFIX, UNFIT_GATE, WINDOW_GATE
 from bluegreen.core.gates import PROMOTION
@@ -73,11 +74,13 @@ def buttons_for(record: Record | None, view: RolloutView | None = None) -> tuple
     # Aborting a return would leave the traffic on the revision that is being undone.
     abort = () if record.is_return else (Button("abort", "Abort", "abort", "danger", "", question),)
     if standing in GIVEN_UP:
-        return (_RETRY,)
+        question = f"A new attempt starts, and can give the live traffic to {_described(record.current, view)}."
+        warning = "This revision has failed or was aborted, so it may be faulty."
+        return (evolve(_RETRY, css="danger", question=question, warning=warning),)
     if standing is Standing.STALLED:
-        return (_RETRY, *abort)
+        return (*abort, _RETRY)
     if isinstance(phase, Paused | Promoting) and not record.approved(phase.gate):
-        return (*_gate_buttons(phase.gate, phase.reason), *abort)
+        return (*abort, *_gate_buttons(phase.gate, phase.reason))
     return abort
 
 

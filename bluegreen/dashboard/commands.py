@@ -51,10 +51,14 @@ _HELD: Final = (
 
 @frozen
 class PressResult:
-    """The reply to a saved command. `is_delayed` is True if nothing seems to be running to carry it out."""
+    """The reply to a saved command. `is_delayed` is True if nothing seems to be running to carry it out.
+
+    `text` may describe a wait. `brief` only names the request, so it is still true when the rollout has moved on.
+    """
 
     text: str
     is_delayed: bool = False
+    brief: str = ""
 
 
 async def press(
@@ -67,13 +71,15 @@ async def press(
     attempt: int,
     reason: str,
     flags: str,
+    *,
+    is_confirmed: bool = False,
 ) -> PressResult:
     """Send the command of a button that a page showed for this revision and attempt.
 
     Raises `StaleCommand` if the release has changed, or no longer has this button. The second check matters because
     the effect of a command depends on the phase: `promote` repeats an inconclusive analysis, but ends a pause.
-    Raises `CommandError` if a required reason is missing. Otherwise raises the errors of `send_command`, or
-    `TimeoutError`.
+    It is also raised if the button needs a confirmation that the page did not ask for. Raises `CommandError` if a
+    required reason is missing. Otherwise raises the errors of `send_command`, or `TimeoutError`.
     """
     async with asyncio.timeout(2 * READ_TIMEOUT_S):
         handle = await _find(source, namespace, name)
@@ -86,6 +92,8 @@ async def press(
         button = next((button for button in buttons_for(record) if button.id == button_id), None)
         if button is None:
             raise StaleCommand(f"the release of {name} has moved on, and this button no longer applies.")
+        if button.question and not is_confirmed:
+            raise StaleCommand(f"{button.label} needs a confirmation in the current state of {name}.")
         if button.needs_reason and not reason:
             raise CommandError(f"{button.label} needs a reason, which is recorded in the history.")
         goal = Goal(revision=revision, rollback=button.command == "abort")
@@ -95,6 +103,7 @@ async def press(
             handle, button.command, revision, attempt=attempt, gate=button.gate, reason=reason, flags=flags
         )
     result = await _carry_out(supervisor, handle, goal, receipt, _SENT[button.name])
+    result = evolve(result, brief=_SENT[button.name])
     if button.name == "promote" and source.holds(namespace):
         cancel = "" if record and record.is_return else " To cancel it, use Abort on the rollout's page."
         return evolve(result, text=f"{result.text} {_HELD}{cancel}")
@@ -136,7 +145,8 @@ async def press_undo(
             raise StaleCommand(f"another release or rollback of {name} has started since the page was shown.")
         receipt = await send_undo(handle, plan)
     sent = " Warning: ".join(f"{text}." for text in (plan.headline, *plan.warnings))
-    return await _carry_out(supervisor, handle, Goal(revision=target), receipt, sent)
+    result = await _carry_out(supervisor, handle, Goal(revision=target), receipt, sent)
+    return evolve(result, brief=_SENT["rollback"])
 
 
 async def _find(source: RolloutSource, namespace: str, name: str) -> RolloutHandle:

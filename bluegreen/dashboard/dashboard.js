@@ -1,6 +1,7 @@
 // Applies live updates to a page that is complete without this script.
 "use strict";
 const SETTLE_MS = 1000; // A button without a confirmation ignores a click for this long after it has appeared or moved.
+const BRIEF_MS = 5000; // How long the page confirms a request about which it has nothing more to say.
 const SILENCE_MS = 25000; // Longer than the server's heartbeat and its read timeout together.
 const byId = (id) => document.getElementById(id);
 const all = (selector, root = document) => [...root.querySelectorAll(selector)];
@@ -9,10 +10,12 @@ const filter = byId("filter");
 const title = document.title;
 const seenReleases = new Map(); // The release that the user last saw buttons for, by rollout.
 const movedAt = new WeakMap();
-const firstRelease = byId("summary")?.dataset.release;
+const replacements = new WeakSet(); // The buttons that are where another one was, until the user has been told so.
+const {release: firstRelease, stage: firstStage} = byId("summary")?.dataset ?? {};
 let digest = connection.dataset.digest;
 let heardAt = new Date();
-let stream, timer;
+let sentAt = -Infinity;
+let stream, timer, sentTimer, refusedForm;
 
 // Makes `old` equal to `fresh` in place, so that the focus, typed text and open details survive.
 function morph(old, fresh) {
@@ -51,12 +54,12 @@ function arrange(parent, children) {
   }
 }
 
-// A confirmation is never guarded: the user has opened it, and an update removes it if its meaning changes.
 function positions() {
-  return new Map(all("form[method=post] > button").map((button) => {
-    const box = button.getBoundingClientRect();
-    return [button, `${Math.round(box.x)} ${Math.round(box.y)}`];
-  }));
+  return new Map(all("main .button").map((button) => [button, button.getBoundingClientRect()]));
+}
+
+function overlap(one, other) {
+  return one.left < other.right && other.left < one.right && one.top < other.bottom && other.top < one.bottom;
 }
 
 // Runs a change that the user did not cause, and notes which buttons it has put in a new place. A button that
@@ -64,8 +67,11 @@ function positions() {
 function trackingButtons(change) {
   const before = positions();
   change();
-  for (const [button, place] of positions()) {
-    if (before.get(button) !== place && button !== document.activeElement) movedAt.set(button, performance.now());
+  for (const [button, box] of positions()) {
+    const old = before.get(button);
+    if (button === document.activeElement || (old && Math.hypot(old.x - box.x, old.y - box.y) < 1)) continue;
+    movedAt.set(button, performance.now());
+    if ([...before].some(([other, place]) => other !== button && overlap(place, box))) replacements.add(button);
   }
 }
 
@@ -130,9 +136,19 @@ function showTimes() {
   }
 }
 
+// The reply to a command describes the state in which it was sent, so it must not outlast that state.
+function expireResult() {
+  const sent = byId("sent");
+  if (!sent) return;
+  const {release, stage} = byId("summary")?.dataset ?? {};
+  if (release && firstRelease && release !== firstRelease) return sent.remove();
+  if (stage !== firstStage) sent.textContent = sent.dataset.brief;
+  if (sent.textContent === sent.dataset.brief) sentTimer ??= setTimeout(trackingButtons, BRIEF_MS, () => sent.remove());
+}
+
 function refresh() {
-  const release = byId("summary")?.dataset.release;
-  if (release && firstRelease && release !== firstRelease) byId("sent")?.remove(); // It is about an earlier attempt.
+  expireResult();
+  if (!refusedForm?.isConnected) byId("moved").hidden = true;
   guardButtons();
   showTimes();
   if (filter) applyFilter();
@@ -181,12 +197,18 @@ function connect() {
 document.addEventListener("submit", (event) => {
   const form = event.target;
   if (form.method !== "post") return event.preventDefault(); // The filter has been applied already.
-  if (performance.now() - (movedAt.get(form.querySelector("button")) ?? -Infinity) < SETTLE_MS) {
+  const now = performance.now();
+  if (now - sentAt < SETTLE_MS) return event.preventDefault(); // The second half of a double click.
+  // A confirmation is never guarded: the user has opened it, and an update removes it if its meaning changes.
+  const button = form.querySelector(":scope > button");
+  if (replacements.delete(button)) movedAt.set(button, now); // A double click must not get past the warning.
+  if (now - (movedAt.get(button) ?? -Infinity) < SETTLE_MS) {
     event.preventDefault();
-    byId("moved").textContent = "Nothing was sent, because the page changed just before you pressed the button. " +
+    refusedForm = form;
+    byId("moved").textContent = "Nothing was sent, because the page changed before you pressed the button. " +
       "Check the release, and press it again.";
     byId("moved").hidden = false;
-  }
+  } else sentAt = now;
 });
 document.addEventListener("click", (event) => {
   byId("moved").hidden = true;
@@ -194,6 +216,7 @@ document.addEventListener("click", (event) => {
   if (!box) return;
   seenReleases.set(box.dataset.rollout, box.dataset.release);
   trackingButtons(guardButtons);
+  for (const button of all("button", box)) replacements.delete(button); // The user has asked for these.
   box.tabIndex = -1;
   box.focus();
 });
@@ -210,7 +233,10 @@ document.addEventListener("visibilitychange", () => {
   connect();
 });
 filter?.addEventListener("input", applyFilter);
-if (byId("sent")) history.replaceState(null, "", location.pathname);
+if (byId("sent")) {
+  history.replaceState(null, "", location.pathname);
+  for (const button of all("form > button")) movedAt.set(button, performance.now()); // A slow double click ends here.
+}
 setInterval(showTimes, 10000);
 refresh();
 connect();

@@ -218,4 +218,6 @@ def _confirmation(form: Element, button: Button, target: str) -> None:
     field = add(label, "input", type="text", name="reason", maxlength=REASON_MAX, autocomplete="off")
     if button.needs_reason:
         field.attrib.update(required="", pattern=r".*\S.*")
-    add(panel, "button", f"Confirm: {button.label.lower()}", f"button solid {button.css}")
+    add(
+        panel, "button", f"Confirm: {button.label.lower()}", f"button solid {button.css}", name="confirmed", value="yes"
+    )

@@ -9,10 +9,11 @@ from xml.etree.ElementTree import Element
 from attrs import evolve
 
 from bluegreen.core.gate_names import WINDOW_GATE
-from bluegreen.core.record import Healthy, PauseReason, Record
+from bluegreen.core.record import Healthy, PauseReason, Record, Rollback
 from bluegreen.core.snapshot import Observed, WorkloadsState
 from bluegreen.core.spec import Rollout
 from bluegreen.core.undo import choose_undo, outcome, rolled_back
+from bluegreen.dashboard.commands import PressResult
 from bluegreen.dashboard.page import (
     Fragment,
     Layout,
@@ -54,6 +55,7 @@ class RolloutPage:
         self._flags = flags
         self.is_missing = False
         """True if the latest observation found no such rollout."""
+        self._is_finished = False
 
     async def layout(self) -> Layout:
         """Observe the rollout and return the page's content. A failure is shown in place of the rollout's state."""
@@ -76,13 +78,16 @@ class RolloutPage:
             add(undo.element, "code", undo_command(self._namespace, self._name, None, self._flags), "command")
             return {"content": [notice("unobserved", "bad", text), self._summary(watched), undo]}
 
-    def page(self, layout: Layout, result: Fragment | None) -> str:
-        """Return the complete page. `result` is the notice about the command that the user has just sent, if any."""
+    def page(self, layout: Layout, result: PressResult | None) -> str:
+        """Return the complete page. `result` is the reply to the command that the user has just sent, if any."""
         events = f"{path_of(self._base, self._namespace, self._name)}/events"
         root, main = new_frame(self._name, self._base, self._source.where, events=events, digest=digest_of(layout))
         add(add(main, "nav", css="back", aria_label="Breadcrumb"), "a", "← All rollouts", href=self._base)
         if result is not None:
-            main.append(result.element)
+            text = result.brief if self._is_finished and not result.is_delayed else result.text
+            sent = notice("sent", "warn" if result.is_delayed else "info", text).element
+            sent.set("data-brief", result.brief)
+            main.append(sent)
         add(main, "div", id="content").extend(fragment.element for fragment in layout["content"])
         return page_text(root)
 
@@ -96,6 +101,7 @@ class RolloutPage:
         state = await read_state(handle)
         view = state.view()
         record = state.observation.stored.record
+        self._is_finished = record is not None and not record.request and _has_finished(record)
         notices = hold_notices(self._source.holds(handle.namespace))
         if view.driver is None:
             notices.append(self._no_supervisor(handle, record))
@@ -175,6 +181,7 @@ class RolloutPage:
             add_since(note, row, "")
         if row.revision:
             card.set("data-release", f"{row.revision}/{row.attempt}")
+        card.set("data-stage", f"{row.status}/{self._is_finished}")
         if row.buttons:  # above all text that changes during a release, so that they stay in place
             add_buttons(card, row, row.buttons, self._base)
         if traffic:
@@ -216,6 +223,10 @@ class RolloutPage:
                 add(tile, "span", f"{role} · revision {revision.ordinal}", "role")
                 add(tile, "strong", " ".join(revision.images) or revision.id)
                 add(tile, "span", f"{revision.id} · {available_text(revision)}", "sub")
+
+
+def _has_finished(record: Record) -> bool:
+    return isinstance(record.phase, Healthy) or record.findings.rollback is Rollback.DONE
 
 
 def _role(revision: RevisionView, *, is_unknown: bool) -> str:

@@ -16,7 +16,7 @@ import logging
 import os
 import secrets
 import socket
-from collections.abc import AsyncGenerator, Awaitable, Callable
+from collections.abc import AsyncGenerator, Awaitable, Callable, Hashable
 from contextlib import asynccontextmanager, suppress
 from functools import partial
 from typing import Final
@@ -26,16 +26,14 @@ from aiohttp.typedefs import Handler
 
 from bluegreen.core.spec import RevisionId
 from bluegreen.dashboard.buttons import UNDO_PREFIX
-from bluegreen.dashboard.commands import plan_of, press, press_undo
+from bluegreen.dashboard.commands import PressResult, plan_of, press, press_undo
 from bluegreen.dashboard.overview import Overview
 from bluegreen.dashboard.page import (
     POLICY,
     REASON_MAX,
-    Fragment,
     Layout,
     digest_of,
     message_page,
-    notice,
     path_of,
     undo_command,
 )
@@ -52,6 +50,8 @@ UPDATE_S: Final = 1.0
 """Seconds between two checks for changes, for each open page."""
 HEARTBEAT_S: Final = 5.0
 """Seconds between two events of a stream without changes. The page reports a lost connection if they stop."""
+REPEAT_S: Final = 5.0
+"""Seconds after a command's success in which the same form counts as a double click, and gets the same result."""
 _BODY_BYTES_MAX: Final = 16 * 1024
 _HEADERS: Final = {
     "Content-Security-Policy": POLICY,
@@ -100,8 +100,10 @@ class _DashboardServer:
         self._hosts = {host + suffix for host in ("127.0.0.1", "localhost") for suffix in _port_suffixes(port)}
         self._overview = Overview(self.base)
         self.supervisor = FallbackSupervisor()
-        self._results: dict[str, Fragment] = {}
+        self._results: dict[str, PressResult] = {}
         """The result of each command, until the page that follows it is requested."""
+        self._sending: dict[Hashable, asyncio.Future[PressResult]] = {}
+        """The commands that are running or have just succeeded, by their rollout and form."""
 
     def application(self) -> web.Application:
         application = web.Application(middlewares=[self._guard], client_max_size=_BODY_BYTES_MAX)
@@ -186,12 +188,12 @@ class _DashboardServer:
             return refusal(400, "Nothing was changed", "the request needs a button, a revision and an attempt")
         reason = one_line(form.get("reason", "")).strip()[:REASON_MAX]
         if target[0].startswith(UNDO_PREFIX):
-            command = press_undo(self._source, self.supervisor, namespace, name, *target, self._flags)
+            send = partial(press_undo, self._source, self.supervisor, namespace, name, *target, self._flags)
         else:
-            command = press(self._source, self.supervisor, namespace, name, *target, reason, self._flags)
-        sending = asyncio.ensure_future(command)  # it must not be interrupted because the user has closed the tab
+            arguments = (self._source, self.supervisor, namespace, name, *target, reason, self._flags)
+            send = partial(press, *arguments, is_confirmed="confirmed" in form)
         try:
-            result = await asyncio.shield(sending)
+            result = await self._send_once((path, frozenset(form.items())), send)
         except StaleCommand as error:
             return refusal(409, "The page was out of date, so nothing was changed", str(error))
         except CommandError as error:
@@ -201,8 +203,24 @@ class _DashboardServer:
         except Exception as error:
             return refusal(502, "The command may not have been saved", error_message(error))
         token = secrets.token_hex(4)
-        self._results[token] = notice("sent", "warn" if result.is_delayed else "info", result.text)
+        self._results[token] = result
         return web.Response(status=303, headers={"Location": f"{path}?sent={token}"})
+
+    async def _send_once(self, key: Hashable, send: Callable[[], Awaitable[PressResult]]) -> PressResult:
+        """Send a command, or share the result of an equal one. A browser shows only the reply to its last click."""
+
+        async def send_and_expire() -> PressResult:
+            try:
+                result = await send()
+            except BaseException:
+                del self._sending[key]
+                raise
+            asyncio.get_running_loop().call_later(REPEAT_S, self._sending.pop, key)
+            return result
+
+        if key not in self._sending:
+            self._sending[key] = asyncio.ensure_future(send_and_expire())
+        return await asyncio.shield(self._sending[key])  # it must not be interrupted because the tab was closed
 
 
 def _port_suffixes(port: int) -> tuple[str, ...]:

@@ -124,7 +124,18 @@ def test_the_dashboard_names_the_declared_release_and_refuses_its_rollback_butto
         content = (await RolloutPage(source, "default", "shop", "/", "").layout())["content"]
         assert "unstarted" in [fragment.id for fragment in content]
         with pytest.raises(IllegalCommand, match=f"undo shop -n a --to-revision {record.stable}"):
-            await press(source, Mock(), "default", "shop", "rollback", record.current, record.attempt, "", " -n a")
+            await press(
+                source,
+                Mock(),
+                "default",
+                "shop",
+                "rollback",
+                record.current,
+                record.attempt,
+                "",
+                " -n a",
+                is_confirmed=True,
+            )
         assert world.stored == stored
 
     play(main(), machine)

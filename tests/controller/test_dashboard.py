@@ -62,7 +62,7 @@ async def promote_and_approve(world: World, admin: str, approver: str) -> Shop:
     await shop.until(ROLLOUT, lambda found: APPROVALS in str(found["shop"]["status"]), "the controller has the rule")
     promote = form_of(overview, "promote")
     page = await page_with(f"{approver}rollouts/shop/shop", "success threshold 1", "Ready to promote")
-    assert "Promote, Abort: you need the role rollout-promoter in namespace shop." in text_of(page)
+    assert "Abort, Promote: you need the role rollout-promoter in namespace shop." in text_of(page)
     assert "<form" not in page
     assert page.count('class="point good"') == 2
     status, text = await post(f"{approver}rollouts/shop/shop", promote)
@@ -103,7 +103,7 @@ async def roll_back_without_a_controller(kubectl: Kubectl, admin: str) -> None:
     await page_with(admin, "shop other Ready to promote", "shop:v1 → shop:v2")
     url = f"{admin}rollouts/other/shop"
     status, text = await post(url, form_of(await page_with(url, "No supervisor is running"), "promote"))
-    assert (status, "so the dashboard carries it out" in text) == (200, True)
+    assert (status, "Promotion requested." in text) == (200, True)
     page = await page_with(url, "Live · revision 2", "Roll back")
     assert (await post(url, form_of(page, "rollback")))[0] == 200
     await page_with(url, "Live · revision 1", "No supervisor is running")
@@ -123,7 +123,7 @@ async def undo_under_the_controller(shop: Shop, admin: str, approver: str) -> No
     assert (command in text_of(refusal), "<form" in refusal) == (True, False)
     generation = (await shop.get())["metadata"]["generation"]
     assert (await post(f"{approver}rollouts/shop/shop", form))[0] == 409
-    assert [(await post(url, form))[0] for _ in range(2)] == [200, 409]
+    assert [(await post(url, form))[0] for _ in range(2)] == [200, 200]
     await shop.becomes("Healthy")
     assert (await shop.live(), (await shop.get())["metadata"]["generation"]) == ("v2", generation + 1)
     await shop.befall("v2", "never-ready")
@@ -135,7 +135,7 @@ async def undo_without_a_controller(admin: str) -> None:
     """Declare revision 1 again, which has the traffic since the abort."""
     url = f"{admin}rollouts/other/shop"
     form = undo_form_of(await get(f"{url}/undo/1"))
-    assert [(await post(url, form))[0] for _ in range(2)] == [200, 409]
+    assert [(await post(url, form))[0] for _ in range(2)] == [200, 200]
     await page_with(url, "shop Healthy", "Live · revision 1", "Roll back to revision 2")
     assert "must wait" in text_of(await get(f"{url}/undo/2"))
 

@@ -6,9 +6,10 @@ from datetime import timedelta
 
 from attrs import evolve
 
+from bluegreen.backends.memory import NEVER
 from bluegreen.core import commands
 from bluegreen.core.snapshot import Unobserved
-from bluegreen.core.spec import Dependency, OnFailure, Window, WindowKind
+from bluegreen.core.spec import Dependency, OnFailure, OnNoData, Window, WindowKind
 from bluegreen.core.spec.windows import Calendar
 from bluegreen.dashboard.overview import Overview
 from bluegreen.dashboard.rollout_page import RolloutPage
@@ -20,7 +21,7 @@ from tests.cli.dashboard.support import text_of
 from tests.core.decide.test_restrictions import Release
 from tests.core.decide.test_retirement_hooks import finish, started
 from tests.reports.releases import content_of, measure, shop
-from tests.support.analyses import analysis, metric
+from tests.support.analyses import after, analysis, metric
 from tests.support.worlds import V1, V2, Play, healthy
 
 
@@ -60,7 +61,7 @@ def restricted(kind: str, **fields: object) -> Release:
 
 def test_a_manual_pause_needs_action_until_its_promotion_is_saved() -> None:
     play = Release(auto_promotion_enabled=False).release("v2")
-    assert shown(play) == ("Needs action", "Ready to promote", ["promote", "abort"])
+    assert shown(play) == ("Needs action", "Ready to promote", ["abort", "promote"])
     play.command(commands.promote, V2)
     assert shown(play) == ("In progress", "Promotion saved", ["abort"])
     play.go(10)
@@ -70,11 +71,11 @@ def test_a_manual_pause_needs_action_until_its_promotion_is_saved() -> None:
 
 
 def test_an_approval_needs_action_and_so_does_a_freeze_without_an_end() -> None:
-    buttons = ["approve:approval/business", "reject:approval/business", "abort"]
+    buttons = ["abort", "approve:approval/business", "reject:approval/business"]
     assert shown(restricted("approval")) == ("Needs action", "Needs approval", buttons)
-    assert shown(restricted("window")) == ("Needs action", "Window closed", ["override:window", "abort"])
+    assert shown(restricted("window")) == ("Needs action", "Window closed", ["abort", "override:window"])
     play = frozen_for_two_hours()
-    assert shown(play) == ("In progress", "Window closed", ["override:window", "abort"])
+    assert shown(play) == ("In progress", "Window closed", ["abort", "override:window"])
     play.command(commands.approve, V2, gate="window")
     assert shown(play) == ("In progress", "Override saved", ["abort"])
 
@@ -113,7 +114,7 @@ def test_a_return_that_waits_has_no_abort_button() -> None:
     play.go(600)
     play.apply(auto_promotion_enabled=False)
     assert shown(play.release("v1")) == ("Needs action", "Ready to promote", ["promote"])
-    assert shown(play.release("v3")) == ("Needs action", "Ready to promote", ["promote", "abort"])
+    assert shown(play.release("v3")) == ("Needs action", "Ready to promote", ["abort", "promote"])
 
 
 def test_the_stable_revision_is_shown_while_its_router_cannot_be_observed() -> None:
@@ -146,10 +147,10 @@ def test_a_wait_for_a_dependency_needs_action_without_a_supervisor_and_skipping_
     play = healthy()
     play.apply("v2", after=(Dependency("api"),))
     play.go(30)
-    assert shown(play) == ("In progress", "Awaits dependency", ["skip:after/api", "abort"])
+    assert shown(play) == ("In progress", "Awaits dependency", ["abort", "skip:after/api"])
     row = row_of_view(evolve(view_in(play), driver=None), play.record)
-    assert (row.group, row.buttons[0].needs_reason) == ("Needs action", True)
-    assert "version of api that is too old" in row.buttons[0].warning
+    assert (row.group, row.buttons[1].needs_reason) == ("Needs action", True)
+    assert "version of api that is too old" in row.buttons[1].warning
 
 
 def test_only_a_controller_takes_commands_while_a_declared_release_has_not_started() -> None:
@@ -168,9 +169,9 @@ def test_only_a_controller_takes_commands_while_a_declared_release_has_not_start
 
 def test_an_inconclusive_analysis_can_be_approved_or_repeated() -> None:
     play = Release(pre_promotion_analysis=analysis(metric(count=1, failure_condition="result[0] < 0.5"))).release("v2")
-    assert shown(play) == ("In progress", "Checking", ["skip:prePromotionAnalysis", "abort"])
+    assert shown(play) == ("In progress", "Checking", ["abort", "skip:prePromotionAnalysis"])
     measure(play, success_rate=[[0.7]])
-    assert shown(play) == ("Needs action", "Inconclusive", ["approve:prePromotionAnalysis", "measure", "abort"])
+    assert shown(play) == ("Needs action", "Inconclusive", ["abort", "approve:prePromotionAnalysis", "measure"])
 
 
 def test_a_failed_release_can_be_retried_and_a_frozen_one_can_only_be_aborted() -> None:
@@ -194,3 +195,25 @@ def test_the_most_urgent_rollouts_come_first_and_the_filter_needs_no_script() ->
     assert "hunter2" not in text, "the text of an unexpected error may contain a secret"
     text = text_of(Overview("/key/").page(listing, "DEFAULT/ window"))
     assert [row.name for row in rows if row.name in text] == ["b-waiting"]
+
+
+def test_only_the_retry_of_an_attempt_that_was_given_up_needs_a_confirmation() -> None:
+    play = healthy()
+    play.world.ready_after_s = NEVER
+    play.apply("v2")
+    play.go(700)
+    assert [(button.id, bool(button.question)) for button in row_of(play).buttons] == [
+        ("abort", True),
+        ("retry", False),
+    ]
+    play.command(commands.abort)
+    for given_up in (play, shop(good=False)):
+        assert [(button.id, bool(button.question)) for button in row_of(given_up).buttons] == [("retry", True)]
+
+
+def test_a_live_revision_without_data_shows_when_it_is_rolled_back() -> None:
+    play = after(metric(count=1, on_no_data=OnNoData.INCONCLUSIVE))
+    play.finish(next(iter(play.running)), [])
+    play.go(1)
+    assert shown(play)[:2] == ("Needs action", "Inconclusive")
+    assert f"{play.record.phase.until:%H:%M:%S}" in summary_of(play)

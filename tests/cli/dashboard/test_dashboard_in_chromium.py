@@ -78,7 +78,7 @@ async def promote_by_keyboard(tab: Tab, cli: Cli, manifest: Manifest, url: str) 
     assert await tab.value("[document.activeElement.value, document.title]") == ["sho", "(1) Rollouts · bluegreen"]
     await tab_to(tab, "Promote")
     await submit(tab)
-    await tab.until(shows("so the dashboard carries it out"))
+    await tab.until(shows("Promotion requested."))
     await tab.until("document.querySelector('#summary .badge').innerText == 'Healthy'")
     assert manifest.live() == "shop:v2"
     await tab.until(shows("No supervisor is running"))

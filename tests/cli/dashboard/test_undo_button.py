@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 
 from bluegreen.backends import local
+from bluegreen.dashboard.server import REPEAT_S
 from tests.cli.conftest import hurry
 from tests.cli.dashboard.support import LIVE, get, page_with, post, start_dashboard, text_of, undo_form_of
 from tests.cli.dashboard.test_dashboard_in_chromium import HOSTILE, log_of, shows, tab_to
@@ -45,9 +46,10 @@ async def test_two_operators_roll_back_once_and_a_stale_confirmation_changes_not
     before = declarations(cli)
 
     statuses = [status for status, _ in await asyncio.gather(post(page, to_second), post(page, to_second))]
-    assert sorted(statuses) in ([200, 200], [200, 409])
+    assert statuses == [200, 200]
     assert (await post(page, to_first))[0] == 409
     returned = await page_with(page, "shop Healthy", "Live · revision 2", IDLE)
+    await asyncio.sleep(REPEAT_S)
     assert [(await post(page, form))[0] for form in (to_second, to_first)] == [409, 409]
     assert (manifest.live(), declarations(cli)) == ("shop:v2", before + 1)
     assert "<form" not in returned, "no button aborts a return"
