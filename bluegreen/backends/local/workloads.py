@@ -144,6 +144,7 @@ def _state(rollout: Rollout, row: RevisionRow, replicas: list[ReplicaRow]) -> Re
         for replica in replicas
         if replica.crashes >= MAX_START_ATTEMPTS and replica.output and not row.was_ready
     ]
+    exited = [replica for replica in replicas if replica.has_exited and not replica.leaving]
     return RevisionState(
         id=row.id,
         ordinal=row.ordinal,
@@ -155,6 +156,8 @@ def _state(rollout: Rollout, row: RevisionRow, replicas: list[ReplicaRow]) -> Re
         template=row.template,
         reasons=tuple(f"replica {replica.number} {why}" for replica in replicas if (why := _reason(replica, ready))),
         cannot_start=_crash_report(rollout.name, failed[0]) if failed else "",
+        exited=len(exited),
+        exits=sum(replica.exits for replica in exited),
     )
 
 

@@ -58,6 +58,10 @@ class Replica:
     gated: bool = False
     restart: tuple[float, float] | None = None
     crashes: int = 0
+    restarts: int = 0
+    """The number of all restarts. In contrast, `crashes` is reset with the back-off."""
+    is_restarting: bool = False
+    """True from a crash until the replica is ready again."""
 
     def advance(self, now: float) -> None:
         """Move `ready_at` and `dies_at` on to the first run that has not crashed by the time `now`."""
@@ -69,6 +73,17 @@ class Replica:
             self.ready_at = max(self.ready_at, ready_at)  # a restart does not end an injected failure
             self.dies_at = ready_at + stays_s
             self.crashes += 1
+            self.restarts += 1
+            self.is_restarting = True
+        if self.ready_at <= now:
+            self.is_restarting = False
+
+    def exits(self, now: float) -> int:
+        """Return how often the replica has died by the time `now`, or 0 if it has been ready since."""
+        self.advance(now)
+        if self.dies_at <= now:
+            return self.restarts + 1
+        return self.restarts if self.is_restarting else 0
 
     def ready(self, now: float, for_s: float = 0.0) -> bool:
         """Return True if, at time `now`, the replica has been ready for `for_s` seconds."""
@@ -104,6 +119,7 @@ class MemoryRevision:
         available = [replica for replica in self.replicas if replica.ready(now, min_ready_seconds)]
         rejected = max(self.wanted - len(self.replicas), 0)
         awaiting = sum(replica.gated and replica.ready_at <= now < replica.dies_at for replica in self.replicas)
+        exits = [count for replica in self.replicas if (count := replica.exits(now))]
         return RevisionState(
             id=self.id,
             ordinal=self.ordinal,
@@ -118,6 +134,8 @@ class MemoryRevision:
             rejected=rejected,
             awaiting_traffic=awaiting,
             marked_stable=self.marked_stable,
+            exited=len(exits),
+            exits=sum(exits),
         )
 
     def cannot_start(self, now: float) -> str:

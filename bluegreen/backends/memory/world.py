@@ -272,9 +272,10 @@ class World:
                 self.recover(revision.id)
 
     def fail(self, revision: RevisionId, count: int | None = None, *, for_s: float = NEVER) -> None:
-        """Make `count` replicas of the revision (by default all) unready for `for_s` seconds."""
+        """Make `count` replicas of the revision (by default all) fail their probe for `for_s` seconds."""
         replicas = self.revisions[revision].replicas
         for replica in replicas[: len(replicas) if count is None else count]:
+            replica.advance(self.time())
             replica.ready_at = self.time() + for_s
         self.touch("workloads")
 

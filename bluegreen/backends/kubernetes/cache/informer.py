@@ -13,6 +13,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import re
 import time
 from collections import deque
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
@@ -34,6 +35,8 @@ SELECTORS: Final = {POD: HASH_LABEL}
 """For these kinds, only objects that have the label are watched."""
 QUIET: Final = frozenset({POD})
 """Kinds whose changes are not passed to handlers. A ReplicaSet's status reports the same with less noise."""
+_UNREPORTED: Final = re.compile(r'"readinessGates":|"(?:exitCode|restartCount)":[1-9]')
+"""Matches the pods that are passed on anyway. No ReplicaSet reports a wait for a gate, or a crash of an unready pod."""
 REMEMBERED_S: Final = 30.0
 """Seconds for which a deletion or a label change is remembered, for callers that read the object before it."""
 
@@ -228,7 +231,7 @@ class Informer:
             self._remember_removal(version, marks)
         for mark in marks:
             self._wake([waiter for waiter, seen in self._waiting.get(mark, {}).items() if is_newer(version, seen)])
-        if self.kind not in QUIET or '"readinessGates":' in one.text:  # no ReplicaSet reports a pod that awaits a gate
+        if self.kind not in QUIET or _UNREPORTED.search(one.text):
             self._handler(self, one, marks)
 
     def passed(self, version: str) -> None:

@@ -25,6 +25,8 @@ That output is never quoted. Masking it would need the pod's Secrets, which the 
 _REASON_LENGTH: Final = 300
 _STOPPED_CODES: Final = {0, 137, 143}
 """The usual exit codes of a container that the kubelet stops: after a clean shutdown, SIGKILL and SIGTERM."""
+_LOST: Final = {"Unknown", "ContainerStatusUnknown"}
+"""The reasons for a container that the runtime has lost, as in a reboot of its node."""
 _RUNTIME_PREFIX: Final = re.compile(r"^.*container process(?: caused)?: ")
 _LONG_COMMAND: Final = re.compile(r'(?:exec:|executable(?: file)?) (\\?["`])[^=\s\\"`]*+(?!\1(?::| not found| in ))')
 """Matches the first word of a quoted command up to any `=`, if more follows, in a message of the container runtime."""
@@ -81,7 +83,11 @@ class PodContainer:
         started = (state.get("running") or {}).get("startedAt")
         if started and age_s(started) >= RECOVERED_S:
             return {}
-        return state.get("terminated") or self.previous_end
+        return self._last_end
+
+    @property
+    def _last_end(self) -> Mapping[str, Any]:
+        return (self.status.get("state") or {}).get("terminated") or self.previous_end
 
     @property
     def previous_end(self) -> Mapping[str, Any]:
@@ -105,6 +111,36 @@ class PodContainer:
             return f"{self.label} is running but not ready"
         return ""
 
+    @property
+    def has_crashed(self) -> bool:
+        """True if the container is not ready, and its last run ended by itself. Only a setup container may complete."""
+        end = self._last_end
+        if not end or self.status.get("ready") or (self.is_setup and not end.get("exitCode")):
+            return False
+        return end.get("reason") not in _LOST and not self._failed_probes()
+
+    def exits(self, unready_since: str) -> int:
+        """Return how often the container has exited, or 0 if its pod has been ready since the last time.
+
+        `unready_since` is the timestamp at which the pod's containers stopped being ready. The kubelet sets it before
+        it restarts a container, so a run that began earlier has been ready.
+        """
+        state = self.status.get("state") or {}
+        # The restart count grows when the next container is created. Until that runs, it waits without a reason.
+        if self.has_crashed and ("terminated" in state or self.waiting.get("reason")):
+            return self.restarts + 1
+        started = (state.get("running") or state.get("terminated") or {}).get("startedAt")
+        return 0 if started and started < unready_since else self.restarts
+
+    def _failed_probes(self) -> list[str]:
+        """Return the probes for which the kubelet has probably stopped the container's last run.
+
+        Only an Event says that a probe was the cause, and reading Events is an optional permission.
+        """
+        end = self._last_end
+        was_stopped = end.get("exitCode", 0) in _STOPPED_CODES and end.get("reason") in ("Completed", "Error")
+        return [probe for probe in ("startupProbe", "livenessProbe") if was_stopped and self._could_fail(probe)]
+
     def _crash(self) -> str:
         code = self.ended.get("exitCode", 0)
         reason = self.ended.get("reason")
@@ -112,16 +148,14 @@ class PodContainer:
         if message and reason not in NOT_STARTED:
             message = "kubectl describe pod shows its termination message"
         details = shorten(", ".join(filter(None, (f"exit code {code}", reason, message))))
-        probes = " or ".join(probe for probe in ("startupProbe", "livenessProbe") if self._could_fail(probe))
-        if probes and code in _STOPPED_CODES and reason in ("Completed", "Error"):
-            # Only an Event says that a probe was the cause, and reading Events is an optional permission.
+        if probes := " or ".join(self._failed_probes()):
             return f"{self.label} was stopped, probably because its {probes} failed ({details})"
         return f"{self.label} {'is crashing' if code else 'keeps exiting'} ({details})"
 
     def _could_fail(self, name: str) -> bool:
         """Return True if the container has this probe, unless its last run was too short for the probe to fail."""
         probe = self.spec.get(name)
-        started, finished = self.ended.get("startedAt"), self.ended.get("finishedAt")
+        started, finished = self._last_end.get("startedAt"), self._last_end.get("finishedAt")
         if probe is None or not started or not finished:
             return probe is not None
         retries_s = (probe.get("failureThreshold", 3) - 1) * probe.get("periodSeconds", 10)

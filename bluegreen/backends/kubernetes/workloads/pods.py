@@ -1,4 +1,4 @@
-"""Finds the addresses of available pods, and explains why other pods are not ready."""
+"""Finds the addresses of available pods, counts the crashes of other pods, and explains why they are not ready."""
 
 from __future__ import annotations
 
@@ -102,6 +102,25 @@ def unready_reasons(
             # Drop the name of the rejected pod, which differs with each attempt.
             reasons.append(REFUSED + shorten(re.sub(r'^pods "[^"]*" is forbidden: ', "", condition["message"])))
     return tuple(reasons)
+
+
+def exit_counts(replica_set: ReplicaSetRevision, pods: Iterable[Object]) -> list[int]:
+    """Return the number of exits of each of a revision's pods that has crashed, and has not been ready since.
+
+    The ReplicaSet's status may lag behind the pods. It limits the result, so that no pod also counts as available.
+    """
+    counts = sorted(filter(None, map(_exits, pods_of(replica_set, pods))), reverse=True)
+    return counts[: replica_set.replicas - replica_set.count("availableReplicas")]
+
+
+def _exits(pod: Object) -> int:
+    has_ended = pod.get("status", {}).get("phase") in ("Failed", "Succeeded")  # as after an eviction by the kubelet
+    if has_ended or _condition(pod, "DisruptionTarget").get("status") == "True":
+        return 0
+    since = _condition(pod, "ContainersReady").get("lastTransitionTime") or ""
+    containers = list(containers_of(pod))
+    is_down = any(container.has_crashed and container.exits(since) for container in containers)
+    return sum(container.exits(since) for container in containers) if is_down else 0
 
 
 def _condition(pod: Object, kind: str) -> Mapping[str, Any]:

@@ -18,7 +18,13 @@ from bluegreen.backends.kubernetes.workloads.deleted_owners import split_by_owne
 from bluegreen.backends.kubernetes.workloads.deleted_revisions import RevisionMemory
 from bluegreen.backends.kubernetes.workloads.pod_metadata import pod_metadata_problem
 from bluegreen.backends.kubernetes.workloads.pod_template import affinity_patch, with_hash_label
-from bluegreen.backends.kubernetes.workloads.pods import container_port, pods_of, ready_addresses, unready_reasons
+from bluegreen.backends.kubernetes.workloads.pods import (
+    container_port,
+    exit_counts,
+    pods_of,
+    ready_addresses,
+    unready_reasons,
+)
 from bluegreen.backends.kubernetes.workloads.readiness_gates import with_readiness_gates
 from bluegreen.backends.kubernetes.workloads.rejected_pods import rejected_pods
 from bluegreen.backends.kubernetes.workloads.replicaset_metadata import ReplicaSetSync, is_up_to_date
@@ -43,6 +49,8 @@ MAX_WRITE_ATTEMPTS: Final = 10
 """How often to retry a write after a conflict. Conflicts are common, because the status changes with every pod."""
 POD_POLL_S: Final = 5.0
 """Seconds between reads of the pods while some are unavailable. Pods are not watched."""
+CRASH_POLL_S: Final = 1.0
+"""Seconds between reads of the pods while a crash may cause a rollback."""
 
 
 @frozen
@@ -111,6 +119,8 @@ class ReplicaSets:
         self._observed: _Listing | None = None
         """The last observation. A write can start from it, because the write fails if anything has changed since."""
         self._unavailable = False
+        self._down: list[tuple[ReplicaSetRevision, int]] = []
+        """The revisions whose next crash may cause a rollback, each with its number of exits."""
         self._terminating = TerminatingPods()
 
     @property
@@ -137,6 +147,11 @@ class ReplicaSets:
             with_readiness_gates(state, pods_of(replica_set, pods or ()), rollout)
             for state, replica_set in zip(states, listing.replica_sets, strict=True)
         )
+        self._down = [
+            (replica_set, state.exits)
+            for state, replica_set in zip(states, listing.replica_sets, strict=True)
+            if _is_down(state) and any(other.replicas for other in states if other is not state)
+        ]
         note = pod_metadata_problem(listing.replica_sets)
         if self._sync is not None and (error := self._sync.last_error):
             states = tuple(
@@ -246,6 +261,7 @@ class ReplicaSets:
         """Wait until one of the rollout's ReplicaSets, or its referenced workload, has changed.
 
         While pods are unavailable, this also returns after `POD_POLL_S` seconds, so that the caller polls the pods.
+        It returns sooner after a crash in a revision that is down.
         """
         namespace = self._rollout.namespace
         ref = self._rollout.workload_ref
@@ -254,11 +270,22 @@ class ReplicaSets:
         waits = [self._caches.newer(REPLICA_SET, namespace, version, labels=labels)]
         if ref is not None:
             waits.append(self._caches.newer(KINDS[ref.kind], namespace, version, name=ref.name))
+        if self._down:
+            waits.append(self._next_crash(self._down))
         with suppress(TimeoutError):
             async with asyncio.timeout(
                 POD_POLL_S if self._unavailable or (self._sync and self._sync.last_error) else None
             ):
                 await first_of(*waits)
+
+    async def _next_crash(self, down: list[tuple[ReplicaSetRevision, int]]) -> None:
+        """Wait until the number of exits changes. A pod that is not ready crashes without changing its ReplicaSet."""
+        with suppress(BackendError):  # the next observation reports it
+            while True:
+                await asyncio.sleep(CRASH_POLL_S)
+                pods = await self._pods([replica_set for replica_set, _ in down])
+                if any(sum(exit_counts(replica_set, pods)) != exits for replica_set, exits in down):
+                    return
 
     async def _read(self, rollout: Rollout | None = None, records: Records | None = None) -> _Listing:
         """List the revisions. Without `records`, as for a write, the record of the last observation applies."""
@@ -333,6 +360,11 @@ class ReplicaSets:
         )
 
 
+def _is_down(state: RevisionState) -> bool:
+    """Return True if nothing is available of a revision that has crashed or is stable. One that starts is not down."""
+    return bool(state.replicas and not state.available and (state.exited or state.marked_stable))
+
+
 def _state(
     replica_set: ReplicaSetRevision, pods: list[Object] | None, addressed: Rollout | None, clock_s: float | None
 ) -> RevisionState:
@@ -344,6 +376,7 @@ def _state(
     available = replica_set.count(AVAILABLE)
     own = pods_of(replica_set, pods or ())
     template = replica_set.template or None
+    exits = exit_counts(replica_set, own)
     return RevisionState(
         id=replica_set.id,
         ordinal=replica_set.ordinal,
@@ -355,6 +388,8 @@ def _state(
         addresses=ready_addresses(own, available, container_port(addressed, template or {})) if addressed else (),
         template=template,
         marked_stable=replica_set.marked_stable,
+        exited=len(exits),
+        exits=sum(exits),
         reasons=unready_reasons(own, replica_set.status, template)
         if pods is not None and available < replica_set.replicas
         else (),

@@ -118,7 +118,7 @@ class HealthChecks:
                 if not before:
                     if self._store.mark_ready(row.revision):
                         await store_fingerprint(self._launcher.place, self._store, row.revision)
-                    self._update(ready_since=now_s(), reason="")
+                    self._update(ready_since=now_s(), reason="", has_exited=0)
             elif failure:
                 self._update(ready_since=None, reason=f"is not ready: {failure}{self._crashes()}{_hint(result)}")
             if count.ready != before:

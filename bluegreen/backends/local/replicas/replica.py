@@ -199,7 +199,7 @@ class ReplicaSupervisor:
         self._store.update(row, ready_since=None, reason=f"{failed.cause}, and is being stopped")
         await self._proxy.refresh()
         await self._terminate(row, running, failed.probe.grace_s or self._pod.grace_s)
-        await self._record_crash(row, failed.cause)
+        await self._record_crash(row, failed.cause, by_itself=False)
 
     async def _record_exit(self, row: ReplicaRow, main: Process) -> None:
         """Kill the processes that remain after the main process has exited, and record the crash."""
@@ -214,11 +214,14 @@ class ReplicaSupervisor:
             cause += " (its background processes were killed: the program must stay in the foreground)"
         await self._record_crash(row, cause)
 
-    async def _record_crash(self, row: ReplicaRow, cause: str, *, has_run: bool = True) -> None:
-        """Record why the replica is not running, and schedule a restart. Without `has_run`, it could not be started."""
+    async def _record_crash(self, row: ReplicaRow, cause: str, *, has_run: bool = True, by_itself: bool = True) -> None:
+        """Record why the replica is not running, and schedule a restart.
+
+        Without `has_run`, it could not be started. Without `by_itself`, it was stopped for a failed probe.
+        """
         mask = await self._launcher.masking(self._revision.id, self._pod)
-        before = (self._row() or row).crashes  # a retry may have reset the count in the meantime
-        crashes = 1 if age_s(row.started_at) > BACKOFF_RESET_AFTER_S else before + 1
+        before = self._row() or row  # a retry may have reset the count in the meantime
+        crashes = 1 if age_s(row.started_at) > BACKOFF_RESET_AFTER_S else before.crashes + 1
         cause = mask(cause) or cause
         if not has_run:  # the log holds only the output of earlier starts
             times = f" {crashes} times in a row" if crashes > 1 else ""
@@ -245,6 +248,8 @@ class ReplicaSupervisor:
             next_start=now_s() + wait_s,
             reason=reason,
             output=report,
+            exits=before.exits + by_itself,
+            has_exited=int(by_itself),
         )
 
     async def _sleep_until(self, moment: float) -> None:

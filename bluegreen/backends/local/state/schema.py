@@ -29,6 +29,8 @@ CREATE TABLE IF NOT EXISTS writes (id INTEGER PRIMARY KEY CHECK (id = 1), count 
 _LATER_COLUMNS: Final = (
     ("revisions", "was_ready", "INTEGER NOT NULL DEFAULT 1"),
     ("replicas", "output", "TEXT NOT NULL DEFAULT ''"),
+    ("replicas", "exits", "INTEGER NOT NULL DEFAULT 0"),
+    ("replicas", "has_exited", "INTEGER NOT NULL DEFAULT 0"),
 )
 """Columns that earlier versions lack. Each default applies to existing rows."""
 _COUNT_WRITES: Final = "".join(

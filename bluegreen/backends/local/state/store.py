@@ -65,6 +65,8 @@ class ReplicaRow:
     - `next_start` is the earliest time for a restart.
     - `leaving` is 1 while the replica is being stopped.
     - `output` describes the replica's last crash, including its last output.
+    - `exits` counts the runs that failed by themselves. Unlike `crashes`, it omits failed probes, and is never reset.
+    - `has_exited` is 1 if the last run that ended was one of those, and the replica has not been ready since.
     """
 
     revision: RevisionId
@@ -80,6 +82,8 @@ class ReplicaRow:
     leaving: int
     reason: str
     output: str = ""
+    exits: int = 0
+    has_exited: int = 0
 
     @property
     def address(self) -> str:

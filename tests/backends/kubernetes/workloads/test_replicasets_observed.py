@@ -227,3 +227,26 @@ async def test_two_looks_at_once_are_each_for_their_own_template(api: Api, cache
     alone = [(await workloads.observe(each)).template for each in (one, other)]
     together = await asyncio.gather(workloads.observe(one), workloads.observe(other))
     assert [each.template for each in together] == alone
+
+
+async def test_a_crash_that_changes_no_replicaset_ends_the_wait(
+    api: Api, caches: Informers, namespace: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("bluegreen.backends.kubernetes.workloads.replicasets.POD_POLL_S", 3600)
+    workloads = ReplicaSets(api, caches, rollout_of(namespace))
+    good = await made(workloads, rollout_of(namespace), 1)
+    rollout = rollout_of(namespace, "v2", annotations={FATE: "crash-loop", "test.bluegreen.dev/back-off": "1s"})
+    state = await made(workloads, rollout, 1, available=0)
+
+    async def has_exited() -> bool:
+        return (await seen(workloads, rollout, state.id)).exited == 1
+
+    await until(has_exited, "the pod has exited")
+    state = await seen(workloads, rollout, state.id)
+    wanted = state.exits + 2
+    async with asyncio.timeout(60):
+        while state.exits < wanted:
+            await workloads.changed()
+            state = await seen(workloads, rollout, state.id)
+    assert state.exited == 1
+    assert (await seen(workloads, rollout, good.id)).exits == 0
