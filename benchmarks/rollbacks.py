@@ -1,21 +1,32 @@
-"""Benchmark a rollback on real pods: `bluegreen undo` with the controller, and `kubectl rollout undo` of a Deployment.
+"""Benchmark `bluegreen undo` with the controller. Each time runs from the start of the command.
 
-The new build is ready, but fails every request. The time runs from the start of the command until the last failed
-response on a new connection.
+- Beside Argo Rollouts, with default settings: until all pods of the bad build are told to stop.
+- Beside a Deployment, on real pods: until the last failed response on a new connection. The bad build is ready, but
+  fails every request.
 """
 
 from __future__ import annotations
 
+import asyncio
 import statistics
+import subprocess
+import sys
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing
+from contextlib import aclosing, closing
 from http.client import HTTPConnection
 from typing import Final
 from uuid import uuid4
 
+from benchmarks.programs import Start, argo, bluegreen, compared_controllers, new_cluster
+from benchmarks.rollout_objects import all_reach, deploy, release
+from bluegreen.backends import kubernetes
+from bluegreen.backends.kubernetes.client.api import Api
+from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, POD, ROLLOUT
+from tests.cluster.control_plane import ControlPlane
 from tests.cluster.fixtures import new_namespace
+from tests.cluster.programs import find
 from tests.cluster.real_node.node import RealNode, running_node, unsupported
 from tests.pods.controller import Controller, install_argo_crds
 from tests.pods.load import Load, request
@@ -27,6 +38,62 @@ STARTUPS_S: Final = (0, 10)
 """The times that a pod needs to become ready. Only the Deployment has to start pods for a rollback."""
 GOOD_IN_A_ROW: Final = 60
 """The rollback is over after this many good responses. During a rolling update, good and bad ones alternate."""
+
+
+async def _seconds_until_stop(api: Api, namespace: str, undo: list[str], env: dict[str, str]) -> float:
+    """Release two revisions, run `undo`, and return the seconds until a watch shows that the second one's pods end."""
+    await deploy(api, namespace, "shop", scaleDownDelaySeconds=None)
+    await all_reach(api, namespace, "Healthy")
+    await release(api, namespace, "shop", "v2")
+    await all_reach(api, namespace, "Healthy")
+    bad = f"{HASH_LABEL}={(await api.get(ROLLOUT, namespace, 'shop'))['status']['currentPodHash']}"
+    pods, version = await api.list(POD, namespace, labels=bad)
+    running = {pod["metadata"]["name"] for pod in pods}
+    start_s = time.monotonic()
+    command = await asyncio.create_subprocess_exec(*undo, "--namespace", namespace, env=env, stdout=subprocess.DEVNULL)
+    async with asyncio.timeout(300), aclosing(api.watch(POD, namespace, version, labels=bad)) as changes:
+        async for _, pod in changes:
+            if "deletionTimestamp" in pod["metadata"]:
+                running.discard(pod["metadata"]["name"])
+            if not running:
+                break
+    took_s = time.monotonic() - start_s
+    assert await command.wait() == 0, "the rollback command failed"
+    assert not running, "the watch ended early"
+    return took_s
+
+
+async def _stop_times(cluster: ControlPlane, start: Start, undo: list[str]) -> list[float]:
+    kubeconfig = str(cluster.kubeconfig_of("outsider"))
+    env = {"KUBECONFIG": kubeconfig, "HOME": str(cluster.folder)}
+    times = []
+    async with kubernetes.connection(kubeconfig=kubeconfig) as connection, start(cluster):
+        for number in range(ROUNDS):
+            with new_namespace(cluster, f"round-{number}") as namespace:
+                times.append(await _seconds_until_stop(connection.api, namespace, undo, env))
+    return times
+
+
+def compare_with_argo() -> None:
+    """Start a control plane for each controller, and print how soon it stops the bad pods."""
+    methods = {
+        "bluegreen undo": (bluegreen, [sys.executable, "-m", "bluegreen", "undo", "shop", "--backend=kubernetes"])
+    }
+    if argo in compared_controllers().values():
+        methods["kubectl argo rollouts undo"] = (argo, [str(find("kubectl-argo-rollouts")), "undo", "shop"])
+    times = {}
+    for name, (start, undo) in methods.items():
+        with new_cluster() as cluster:
+            times[name] = asyncio.run(_stop_times(cluster, start, undo))
+    _print_times("until the bad pods are told to stop", times, "bluegreen undo")
+
+
+def _print_times(what: str, times: dict[str, list[float]], baseline: str) -> None:
+    for name, took in times.items():
+        median_s = statistics.median(took)
+        spread = f"{min(took):.1f} to {max(took):.1f}"
+        ratio = f"{median_s / statistics.median(times[baseline]):.2f} x {baseline}"
+        print(f"{what}, {name}: {median_s:.1f} s ({spread}), {ratio}", flush=True)
 
 
 def _builds(startup_s: int) -> list[Manifest]:
@@ -77,15 +144,10 @@ def _compare(node: RealNode, controller: Controller, startup_s: int) -> None:
         for name, method in methods.items():
             with new_namespace(node, f"round-{uuid4().hex[:8]}") as namespace:
                 times[name].append(method(node, Shop(node, namespace, controller, Load(node.network)), startup_s))
-    baseline_s = statistics.median(times["kubectl rollout undo"])
-    for name, took in times.items():
-        median_s = statistics.median(took)
-        spread = f"{min(took):.1f} to {max(took):.1f}"
-        ratio = f"{median_s / baseline_s:.2f} x Deployment"
-        print(f"startup of {startup_s} s, {name}: {median_s:.1f} s ({spread}), {ratio}", flush=True)
+    _print_times(f"startup of {startup_s} s", times, "kubectl rollout undo")
 
 
-def main() -> None:
+def compare_with_a_deployment() -> None:
     """Start a node with a kubelet, let the methods take turns, and print the median and the range of each."""
     if reason := unsupported():
         print(f"Left out: {reason}.")
@@ -97,3 +159,9 @@ def main() -> None:
         controller.wait_until_ready()
         for startup_s in STARTUPS_S:
             _compare(node, controller, startup_s)
+
+
+def main() -> None:
+    """Run both comparisons, which need root."""
+    compare_with_argo()
+    compare_with_a_deployment()
