@@ -18,7 +18,7 @@ from itertools import groupby
 from threading import Event, Thread
 from typing import Final, Literal
 
-from attrs import frozen
+from attrs import field, frozen
 
 from tests.cluster.network import Network
 from tests.support.waiting import until_blocking
@@ -39,6 +39,7 @@ class Answer:
 
     revision: str
     error: str
+    at_s: float = field(factory=time.monotonic, eq=False)
 
 
 def request(connection: HTTPConnection) -> Answer:
@@ -95,6 +96,11 @@ class Load:
     def failures(self) -> Counter[Answer]:
         """Count the failed requests of all clients."""
         return Counter(answer for _, answers in self._clients for answer in answers if answer.error)
+
+    def failure_times_s(self, kind: Kind | None = None) -> list[float]:
+        """Return the `time.monotonic()` at which each failed request ended, for all clients or those of one kind."""
+        clients = (answers for its_kind, answers in self._clients if kind in (None, its_kind))
+        return sorted(answer.at_s for answers in clients for answer in answers if answer.error)
 
     def summary(self) -> str:
         """Return one line with the number of requests by connection kind and revision, how many failed, and why."""

@@ -37,10 +37,20 @@ def workload(revision: str, fault: str = "") -> Manifest:
     return {"replicas": 2, "selector": {"matchLabels": LABELS}, "template": template}
 
 
+def with_pre_stop(spec: Manifest) -> Manifest:
+    """Give a `workload` a preStop hook of 5 seconds, during which its pods keep serving, and return it."""
+    spec["template"]["spec"]["containers"][0]["lifecycle"] = {"preStop": {"exec": {"command": ["sleep", "5"]}}}
+    return spec
+
+
+def default_strategy(**fields: Any) -> Manifest:
+    """Return a blue-green strategy that sets nothing but the Services and these fields."""
+    return {"blueGreen": {"activeService": "shop", "previewService": "shop-preview", **fields}}
+
+
 def strategy(**fields: Any) -> Manifest:
     """Return a blue-green strategy with these additional fields. The delays leave time for a slow kube-proxy."""
-    services = {"activeService": "shop", "previewService": "shop-preview"}
-    return {"blueGreen": {**services, "scaleDownDelaySeconds": 10, "abortScaleDownDelaySeconds": 10, **fields}}
+    return default_strategy(**{"scaleDownDelaySeconds": 10, "abortScaleDownDelaySeconds": 10, **fields})
 
 
 def held_job(name: str, script: str) -> Manifest:

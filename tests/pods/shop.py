@@ -44,8 +44,9 @@ class Shop:
         return self._node.run(sys.executable, "-m", "bluegreen", verb, "shop", *arguments, *options)
 
     def apply(self, *objects: Manifest) -> None:
-        """Create or update objects."""
-        self.kubectl("apply", "--server-side", "--validate=false", "-f", "-", stdin="\n".join(map(json.dumps, objects)))
+        """Create or update objects. Like a GitOps tool, this overwrites the changes of other clients."""
+        options = ["--server-side", "--force-conflicts", "--validate=false"]
+        self.kubectl("apply", *options, "-f", "-", stdin="\n".join(map(json.dumps, objects)))
 
     def declare(self, spec: Manifest, **fields: Any) -> None:
         """Apply the Rollout with this spec and these additional fields. It has the default `strategy()` otherwise."""
@@ -54,9 +55,9 @@ class Shop:
             rollout["metadata"]["labels"] = {INSTANCE_LABEL: self._controller.instance}
         self.apply(rollout)
 
-    def start(self) -> None:
-        """Release v1, and put it under load."""
-        self.declare(workload("v1"))
+    def start(self, spec: Manifest | None = None, **fields: Any) -> None:
+        """Release v1, by default as a plain `workload`, and put it under load."""
+        self.declare(spec or workload("v1"), **fields)
         self.wait_for_phase("Healthy")
         self.start_load("v1")
 
@@ -86,6 +87,12 @@ class Shop:
                 connection.request("GET", f"/database/{state}")
                 assert connection.getresponse().status == 200
 
+    def evict(self, pod: Manifest) -> None:
+        """Evict a pod, as `kubectl drain` does."""
+        name = pod["metadata"]["name"]
+        eviction = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": name}}
+        self._node.ask("POST", f"/api/v1/namespaces/{self.namespace}/pods/{name}/eviction", json.dumps(eviction))
+
     def address(self, name: str) -> str:
         """Return a Service's cluster IP."""
         return self._get("api/v1", f"services/{name}")["spec"]["clusterIP"]
@@ -97,6 +104,10 @@ class Shop:
     def pods(self, selector: str) -> list[Manifest]:
         """Return the pods that match a label selector, including those that are terminating."""
         return self._get("api/v1", f"pods?labelSelector={selector}")["items"]
+
+    def pod_ids(self, revision: str) -> set[str]:
+        """Return the UIDs of a revision's pods, including those that are terminating."""
+        return {pod["metadata"]["uid"] for pod in self.pods(f"version={revision}")}
 
     def selected(self) -> set[str]:
         """Return the revisions of the pods that the active Service selects."""

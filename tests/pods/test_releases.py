@@ -3,7 +3,16 @@
 import pytest
 
 from tests.pods.load import Answer
-from tests.pods.manifests import LABELS, analysis_template, held_job, manifest, strategy, workload
+from tests.pods.manifests import (
+    LABELS,
+    analysis_template,
+    default_strategy,
+    held_job,
+    manifest,
+    strategy,
+    with_pre_stop,
+    workload,
+)
 from tests.pods.shop import OWN
 
 pytestmark = [pytest.mark.pods, pytest.mark.real, pytest.mark.timeout(600)]
@@ -74,7 +83,9 @@ def test_a_failed_analysis_after_promotion_rolls_back(shop, load):
     shop.apply(analysis_template("errors", held_job("errors", "wget -O- http://$SHOP_SERVICE_HOST")))
     shop.start()
     analysis = {"templates": [{"templateName": "errors"}]}
-    shop.declare(workload("v2", fault="errors"), strategy=strategy(postPromotionAnalysis=analysis))
+    # A rollback does not wait for this delay, which is longer than the test waits for the pods to end.
+    blue_green = default_strategy(postPromotionAnalysis=analysis, scaleDownDelaySeconds=600)
+    shop.declare(with_pre_stop(workload("v2", fault="errors")), strategy=blue_green)
     shop.wait_for_job("errors")
     shop.wait_for_answer("shop", "v2")
     load.add_client("kept", shop.address("shop"))  # the other kept connections are still with v1
