@@ -19,7 +19,6 @@ from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.program import program
 from tests.cli.support import PATIENCE_S, ROOT, Cli, Manifest, environment
 from tests.cluster import conda
-from tests.support.manual import DOCS, code_blocks
 from tests.support.waiting import until_blocking
 
 ACTION = yaml.safe_load((ROOT / "action.yml").read_text())
@@ -175,19 +174,14 @@ def test_the_output_of_a_hook_stays_text_in_a_promotion(runner: Runner, manifest
 
 @pytest.mark.real
 @pytest.mark.search
-def test_the_rollback_steps_of_the_guide_pass_a_manual_pause(runner: Runner, manifest: Manifest) -> None:
+def test_an_undo_passes_a_manual_pause(runner: Runner, manifest: Manifest) -> None:
     files = manifest.write(strategy={"autoPromotionEnabled": False, "scaleDownDelaySeconds": 0})
     runner.run(files=files)
     revision = runner.run(files=files, image="shop:v2", until="paused").outputs["revision"]
     runner.run(command="promote", name="shop", revision=revision, until="retired")
 
-    guide = code_blocks(DOCS / "how-to/release-from-ci.md", "yaml")
-    steps = yaml.safe_load(next(block for block in guide if "command: undo" in block))
-    undo, promote = ({name: step["with"][name] for name in ("command", "name", "until")} for step in steps)
-    undone = runner.run(**undo)
-    assert (undone.code, undone.outputs["phase"], manifest.live()) == (0, "Paused", "shop:v2"), undone.log
-    promoted = runner.run(**promote, revision=undone.outputs["revision"])
-    assert (promoted.code, manifest.live()) == (0, "shop:v1"), promoted.log
+    undone = runner.run(command="undo", name="shop")
+    assert (undone.code, manifest.live()) == (0, "shop:v1"), undone.log
 
 
 @pytest.mark.real

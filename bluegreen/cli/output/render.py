@@ -10,6 +10,7 @@ from rich.text import Text
 from rich.tree import Tree
 
 from bluegreen.cli.output.progress import no_supervisor_notice, pending_notices
+from bluegreen.core.record import PauseReason
 from bluegreen.core.runs import AnalysisPhase, AnalysisRun
 from bluegreen.errors import driver_words
 from bluegreen.views.analysis import MEASUREMENTS_SHOWN, GateView, measurement_counts, with_final_phases
@@ -110,9 +111,8 @@ def _with_phase(title: Text, view: RolloutView, now: datetime) -> Text:
         if view.message:
             title.append(f"  {view.message_text()}", style="not bold")
     if remaining := countdown(view.until, now):
-        title.append(
-            f"  {'deadline' if view.phase == 'Progressing' else 'continues'} {remaining}", style="not bold dim"
-        )
+        is_deadline = view.phase == "Progressing" or view.reason == PauseReason.INCONCLUSIVE
+        title.append(f"  {'deadline' if is_deadline else 'continues'} {remaining}", style="not bold dim")
     return title
 
 

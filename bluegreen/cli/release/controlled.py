@@ -18,7 +18,7 @@ from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.next_steps import continuation_hints, failure_hints, is_stable_down
 from bluegreen.cli.release.retirement_notices import failure_notices
 from bluegreen.core.gate_names import UNFIT_GATE, WINDOW_GATE
-from bluegreen.core.record import Healthy, Paused, Promoting, Record, has_ended
+from bluegreen.core.record import Healthy, Paused, PauseReason, Promoting, Record, has_ended
 from bluegreen.core.retirement import failed_hook
 from bluegreen.core.spec import RevisionId
 from bluegreen.core.standing import GIVEN_UP, standing_of
@@ -209,7 +209,7 @@ async def _print_hints(common: CommonOptions, screen: Screen, handle: RolloutHan
     if current.is_abort_pending:
         screen.echo("An abort was requested, and the controller has not recorded it yet.")
         return
-    if phase.until is None or phase.gate == WINDOW_GATE:
+    if phase.until is None or phase.gate == WINDOW_GATE or phase.reason is PauseReason.INCONCLUSIVE:
         pause = (phase.revision, type(phase).__name__, phase.reason, phase.gate)
         is_abort_safe = not current.record.is_return and not await _is_stable_down(handle, current)
         for hint in continuation_hints(

@@ -8,7 +8,6 @@ from typing import assert_never
 from attrs import evolve, field, frozen
 
 from bluegreen.core.analysis.run import Progress, RunContext, advance, definition_of
-from bluegreen.core.analysis.verdict import lacks_data
 from bluegreen.core.gates import Answer, CannotSay, No, OnDeadline, Release, Stage, WaitUntil, Yes
 from bluegreen.core.record import PauseReason
 from bluegreen.core.release_variables import image_fields
@@ -101,10 +100,10 @@ class AnalysisGate:
         when = run.finished_at + timedelta(seconds=seconds)
         if now >= when:
             return No(f"{run.message}; no operator decided within {seconds} s (progressDeadlineSeconds)", run)
-        reason += f". Otherwise the release is rolled back at {when:%H:%M:%S} UTC"
+        reason += f". Otherwise the analysis fails at {when:%H:%M:%S} UTC"
         return WaitUntil(when, reason, pause=PauseReason.INCONCLUSIVE, run=run)
 
     def _has_time_limit(self, release: Release, run: AnalysisRun) -> bool:
         """Return True if an inconclusive run lacks data, and a failure would take live traffic from the revision."""
         may_roll_back = release.stable is not None and release.rollout.policy.on_failure is not OnFailure.FREEZE
-        return self.stage is Stage.POST_PROMOTION and may_roll_back and lacks_data(self.analysis, run)
+        return self.stage is Stage.POST_PROMOTION and may_roll_back and run.lacks_data

@@ -12,9 +12,9 @@ from bluegreen.core.analysis.measurement import Judged, judge, numbers
 from bluegreen.core.analysis.sequential import MEASUREMENTS_TO_FAIL, Cusum
 from bluegreen.core.json_values import printable, truncated
 from bluegreen.core.record import elapsed
-from bluegreen.core.runs import AnalysisPhase, AnalysisRun, Measurement, MetricResult, ResultKind, SequentialScore
+from bluegreen.core.runs import AnalysisPhase, Measurement, MetricResult, ResultKind, SequentialScore
 from bluegreen.core.snapshot import Outcome
-from bluegreen.core.spec import Analysis, Metric, SequentialTest
+from bluegreen.core.spec import Metric, SequentialTest
 from bluegreen.core.spec.analysis import ignores_revision
 from bluegreen.core.units import plural
 
@@ -71,7 +71,8 @@ def add_measurement(metric: Metric, result: MetricResult, outcome: Outcome) -> M
         measurements=(*result.measurements, measurement)[-max(metric.retention, 1) :],
         half=(),
     )
-    return settled(metric, result)
+    result = settled(metric, result)
+    return evolve(result, lacks_data=True) if _lacks_data(metric, result) else result
 
 
 def _with_samples(metric: Metric, result: MetricResult, outcome: Outcome, judged: Judged) -> MetricResult:
@@ -189,18 +190,13 @@ def _sequential_verdict(metric: Metric, test: SequentialTest, result: MetricResu
     return _finished(result, AnalysisPhase.INCONCLUSIVE, why)
 
 
-def lacks_data(analysis: Analysis, run: AnalysisRun) -> bool:
-    """Return True if a metric of the run is inconclusive because it had no data, too little, or NaN or infinity.
+def _lacks_data(metric: Metric, result: MetricResult) -> bool:
+    """Return True if the metric has just become inconclusive because it had no data, too little, or NaN or infinity.
 
-    The other causes are values that the conditions do not decide, a query that cannot compare the revisions, and a run
-    that was ended early.
+    The other causes are values that the conditions do not decide, and a query that cannot compare the revisions. The
+    cases follow the order of `settled`.
     """
-    return any(_metric_lacks_data(metric, run.metric(metric.name)) for metric in analysis.metrics)
-
-
-def _metric_lacks_data(metric: Metric, result: MetricResult) -> bool:
-    """Find the cause of the verdict in the stored counters. The cases follow the order of `settled`."""
-    if result.phase is not AnalysisPhase.INCONCLUSIVE or result.dry_run or result.cut_short:
+    if result.phase is not AnalysisPhase.INCONCLUSIVE:
         return False
     gaps = [entry.came in (ResultKind.NO_DATA, ResultKind.NOT_FINITE) for entry in result.measurements]
     if result.consecutive_no_data or result.inconclusive > metric.inconclusive_limit:

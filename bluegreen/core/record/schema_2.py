@@ -11,7 +11,8 @@ def migrated(record: Record) -> Record:
     """Return a record of schema 2 with the facts that schema 3 has added, as far as it shows them.
 
     Schema 2 does not tell an `undo` from a revert, so a revision that was undone is not rejected. For earlier attempts,
-    it also does not tell a failure from a stopped job, so only the latest attempt is rejected.
+    it also does not tell a failure from a stopped job, so only the latest attempt is rejected. An analysis that is
+    inconclusive already keeps waiting for the operator who was told of it, because its cause is not stored.
     """
     completions = [entry for entry in record.history if entry.kind is EntryKind.COMPLETED and entry.stable is None]
     if completions and completions[-1].revision == record.stable:

@@ -119,18 +119,15 @@ class EditedObject:
         generation = self.body["metadata"].get("generation", 0)
         return SpecReceipt(self.current.record.attempt, generation, self.is_workload, revision, warnings)
 
-    def sync_warnings(self, field: str) -> list[str]:
-        """Return a warning if Argo CD or Flux manages the object, and would reverse a change to `field`."""
+    def sync_warnings(self, effect: str) -> list[str]:
+        """Return a warning if Argo CD or Flux manages the object. `effect` says what its next sync will do."""
         metadata = self.body["metadata"]
         marks = {**labels_of(self.body), **annotations_of(self.body)}
         names = {*marks, *(entry.get("manager") for entry in metadata.get("managedFields") or ())}
         has_flux = names & _FLUX and marks.get("kustomize.toolkit.fluxcd.io/reconcile") != "disabled"
         tool = "Argo CD" if names & _ARGO_CD else "Flux" if has_flux else ""
-        warning = (
-            f"{tool} manages {self.kind.name} {metadata['name']}, so a sync will reverse this change if Git has "
-            f"another {field}. Make the change in Git too, or suspend the sync"
-        )
-        return [warning] if tool else []
+        warning = f"{tool} manages {self.kind.name} {metadata['name']}, so a sync will {effect}"
+        return [f"{warning}. Make the change in Git too"] if tool else []
 
 
 async def set_paused(handle: RolloutHandle, paused: bool) -> SpecReceipt:
@@ -141,7 +138,7 @@ async def set_paused(handle: RolloutHandle, paused: bool) -> SpecReceipt:
         with suppress(Conflict):
             if bool(current.body["spec"].get("paused")) != paused:
                 edited = await edited.patch({"/spec/paused": paused})
-            return edited.receipt(None, *edited.sync_warnings("spec.paused"))
+            return edited.receipt(None, *edited.sync_warnings("reverse this if Git has another spec.paused"))
 
 
 async def set_image(handle: RolloutHandle, image: str, container: str | None) -> SpecReceipt:
@@ -154,4 +151,6 @@ async def set_image(handle: RolloutHandle, image: str, container: str | None) ->
         with suppress(Conflict):
             edited = await edited.patch(edited.template_field(rollout.template))
             break
-    return edited.receipt((await edited.workloads(handle)).template, *edited.sync_warnings("image"))
+    return edited.receipt(
+        (await edited.workloads(handle)).template, *edited.sync_warnings("reverse this if Git has another image")
+    )

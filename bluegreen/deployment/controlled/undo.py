@@ -86,7 +86,9 @@ class ObjectSource:
             raise refusal(f"the API server would store the pod template of revision {target} as revision {declared}")
         async with self.handle.connect(rollout) as backend:
             observation = await RolloutReader(self.handle, rollout, backend).preview(self.record)
-        warnings = self.edited.sync_warnings("pod template")
+        is_final = self.workloads.template in undone_revisions(self.record, self.workloads, target)
+        effect = "make the Rollout Degraded, but release nothing," if is_final else "reverse this"
+        warnings = self.edited.sync_warnings(f"{effect} if Git has another pod template")
         seen = observation.snapshot.workloads
         if problems and not (isinstance(seen, Observed) and seen.value.template == target):
             raise refusal(f"with the template of revision {target}, the rest of the spec must be fixed: {problems}")

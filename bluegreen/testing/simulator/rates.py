@@ -18,7 +18,6 @@ from attrs import define, evolve, field, frozen
 from bluegreen.core.actions import Measure
 from bluegreen.core.analysis.measurement import judge
 from bluegreen.core.analysis.run import RunContext, advance
-from bluegreen.core.analysis.verdict import lacks_data
 from bluegreen.core.caches import LruDict
 from bluegreen.core.json_values import encoded
 from bluegreen.core.record import Degraded
@@ -142,11 +141,8 @@ class _RepeatedRelease:
                     if memory.run and memory.gate in analyses_of(self.rollout):
                         self._timing.setdefault(memory.gate, (providers, moment.at_s))
                         runs[memory.gate] = memory.run
-            self._simulated[seed] = ending, tuple(self._verdict(name, run) for name, run in runs.items())
+            self._simulated[seed] = ending, tuple((run.phase, run.lacks_data) for run in runs.values())
         return self._simulated[seed]
-
-    def _verdict(self, name: str, run: AnalysisRun) -> tuple[AnalysisPhase, bool]:
-        return run.phase, lacks_data(analyses_of(self.rollout)[name], run)
 
     def count_by_analysis(self, seeds: range) -> Counter[str] | None:
         """Count the endings by running only the analyses. Return None if a full simulation contradicts them."""
@@ -177,7 +173,7 @@ class _RepeatedRelease:
             if name not in self._judges:
                 self._judges[name] = _CachedConditions(analyses_of(providers.rollout)[name])
             run = _run_analysis(self._judges[name], providers, timing[1])
-            verdicts.append(self._verdict(name, run))
+            verdicts.append((run.phase, run.lacks_data))
             took_s += ((run.finished_at or run.started_at) - run.started_at).total_seconds()
             if run.phase is not AnalysisPhase.SUCCESSFUL:
                 break
