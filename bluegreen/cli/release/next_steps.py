@@ -144,6 +144,8 @@ def _remaining_time(revision: RevisionView, view: RolloutView) -> str | None:
         return " because it has open connections"
     if revision.retires_at:
         return ""
+    if not revision.delay_s:
+        return " until traffic has settled"
     return f" for {format_duration(revision.delay_s)}{' after the outage' if outage(view) else ''}"
 
 

@@ -124,7 +124,7 @@ def report_open_connections(plan: Plan) -> None:
 
 def _was_rolled_back(plan: Plan, revision: RevisionId) -> bool:
     """Return True if the revision had live traffic, and lost it to a rollback instead of to a later release."""
-    if is_unserved(plan, revision) or revision in plan.record.may_show:
+    if is_unserved(plan, revision) or revision in (*plan.record.may_show, *plan.record.proven):
         return False
     return revision == plan.record.current or not is_earlier(plan.record.stable_order, revision)
 

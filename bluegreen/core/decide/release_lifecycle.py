@@ -40,6 +40,7 @@ from bluegreen.core.record import (
     requests_full_promotion,
     waiver_kind,
 )
+from bluegreen.core.record.stable_order import ending_with, stable_before
 from bluegreen.core.rejections import declared_rejection, rejection_text, without_declared_rejection, without_rejection
 from bluegreen.core.retirement import failed_hook
 from bluegreen.core.snapshot import WorkloadsState
@@ -115,6 +116,7 @@ def follow_template(plan: Plan) -> bool:
         request = None
     if template is None or (template == record.current and request is None):
         note_queued(plan, template, waits=False)
+        _hasten_revert(plan)
         return True
     waits = must_wait_for_hooks(plan, template, had_hooks=had_hooks)
     waits = waits or _end_superseded(plan) or must_wait_for_policy(plan, template)
@@ -150,6 +152,18 @@ def follow_template(plan: Plan) -> bool:
         plan.record = stop(plan.record, template, called_off.by, plan.now, why=why)
         plan.remember(skips_on_abort=True)
     return True
+
+
+def _hasten_revert(plan: Plan) -> None:
+    """Give the fast track to a revert that is running its checks, if an `undo` has asked for its revision since."""
+    record = plan.record
+    undo = record.undo
+    if undo is None or undo.target != record.current or has_ended(record) or record.waived():
+        return
+    is_proven = undo.target in record.proven  # not one whose rejection this attempt has lifted
+    if is_proven and undo.target != record.stable and (why := fast_track(plan, undo.target)):
+        waiver = Waiver(undo.target, record.attempt, why, "", plan.now, kind=WaiverKind.FAST_TRACK)
+        plan.record = evolve(record.ended_runs(plan.now, f"skipped by {undo.by}"), waiver=waiver)
 
 
 def _why_rejected(plan: Plan, workloads: WorkloadsState) -> str:
@@ -293,14 +307,13 @@ def _accept_frozen(plan: Plan, revision: RevisionId) -> None:
     record = plan.record
     if is_frozen(record) and revision not in (record.current, record.stable) and record.current:
         plan.record = without_rejection(record, record.current)
-        plan.remember(stable=record.current, previous=_fit_to_return_to(plan), released_at=plan.now)
+        plan.remember(stable=record.current, previous=_unless_rejected(plan, record.stable), released_at=plan.now)
         why = f"the failed revision was frozen, and still had the live traffic when revision {revision} started"
         plan.note(EntryKind.ACCEPTED, why=why)
 
 
-def _fit_to_return_to(plan: Plan) -> RevisionId | None:
-    """Return the stable revision, which is about to be replaced, unless it must not get the traffic back."""
-    return None if rejection_of(plan.record, plan.record.stable) else plan.record.stable
+def _unless_rejected(plan: Plan, revision: RevisionId | None) -> RevisionId | None:
+    return None if rejection_of(plan.record, revision) else revision
 
 
 def fail(plan: Plan, reason: Reason, why: str, *, may_freeze: bool = False) -> None:
@@ -340,6 +353,9 @@ def complete(plan: Plan) -> None:
     assert record.current is not None  # only the current revision can be promoted
     left = record.stable
     order = record.stable_order
+    if rejection_of(record, left) and not record.is_return:  # this release has overtaken an `undo`
+        left = record.undo.target if record.undo else stable_before(order)
+        order = ending_with(order, left)
     if record.is_return and record.current not in order:  # it was stable before the record can tell
         order = (record.current, *order)
     # The first stable revision may have been adopted. It cannot have been undone, because none came before it.
@@ -348,7 +364,7 @@ def complete(plan: Plan) -> None:
     plan.remember(
         phase=Healthy(record.current, plan.now),
         stable=record.current,
-        previous=_fit_to_return_to(plan) if left != record.current else record.previous,
+        previous=_unless_rejected(plan, left) if left != record.current else record.previous,
         stable_order=order,
         proven=tuple(sorted({record.current, *(revision for revision in plan.revisions if revision in proven)})),
         failed=tuple(revision for revision in record.failed if revision != record.current),

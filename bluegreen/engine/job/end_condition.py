@@ -45,6 +45,7 @@ from bluegreen.core.record import (
     is_given_up,
     is_switching,
     owes_rollback,
+    rejection_of,
     waits_aborted,
 )
 from bluegreen.core.retirement import declared_hooks, scheduled, unfinished_hooks
@@ -101,6 +102,8 @@ class Goal:
             ending = queued_abort_ending(state, Exit.OK)
         else:
             ending = ending_of(self, state.observation.rollout, decision, state.observation.snapshot, state.at)
+        if ending.code is not None and state.driver == os.getpid() and _stops_rejected(state):
+            return Ending(None, "the replicas that were rolled back are still stopping")
         return _when_rollback_is_stored(ending, state.observation, decision.record)
 
 
@@ -158,6 +161,12 @@ def ending_of(goal: Goal, rollout: Rollout, decision: Decision, snapshot: Snapsh
     if ending.code is not None and goal.revision not in (None, template):
         return superseded_ending(goal, record, confirmed_live(snapshot))
     return _when_preview_is_closed(ending, rollout, record, snapshot)
+
+
+def _stops_rejected(state: RolloutState) -> bool:
+    """Return True if a rejected revision is stopping. On one machine, only a supervisor kills a replica that hangs."""
+    record = state.observation.stored.record
+    return record is not None and any(rejection_of(record, old) for old in _stopping(state.observation.snapshot))
 
 
 def _when_rollback_is_stored(ending: Ending, observation: Observation, decided: Record) -> Ending:

@@ -14,6 +14,7 @@ from tests.support.worlds import V1, V2, V3, Says, healthy, released
 
 START_S = 40
 MIGRATION = Hook("migrate", HookPoint.BEFORE_PREVIEW, "command", {"argv": ["migrate"]})
+PENDING = Says("verify", stage=Stage.POST_PROMOTION)
 HIGH_ERROR_RATE = Says("verify", No("errors"), Stage.POST_PROMOTION)
 
 
@@ -96,7 +97,19 @@ def test_a_fix_does_not_wait_for_an_undo_whose_revision_cannot_start():
     play.go(5)
     play.apply("v3")
     play.go(100)
-    assert (play.live(), play.wanted(), play.memory.previous, play.memory.undo) == ({"edge": V3}, {V3: 2}, None, None)
+    assert (play.live(), play.wanted(), play.memory.undo) == ({"edge": V3}, {V3: 2}, None)
+    play.undo()
+    assert play.memory.undo.target == V1
+
+
+@pytest.mark.parametrize("fields", [{"auto_promotion_enabled": False}, {"gates": (PENDING,)}, {"hooks": (MIGRATION,)}])
+def test_an_undo_ends_the_checks_of_a_revert_that_is_under_way(fields):
+    play = cold()
+    play.apply("v1", **fields)
+    play.go(START_S)
+    play.undo()
+    play.go(START_S)
+    assert (play.phase(Healthy).revision, play.wanted(), play.running) == (V1, {V1: 2}, set())
 
 
 def test_a_push_during_the_switch_of_an_undo_does_not_send_the_traffic_back():
