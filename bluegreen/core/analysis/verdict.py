@@ -71,7 +71,8 @@ def add_measurement(metric: Metric, result: MetricResult, outcome: Outcome) -> M
         measurements=(*result.measurements, measurement)[-max(metric.retention, 1) :],
         half=(),
     )
-    return settled(metric, result)
+    result = settled(metric, result)
+    return evolve(result, lacks_data=True) if _lacks_data(metric, result) else result
 
 
 def _with_samples(metric: Metric, result: MetricResult, outcome: Outcome, judged: Judged) -> MetricResult:
@@ -187,6 +188,27 @@ def _sequential_verdict(metric: Metric, test: SequentialTest, result: MetricResu
         f"the sequential test needs {needed} measurements"
     )
     return _finished(result, AnalysisPhase.INCONCLUSIVE, why)
+
+
+def _lacks_data(metric: Metric, result: MetricResult) -> bool:
+    """Return True if the metric has just become inconclusive because it had no data, too little, or NaN or infinity.
+
+    The other causes are values that the conditions do not decide, and a query that cannot compare the revisions. The
+    cases follow the order of `settled`.
+    """
+    if result.phase is not AnalysisPhase.INCONCLUSIVE:
+        return False
+    gaps = [entry.came in (ResultKind.NO_DATA, ResultKind.NOT_FINITE) for entry in result.measurements]
+    if result.consecutive_no_data or result.inconclusive > metric.inconclusive_limit:
+        return any(gaps[-1:])  # the measurement that exceeded the limit
+    if result.samples < max(metric.samples_wanted, 1):
+        return True
+    if not result.passed:
+        return result.successful > 0 or any(gaps[-1:])
+    if metric.comparison or metric.sequential_test:
+        return not ignores_revision(metric)
+    # Only a series of successes is missing. The counters also cover the measurements that are no longer stored.
+    return result.passed == result.samples or any(gaps[-metric.consecutive_success_limit :])
 
 
 def _percent(rate: float) -> str:
