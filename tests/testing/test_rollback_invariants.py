@@ -1,4 +1,4 @@
-"""Invariants 15 and 16 report the bugs that are planted for them, and accept each legitimate way back."""
+"""Invariants 15, 16 and 20 report the bugs that are planted for them, and accept each legitimate way back."""
 
 from __future__ import annotations
 
@@ -8,12 +8,25 @@ from typing import Any
 import pytest
 from attrs import evolve
 
-from bluegreen.core.record import Record
+from bluegreen.backends.memory import NEVER
+from bluegreen.core.decide.release_lifecycle import fail
+from bluegreen.core.record import Reason, Record, Retained
 from bluegreen.testing import invariants
-from bluegreen.testing.simulator import Ask, Build, Crash, Faults, Happening, PodsFail, SimulatedWorld, simulate
+from bluegreen.testing.simulator import (
+    Ask,
+    Build,
+    Crash,
+    Faults,
+    Happening,
+    PodsFail,
+    ScheduledRelease,
+    SimulatedWorld,
+    simulate,
+)
 from bluegreen.testing.trace import Trace
 from tests.support.plants import plant
 from tests.support.worlds import rollout
+from tests.testing.explorer import rules_off
 from tests.testing.test_cluster_invariants import Bug, Scenario, replaced, returns
 
 SHOP = rollout(replicas=2, auto_promotion_enabled=True)
@@ -47,6 +60,26 @@ def undo_and_an_outage() -> Trace:
     return release(Ask(10, "undo"), PodsFail(15, "stable", 2, 100))
 
 
+def undo_and_retry() -> Trace:
+    return release(Ask(10, "undo"), Ask(15, "apply v2"), Ask(20, "retry"))
+
+
+def revert_and_declare_again() -> Trace:
+    return release(Ask(10, "apply stable"), Ask(15, "apply v2"))
+
+
+def revert_and_an_outage() -> Trace:
+    shop = evolve(SHOP, strategy=evolve(SHOP.strategy, abort_scale_down_delay_seconds=600))
+    faults = Faults((Ask(10, "apply stable"), PodsFail(15, "stable", 2, 100)))
+    return simulate(shop, SimulatedWorld.of(shop, Build("v2")), faults, for_s=200)
+
+
+def crash_and_a_push() -> Trace:
+    world = SimulatedWorld.of(SHOP, Build("v2", dies_after_s=12))
+    push = ScheduledRelease(Build("v3", ready_after_s=NEVER), 15)
+    return simulate(SHOP, evolve(world, releases=(*world.releases, push)), for_s=700)
+
+
 def crash_loop() -> Trace:
     return release(dies_after_s=12, restarts=True)
 
@@ -70,8 +103,12 @@ def old_replicas_recover_first() -> Trace:
         (undo_twice_without_an_engine, "stable"),
         (undo_and_abort, "stable"),
         (abort_and_undo_twice, "stable"),
-        (undo_and_declare_again, "v2"),
-        (undo_and_an_outage, "v2"),
+        (undo_and_declare_again, "stable"),
+        (undo_and_retry, "v2"),
+        (revert_and_declare_again, "v2"),
+        (revert_and_an_outage, "v2"),
+        (crash_and_a_push, "stable"),
+        (undo_and_an_outage, "stable"),
         (crash_loop, "stable"),
         (one_restart, "v2"),
         (half_of_the_replicas_fail, "v2"),
@@ -93,22 +130,35 @@ def _never_a_return() -> Any:
 
 
 def _only_remembers_the_first_outage() -> Any:
-    def watch(_: Any, plan: Any, live: Any, previous: Any) -> bool:
+    def watch(_: Any, plan: Any, live: Any, previous: Any) -> str:
         is_down = not plan.available(live)
         plan.remember(dead_since=(plan.record.dead_since or plan.now) if is_down else None)
-        return is_down and plan.passed(plan.record.dead_since, 30) and plan.is_fully_available(previous)
+        has_died = is_down and plan.passed(plan.record.dead_since, 30) and plan.is_fully_available(previous)
+        return "it died" if has_died else ""
 
-    return plant("rollback_window.watch_for_death", watch)
+    return plant("rollback_window.has_died", watch)
 
 
 def _any_shortage_is_death() -> Any:
-    return plant("rollback_window.watch_for_death", lambda _, plan, *__: plan.record.hold is not None)
+    return plant("crash_watch.watch_stable", _fail_on_hold)
+
+
+def _fail_on_hold(_: Any, plan: Any) -> None:
+    if plan.record.hold and plan.record.previous:
+        fail(plan, Reason.DIED, "it died")
+
+
+def _keeps_the_delay() -> Any:
+    return plant("replicas.retention", lambda _, __, ___, revision: Retained(revision, 30))
 
 
 ROLLBACK_BUGS: list[tuple[int, Scenario, Bug, str]] = [
     (15, undo_twice, _never_a_return, "a completed return had left"),
     (15, undo_twice_without_an_engine, _never_a_return, "the last one had just declared"),
     (15, undo_and_abort, lambda: plant("commands.abort", forgets_returns), "pointed router edge"),
+    (15, undo_and_declare_again, rules_off.nothing_is_rejected, "rejected revision"),
+    (16, crash_and_a_push, rules_off.watch_only_when_healthy, "kept the dead revision"),
+    (20, undo_twice, _keeps_the_delay, "after its rollback"),
     (16, crash_loop, returns("rollback_window.is_held", value=False), "scaled the previous revision"),
     (16, one_restart, replaced("bluegreen.core.decide.rollback_window.RECOVERY_S", 50), "replicas 50 s before"),
     (16, one_restart, replaced("bluegreen.core.decide.rollback_window.DEAD_AFTER_S", 3), "only 3 s after"),

@@ -57,7 +57,7 @@ def test_every_script_is_in_the_table_and_every_row_names_a_file() -> None:
     [
         ("Release events", 16),
         ("Known failures of Argo Rollouts", 19),
-        ("Common production failures", 10),
+        ("Common production failures", 11),
         ("Edge cases", 16),
         ("Invariants under faults", 5),
     ],

@@ -25,7 +25,7 @@ from bluegreen.testing.explorer.bounds import BEGINS, COMMANDS, FAULTS, Check, S
 from bluegreen.testing.explorer.search import Explored, Search, SearchProgress
 from tests.testing.explorer.pair_search import PairSearch
 from tests.testing.explorer.phase_diagram import update_diagram
-from tests.testing.explorer.scopes import bad_days, hooks_at_work, pairs
+from tests.testing.explorer.scopes import bad_days, hooks_at_work, pairs, rollbacks
 
 PAGE = Path("docs/explanation/lifecycle.md")
 CHECKS = (Check("before"), Check("after", Stage.POST_PROMOTION))
@@ -64,7 +64,7 @@ def search_pairs() -> int:
 def search_bad_days(options: argparse.Namespace) -> list[Explored]:
     """Run a search for each kind of trouble in a cluster. Each gets an equal share of the states that are left."""
     results: list[Explored] = []
-    scopes = hooks_at_work() | bad_days(options.engines)
+    scopes = hooks_at_work() | bad_days(options.engines) | rollbacks(options.engines)
     for number, (name, scope) in enumerate(scopes.items()):
         remaining = max(1, options.states - sum(result.states for result in results))
         limit = -(-remaining // (len(scopes) - number)) if options.states else None

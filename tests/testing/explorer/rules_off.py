@@ -1,4 +1,4 @@
-"""The rules that keep a stalled twin harmless, each taken out of the real code."""
+"""The rules that keep a stalled twin harmless and a rollback final, each taken out of the real code."""
 
 from __future__ import annotations
 
@@ -8,7 +8,8 @@ from typing import Any
 from unittest.mock import patch
 
 from bluegreen.core.decide.decision import Plan
-from bluegreen.core.record import Write
+from bluegreen.core.record import Healthy, Write
+from bluegreen.core.spec import RevisionId
 from tests.support.plants import plant
 
 
@@ -54,3 +55,27 @@ def retry_at_any_time() -> AbstractContextManager[Any]:
             return original(plan)
 
     return plant("release_lifecycle.follow_template", follow_template)
+
+
+def undo_is_an_ordinary_release() -> AbstractContextManager[Any]:
+    """Only a revision that is still running has a fast track."""
+
+    def cause(original: Callable[..., str], plan: Plan, revision: RevisionId) -> str:
+        return original(plan, revision) if plan.available(revision) else ""
+
+    return plant("fast_track._cause", cause)
+
+
+def nothing_is_rejected() -> AbstractContextManager[Any]:
+    """No command and no failure stores a rejection."""
+    return plant("commands.with_rejection", lambda _, record, *__, **___: record)
+
+
+def watch_only_when_healthy() -> AbstractContextManager[Any]:
+    """The crash rule ends when the next attempt starts."""
+
+    def watch_stable(original: Callable[[Plan], None], plan: Plan) -> None:
+        if isinstance(plan.record.phase, Healthy):
+            original(plan)
+
+    return plant("crash_watch.watch_stable", watch_stable)

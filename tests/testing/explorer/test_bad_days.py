@@ -19,7 +19,7 @@ from bluegreen.testing.explorer.search import Search
 from bluegreen.testing.explorer.successors import GROUP_MASK, GROUP_SHIFT, StateGraph
 from tests.support.plants import plant
 from tests.testing.explorer.__main__ import main
-from tests.testing.explorer.scopes import CALM, bad_days, hooks_at_work, quick
+from tests.testing.explorer.scopes import CALM, bad_days, hooks_at_work, quick, rollbacks
 from tests.testing.test_rollback_invariants import forgets_returns
 
 pytestmark = [pytest.mark.search, pytest.mark.property]
@@ -31,7 +31,7 @@ SCOPES = bad_days(engines=1)
 def test_no_kind_of_trouble_breaks_an_invariant(capsys: pytest.CaptureFixture[str]) -> None:
     """`make explore` goes on to a million states, with two engines."""
     assert main(["--bad-days", "--engines", "1", "--states", "11600"]) == 0, capsys.readouterr().out
-    assert capsys.readouterr().out.count("no violation") == len(SCOPES | hooks_at_work()) + 1
+    assert capsys.readouterr().out.count("no violation") == len(SCOPES | hooks_at_work() | rollbacks()) + 1
 
 
 def _always(result: Any) -> Callable[..., Any]:
