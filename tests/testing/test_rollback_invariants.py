@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Generator
+from contextlib import contextmanager
 from typing import Any
 
 import pytest
@@ -11,6 +12,7 @@ from attrs import evolve
 from bluegreen.backends.memory import NEVER
 from bluegreen.core.decide.release_lifecycle import fail
 from bluegreen.core.record import Reason, Record, Retained
+from bluegreen.core.spec import Rollout
 from bluegreen.testing import invariants
 from bluegreen.testing.simulator import (
     Ask,
@@ -30,10 +32,19 @@ from tests.testing.explorer import rules_off
 from tests.testing.test_cluster_invariants import Bug, Scenario, replaced, returns
 
 SHOP = rollout(replicas=2, auto_promotion_enabled=True)
+KEEPS_REPLICAS = evolve(SHOP, strategy=evolve(SHOP.strategy, abort_scale_down_delay_seconds=600))
 
 
-def release(*faults: Happening, **build: Any) -> Trace:
-    return simulate(SHOP, SimulatedWorld.of(SHOP, Build("v2", **build)), Faults(faults), for_s=200)
+def release(*faults: Happening, shop: Rollout = SHOP, **build: Any) -> Trace:
+    return simulate(shop, SimulatedWorld.of(shop, Build("v2", **build)), Faults(faults), for_s=200)
+
+
+def revert_and_undo() -> Trace:
+    return release(Ask(10, "apply stable"), Ask(15, "undo"))
+
+
+def revert_and_abort() -> Trace:
+    return release(Ask(10, "apply stable"), Ask(15, "abort"), shop=KEEPS_REPLICAS)
 
 
 def undo_twice() -> Trace:
@@ -69,14 +80,12 @@ def revert_and_declare_again() -> Trace:
 
 
 def revert_and_an_outage() -> Trace:
-    shop = evolve(SHOP, strategy=evolve(SHOP.strategy, abort_scale_down_delay_seconds=600))
-    faults = Faults((Ask(10, "apply stable"), PodsFail(15, "stable", 2, 100)))
-    return simulate(shop, SimulatedWorld.of(shop, Build("v2")), faults, for_s=200)
+    return release(Ask(10, "apply stable"), PodsFail(15, "stable", 2, 100), shop=KEEPS_REPLICAS)
 
 
 def crash_and_a_push() -> Trace:
     world = SimulatedWorld.of(SHOP, Build("v2", dies_after_s=12))
-    push = ScheduledRelease(Build("v3", ready_after_s=NEVER), 15)
+    push = ScheduledRelease(Build("v3", ready_after_s=NEVER), 10)
     return simulate(SHOP, evolve(world, releases=(*world.releases, push)), for_s=700)
 
 
@@ -104,6 +113,8 @@ def old_replicas_recover_first() -> Trace:
         (undo_and_abort, "stable"),
         (abort_and_undo_twice, "stable"),
         (undo_and_declare_again, "stable"),
+        (revert_and_undo, "stable"),
+        (revert_and_abort, "stable"),
         (undo_and_retry, "v2"),
         (revert_and_declare_again, "v2"),
         (revert_and_an_outage, "v2"),
@@ -127,6 +138,12 @@ def forgets_returns(original: Callable[..., Any], record: Record, *args: Any, **
 
 def _never_a_return() -> Any:
     return replaced("bluegreen.core.undo.is_return", lambda *_: False)()
+
+
+@contextmanager
+def _undo_leaves_no_mark() -> Generator[None]:
+    with _never_a_return(), rules_off.nothing_is_rejected():
+        yield
 
 
 def _only_remembers_the_first_outage() -> Any:
@@ -153,13 +170,13 @@ def _keeps_the_delay() -> Any:
 
 
 ROLLBACK_BUGS: list[tuple[int, Scenario, Bug, str]] = [
-    (15, undo_twice, _never_a_return, "a completed return had left"),
-    (15, undo_twice_without_an_engine, _never_a_return, "the last one had just declared"),
-    (15, undo_and_abort, lambda: plant("commands.abort", forgets_returns), "pointed router edge"),
+    (15, revert_and_undo, _never_a_return, "a completed return had left"),
+    (15, undo_twice_without_an_engine, _undo_leaves_no_mark, "the last one had just declared"),
+    (15, revert_and_abort, lambda: plant("commands.abort", forgets_returns), "pointed router edge"),
     (15, undo_and_declare_again, rules_off.nothing_is_rejected, "rejected revision"),
     (16, crash_and_a_push, rules_off.watch_only_when_healthy, "kept the dead revision"),
     (20, undo_twice, _keeps_the_delay, "after its rollback"),
-    (16, crash_loop, returns("rollback_window.is_held", value=False), "scaled the previous revision"),
+    (16, one_restart, returns("rollback_window.is_held", value=False), "scaled the previous revision"),
     (16, one_restart, replaced("bluegreen.core.decide.rollback_window.RECOVERY_S", 50), "replicas 50 s before"),
     (16, one_restart, replaced("bluegreen.core.decide.rollback_window.DEAD_AFTER_S", 3), "only 3 s after"),
     (16, old_replicas_recover_first, _only_remembers_the_first_outage, "only 0 s after"),

@@ -144,7 +144,7 @@ class ReturnLog(NamedTuple):
 
     def _rejection_problems(self, before: Record, turn: Turn) -> Iterator[str]:
         record = turn.decision.record
-        is_accepted = is_frozen(before) and record.stable == before.current
+        is_accepted = record.stable == before.current and (is_frozen(before) or turn.revisions is None)  # it is live
         if record.stable != before.stable and record.stable in self.rejected and not is_accepted:
             yield f"made the rejected revision {record.stable} stable"
         kept = {record.stable, record.current if is_frozen(record) else None}

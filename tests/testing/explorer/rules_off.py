@@ -61,7 +61,7 @@ def undo_is_an_ordinary_release() -> AbstractContextManager[Any]:
     """Only a revision that is still running has a fast track."""
 
     def cause(original: Callable[..., str], plan: Plan, revision: RevisionId) -> str:
-        return original(plan, revision) if plan.available(revision) else ""
+        return original(plan, revision) if any(kept.revision == revision for kept in plan.record.retained) else ""
 
     return plant("fast_track._cause", cause)
 
@@ -69,6 +69,11 @@ def undo_is_an_ordinary_release() -> AbstractContextManager[Any]:
 def nothing_is_rejected() -> AbstractContextManager[Any]:
     """No command and no failure stores a rejection."""
     return plant("commands.with_rejection", lambda _, record, *__, **___: record)
+
+
+def rejected_templates_are_released() -> AbstractContextManager[Any]:
+    """An `undo` completes, but the next declaration of the undone template starts an ordinary release."""
+    return plant("release_lifecycle._why_rejected", lambda *_: "")
 
 
 def watch_only_when_healthy() -> AbstractContextManager[Any]:

@@ -28,7 +28,8 @@ def test_no_order_of_events_reverses_a_rollback(name: str) -> None:
     ("without", "name", "harm"),
     [
         (rules_off.undo_is_an_ordinary_release, "an undo after the scale-down", "held the undo to v1 for a check"),
-        (rules_off.nothing_is_rejected, "a sync or a push after an undo", "the rejected revision v2"),
+        (rules_off.nothing_is_rejected, "a sync or a push after an undo", "gave up the undo to v1, and left v2 live"),
+        (rules_off.rejected_templates_are_released, "a sync or a push after an undo", "the rejected revision v2"),
         (rules_off.watch_only_when_healthy, "a crash and a push", "kept the dead revision v2"),
     ],
 )
