@@ -171,7 +171,7 @@ def _keeps_the_delay() -> Any:
 
 ROLLBACK_BUGS: list[tuple[int, Scenario, Bug, str]] = [
     (15, revert_and_undo, _never_a_return, "a completed return had left"),
-    (15, undo_twice_without_an_engine, _undo_leaves_no_mark, "the last one had just declared"),
+    (15, undo_twice_without_an_engine, _undo_leaves_no_mark, "which was rejected"),
     (15, revert_and_abort, lambda: plant("commands.abort", forgets_returns), "pointed router edge"),
     (15, undo_and_declare_again, rules_off.nothing_is_rejected, "rejected revision"),
     (16, crash_and_a_push, rules_off.watch_only_when_healthy, "kept the dead revision"),

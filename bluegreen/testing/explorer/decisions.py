@@ -10,6 +10,7 @@ from attrs import evolve
 
 from bluegreen.core.actions import Action, Cancel, Ensure, Forget, Measure, Point, Prepare, Retire, RunHook
 from bluegreen.core.decide import Decision, _decide, decide
+from bluegreen.core.decide.crash_watch import CONFIRM_S
 from bluegreen.core.record import Record, Write
 from bluegreen.core.snapshot import (
     EVERYTHING,
@@ -174,6 +175,8 @@ class DecisionCache:
         record, snapshot = self.look(inputs)
         decision = _decide(self._scope.rollout, record, snapshot, NOW, keeps_time=False)
         wake_s = None if decision.wake_at is None else (decision.wake_at - NOW).total_seconds()
+        if wake_s and wake_s <= CONFIRM_S and decision.record != record:
+            wake_s = None  # until the save, this short wait would repeat, and give each timer countless values
         with_notes = decide(self._scope.rollout, record, snapshot, NOW)
         turn = Turn(0, 0.0, "an engine", SnapshotTaken(record, snapshot, NOW, self._scope.rollout), with_notes)
         after = decision.record if record is not None or decision.record.saved_at else None

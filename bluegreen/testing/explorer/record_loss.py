@@ -15,6 +15,7 @@ from bluegreen.core.spec import RevisionId
 from bluegreen.testing.explorer.bounds import Scope
 from bluegreen.testing.explorer.replica_model import scaled_up, with_available
 from bluegreen.testing.explorer.states import ALL_REVISIONS, NO_REVISION, WorldState
+from bluegreen.testing.invariants.hold import Watch
 from bluegreen.testing.invariants.returns import ReturnLog
 
 
@@ -41,7 +42,8 @@ def losses(scope: Scope, world: WorldState, record: Record | None) -> Iterator[t
         emptied=0,
         engine_routed=0,
         returns=ReturnLog(),
-        held_s=0.0,
+        watch=Watch(),
+        editing=NO_REVISION,
         marked=stable,
         ungated=sum(1 << number for number, name in enumerate(names) if name not in passed),
     )

@@ -102,7 +102,7 @@ def test_an_abort_that_reverses_a_completed_return_is_found() -> None:
     with patch.dict(_COMMANDS, abort=partial(forgets_returns, commands.abort)):
         violation = Search(evolve(SCOPES["two operators"], commands=("undo", "abort"))).run(10_000).violation
     assert violation is not None
-    assert violation.harm.startswith("invariant 15: an engine pointed router edge at v2"), violation.script()
+    assert violation.harm.startswith("invariant 15: an engine pointed router edge at"), violation.script()
 
 
 def test_two_undos_of_a_release_that_no_engine_has_started_go_back_only_once() -> None:
