@@ -227,7 +227,7 @@ def test_the_name_of_a_rollout_is_no_image(machine: Machine, name: str) -> None:
     play(main(), machine)
 
 
-def test_what_failed_is_tried_again_only_with_another_manifest(machine: Machine) -> None:
+def test_what_failed_is_tried_again_only_by_retry(machine: Machine) -> None:
     async def main() -> None:
         await machine("run", "-f", machine.write())
         machine.worlds["shop"].set_ready_after("shop:v2", float("inf"))
@@ -238,7 +238,7 @@ def test_what_failed_is_tried_again_only_with_another_manifest(machine: Machine)
         assert "bluegreen retry shop --revision" in again.text.splitlines()[-1]
         next(reversed(machine.worlds["shop"].revisions.values())).ready_after_s = 30
         mended = await machine("run", "-f", machine.write(image="shop:v2", spec=spec | {"progressDeadlineSeconds": 60}))
-        assert (mended.code, ", because the manifest has changed" in mended.text) == (Exit.OK, True)
+        assert (mended.code, (await machine("retry")).code) == (Exit.DEGRADED, Exit.OK)
 
     play(main(), machine)
 
@@ -273,7 +273,7 @@ def test_undo_says_where_it_goes_and_what_is_skipped(machine: Machine) -> None:
     assert "Rolling back to revision 1 " in said.text
     assert "): it was stable before the current revision" in said.text
     (skipped,) = (line for line in said.text.splitlines() if "Gates and hooks are skipped for revision 1 " in line)
-    assert skipped.endswith("the revision served before and is still running")
+    assert "fast track" in skipped
 
 
 def test_an_abort_ends_once_traffic_is_back_on_a_whole_revision(machine: Machine) -> None:

@@ -31,3 +31,10 @@ def lost(before, now, where="$"):
         pairs = enumerate(zip(before, now, strict=True))
         return [one for number, pair in pairs for one in lost(*pair, f"{where}[{number}]")]
     return [] if before == now else [f"{where}: {before!r} is now {now!r}"]
+
+
+def with_unset_default(rollout):
+    """Return a recorded rollout as it is read now. An abort delay of 30 s was never stored, so it counts as unset."""
+    if rollout is None or rollout["strategy"]["abort_scale_down_delay_seconds"] != 30:
+        return rollout
+    return {**rollout, "strategy": {**rollout["strategy"], "abort_scale_down_delay_seconds": None}}

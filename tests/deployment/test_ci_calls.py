@@ -179,8 +179,8 @@ def test_a_paused_dependency_is_promoted_by_a_later_job(machine):
     assert reasons(reports) == {"db": ("released", 0), "api": ("paused", 4), "web": ("not_started", 4)}
     assert promote("api", revision=reports["api"].revision).ok
     assert deploy_all(machine.folder, images=NEXT)["web"].ok
-    assert [undo(name).exit_code for name in ("web", "api", "db")] == [0, 4, 0]  # `api` is past its fast track
-    assert in_loop(live, machine) == ["db:1", "api:2", "web:1"]
+    assert [undo(name).exit_code for name in ("web", "api", "db")] == [0, 0, 0]
+    assert in_loop(live, machine) == ["db:1", "api:1", "web:1"]
 
 
 def test_bad_input_changes_no_rollout(machine):
@@ -308,8 +308,9 @@ def test_undo_goes_back_once_and_further_only_on_request(loop):
 def test_a_timeout_does_not_abort_an_undo(loop):
     world, backend = deployed(shop := judged_after(100, Yes("fine")))
     deploy(shop, image="v2", backend=backend)
+    world.revisions[V1].ready_after_s = 100
     report = undo(shop, backend=backend, timeout_s=50)
-    assert (report.result, report.exit_code, world.live()) == ("late", 5, {"edge": V1})
+    assert (report.result, report.exit_code, world.live()) == ("late", 5, {"edge": V2})
     assert undo(shop, backend=backend).ok
 
 
@@ -325,7 +326,7 @@ def test_a_name_that_is_no_rollouts_is_refused(loop, name):
 def test_a_timeout_does_not_abort_the_promotion_of_a_rollback(loop):
     world, backend = deployed(shop := judged_after(100, Yes("fine"), MANUAL))
     deploy(shop, image="v2", backend=backend, check=answer(True))
-    assert undo(shop, backend=backend).reason == "paused"
+    assert deploy(evolve(shop, rollback_window_revisions=0), backend=backend).reason == "paused"
     assert (promote(shop, revision=V1, backend=backend, timeout_s=50).exit_code, world.live()) == (5, {"edge": V1})
 
 

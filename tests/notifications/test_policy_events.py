@@ -249,7 +249,7 @@ async def test_the_undo_of_a_completed_release_is_one_rollback_and_releasing_it_
 async def test_a_request_for_promotion_names_a_freeze_unless_the_release_is_exempt() -> None:
     start = START + timedelta(seconds=1000)
     freeze = Window(kind=WindowKind.DENY, start=start, end=start + timedelta(days=1), description="year end")
-    async with deployed(auto_promotion_enabled=False, windows=(freeze,)) as scene:
+    async with deployed(auto_promotion_enabled=False, windows=(freeze,), rollback_window_revisions=0) as scene:
         await scene.release()
         await scene.take()
         await scene.operator.promote(V2, by="ann")

@@ -187,26 +187,27 @@ def test_a_frozen_revision_that_was_replaced_is_not_chosen(shop):
 
 
 @pytest.mark.parametrize(
-    ("is_paused", "is_running", "has_gates", "verbs"),
+    ("is_paused", "is_running", "was_undone", "verbs"),
     [
-        (False, True, True, []),
-        (True, True, True, ["resume"]),
-        (False, False, False, []),
+        (True, True, False, []),
+        (True, False, False, []),
         (False, False, True, ["promote"]),
         (True, False, True, ["resume", "promote"]),
     ],
 )
-def test_the_first_line_names_exactly_the_commands_that_end_the_wait(shop, is_paused, is_running, has_gates, verbs):
+def test_the_first_line_names_exactly_the_commands_that_end_the_wait(shop, is_paused, is_running, was_undone, verbs):
     async def main():
-        await shop.release("good", "bad", autoPromotionEnabled=not has_gates)
+        await shop.release(*(("bad", "good") if was_undone else ("good", "bad")), autoPromotionEnabled=False)
+        if was_undone:
+            await shop.machine("undo")
         if not is_running:
             await shop.supervise()
         if is_paused:
             await shop.machine("pause")
-        done = await shop.machine("undo")
+        done = await shop.machine("undo", *(["--to-revision", "2"] if was_undone else []))
         line = first_line(done)
         assert re.findall(r"bluegreen (\w+)", line) == verbs
-        assert "bluegreen abort" not in done.text, "that would cancel the rollback"
+        assert was_undone or "bluegreen abort" not in done.text, "that would cancel the rollback"
         assert ("replicas" in line, done.code) == (not is_running, Exit.PAUSED if verbs else Exit.OK)
         for verb in verbs:
             assert shop.live == "bad"
@@ -234,11 +235,17 @@ def test_a_window_is_named_only_if_it_holds_the_rollback(shop):
     play(main(), shop.machine)
 
 
+async def start_slow_undo(shop):
+    """Run an undo that times out while its revision is starting."""
+    await shop.supervise()
+    next(iter(shop.handle.world.revisions.values())).ready_after_s = 60
+    return await shop.machine("undo", "--timeout", "5")
+
+
 def test_a_return_in_progress_is_aborted_only_by_name_and_can_be_started_again(shop, capsys):
     async def main():
         await shop.release("good", "bad")
-        await shop.machine("pause")
-        await shop.machine("undo")
+        await start_slow_undo(shop)
         before = shop.stored
         refused = await shop.machine("abort")
         assert (refused.code, shop.stored) == (Exit.BAD_INPUT, before)
@@ -272,8 +279,7 @@ def test_a_stale_undo_keeps_other_changes_and_never_overwrites_a_newer_template(
 def test_undo_warns_if_it_cancels_a_rollback_or_returns_to_a_revision_that_was_being_undone(shop):
     async def main():
         await shop.release("good", "bad")
-        await shop.machine("pause")
-        assert "warning" not in (await shop.machine("undo")).text
+        assert "warning" not in (await start_slow_undo(shop)).text
         warnings = (await plan_undo(shop.handle, 2)).warnings
         assert (len(warnings), shop.stored.record.current in warnings[1]) == (2, True)
 
