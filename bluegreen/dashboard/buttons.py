@@ -75,7 +75,7 @@ def buttons_for(record: Record | None, view: RolloutView | None = None) -> tuple
     abort = () if record.is_return else (Button("abort", "Abort", "abort", "danger", "", question),)
     if standing in GIVEN_UP:
         question = f"A new attempt starts, and can give the live traffic to {_described(record.current, view)}."
-        warning = "This revision has failed or was aborted, so it may be faulty."
+        warning = "This revision has failed, or was aborted or rolled back, so it may be faulty."
         return (evolve(_RETRY, css="danger", question=question, warning=warning),)
     if standing is Standing.STALLED:
         return (*abort, _RETRY)

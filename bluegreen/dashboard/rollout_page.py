@@ -101,7 +101,7 @@ class RolloutPage:
         state = await read_state(handle)
         view = state.view()
         record = state.observation.stored.record
-        self._is_finished = record is not None and not record.request and _has_finished(record)
+        self._is_finished = record is not None and _has_finished(record)
         notices = hold_notices(self._source.holds(handle.namespace))
         if view.driver is None:
             notices.append(self._no_supervisor(handle, record))
@@ -226,7 +226,8 @@ class RolloutPage:
 
 
 def _has_finished(record: Record) -> bool:
-    return isinstance(record.phase, Healthy) or record.findings.rollback is Rollback.DONE
+    has_settled = isinstance(record.phase, Healthy) or record.findings.rollback is Rollback.DONE
+    return has_settled and not (record.request or record.undo)
 
 
 def _role(revision: RevisionView, *, is_unknown: bool) -> str:

@@ -106,13 +106,14 @@ def test_a_rollback_names_its_target_and_is_not_offered_after_a_return() -> None
     assert f"Live traffic returns to revision 1 ({V1}), v1. Reason" in summary_of(play)
     assert "Roll back from " in summary_of(play)
     play.release("v1")
-    assert (play.memory.previous, shown(play)) == (V2, ("Healthy", "Healthy", []))
+    assert (play.memory.stable, shown(play)) == (V1, ("Healthy", "Healthy", []))
 
 
 def test_a_return_that_waits_has_no_abort_button() -> None:
     play = Release().release("v2")
     play.go(600)
     play.apply(auto_promotion_enabled=False)
+    play.go(25 * 3600)  # an earlier revert would take the fast track
     assert shown(play.release("v1")) == ("Needs action", "Ready to promote", ["promote"])
     assert shown(play.release("v3")) == ("Needs action", "Ready to promote", ["abort", "promote"])
 

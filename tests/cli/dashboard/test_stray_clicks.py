@@ -10,7 +10,7 @@ import aiohttp
 import pytest
 from yarl import URL
 
-from tests.cli.dashboard.support import LIVE, form_of, get, page_with, post, start_dashboard
+from tests.cli.dashboard.support import LIVE, form_of, get, page_with, post, start_dashboard, text_of, undo_form_of
 from tests.cli.dashboard.test_buttons import IDLE, analysed
 from tests.cli.dashboard.test_dashboard_in_chromium import MANUAL, SETTLED, history, release, shows
 from tests.cli.support import Cli, Manifest
@@ -123,3 +123,17 @@ async def test_the_notice_about_a_wait_goes_when_the_rollback_has_finished(
         assert not await tab.value(shows("must wait for"))
         await tab.until("!document.getElementById('sent')")
     assert "must wait for" not in text_of(await get(afterwards))
+
+
+async def test_a_rejected_template_that_is_applied_again_is_released_only_with_a_confirmation(
+    cli: Cli, manifest: Manifest
+) -> None:
+    page = f"{start_dashboard(cli)}rollouts/default/shop"
+    for image in ("shop:v1", "shop:v2"):
+        await asyncio.to_thread(cli, "run", "-f", manifest.write(image), "--until", "healthy")
+    await asyncio.to_thread(cli, "undo", "shop")
+    await asyncio.to_thread(cli, "run", "-f", manifest.write("shop:v2"), code=3)
+    confirmed = form_of(await page_with(page, "shop Degraded", "Live · revision 1"), "retry")
+    assert (await post(page, {name: confirmed[name] for name in ("button", "revision", "attempt")}))[0] == 409
+    assert (await post(page, confirmed))[0] == 200
+    await page_with(page, "shop Healthy", "Live · revision 2")

@@ -70,16 +70,14 @@ async def test_the_confirmation_says_what_the_command_says_and_the_return_cannot
     await release(cli, manifest, "shop:v1", "shop:v2")
     await asyncio.to_thread(cli, "pause", "shop")
     confirmation = await get(f"{page}/undo/1")
-    assert "bluegreen resume shop" in text_of(confirmation)
-    code, text = await post(page, undo_form_of(confirmation))
-    assert (code, "so the dashboard carries it out" in text) == (200, True)
-    waiting = await page_with(page, "shop Paused", "attempt 3")
-    assert 'value="abort"' not in waiting
+    assert "must wait for 1 of its replicas" in text_of(confirmation)
+    assert (await post(page, undo_form_of(confirmation)))[0] == 200
+    assert 'value="abort"' not in await page_with(page, "attempt 3")
     status = json.loads(cli("get", "shop", "-o", "json").stdout)
-    abort = {"button": "abort", "revision": status["current"], "attempt": "3"}
-    assert ((await post(page, abort))[0], manifest.live()) == (409, "shop:v2")
-    await asyncio.to_thread(cli, "resume", "shop")
-    assert manifest.live() == "shop:v1"
+    abort = {"button": "abort", "revision": status["current"], "attempt": "3", "confirmed": "yes"}
+    assert (await post(page, abort))[0] == 409
+    await page_with(page, "Live · revision 1")
+    assert manifest.live() == "shop:v1", "a pause does not hold a rollback"
 
 
 async def test_an_operator_finds_an_outage_and_rolls_back_by_keyboard(
