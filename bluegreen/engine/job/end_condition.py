@@ -155,6 +155,8 @@ def ending_of(goal: Goal, rollout: Rollout, decision: Decision, snapshot: Snapsh
     template = workloads.value.template
     if record.undo and record.undo.target == goal.revision == record.current:  # no rejected template supersedes it
         template = goal.revision
+    if (restored := restored_ending(goal, record, confirmed_live(snapshot))) and not owes_rollback(record):
+        return restored
     if record.request or template != record.current:
         return Ending(None, _awaited_hook(rollout, record))
     ending = _release_ending(goal, rollout, decision, snapshot, now)
@@ -188,17 +190,20 @@ def _unobserved_routers(snapshot: Snapshot) -> str:
     return f"cannot observe {'; '.join(errors)}" if errors else ""
 
 
+def restored_ending(goal: Goal, record: Record, live: str | None) -> Ending | None:
+    """Return the ending of an `undo` that has completed beside the release of a later push, and otherwise None."""
+    was_restored = any(entry.kind is EntryKind.ROLLED_BACK and entry.stable == live for entry in record.history)
+    if not (was_restored and goal.revision == record.stable == live != record.current):
+        return None
+    return Ending(Exit.OK, f"Revision {live} has the live traffic. Revision {record.current} was declared since.")
+
+
 def superseded_ending(goal: Goal, record: Record, live: str | None) -> Ending:
     """Return the ending of a command whose revision is no longer the declared one. `live` has the live traffic."""
     has_succeeded = goal.revision == record.stable == live and is_given_up(record)
     if has_succeeded and not goal.requires_hooks:  # its `afterRetirement` hooks wait until it is declared again
         later = f"The later release of revision {record.current} has failed or was aborted."
         return Ending(Exit.OK, f"Revision {goal.revision} has the live traffic. {later}")
-    was_restored = any(entry.kind is EntryKind.ROLLED_BACK and entry.stable == live for entry in record.history)
-    if goal.revision == record.stable == live and was_restored:
-        return Ending(
-            Exit.OK, f"Revision {goal.revision} has the live traffic. Revision {record.current} was declared since."
-        )
     failure = "has failed, and " if goal.revision in record.failed else ""
     return Ending(Exit.DEGRADED, f"revision {goal.revision} {failure}was superseded by revision {record.current}")
 
