@@ -78,7 +78,10 @@ class Machinery:
         owner = {"kind": "ReplicaSet", "name": metadata["name"], "uid": metadata["uid"], "controller": True}
         about = {**template["metadata"], "name": name, "ownerReferences": [owner]}
         self._server.create(POD, namespace, {"metadata": about, "spec": template["spec"], "status": {}})
-        image: str = template["spec"]["containers"][0]["image"]
+        self._run(namespace, name, template["spec"]["containers"][0]["image"])
+
+    def _run(self, namespace: str, name: str, image: str) -> None:
+        """Do the kubelet's work for a new pod."""
         if "broken" in image:
             return
         after = re.search(r"ready-after-(\d+)", image)
@@ -107,7 +110,8 @@ class Machinery:
 
 def is_ready(pod: Object) -> bool:
     """Whether the pod answers."""
-    return any(one["status"] == "True" for one in pod.get("status", {}).get("conditions", ()))
+    conditions = pod.get("status", {}).get("conditions", ())
+    return any(one["type"] == "Ready" and one["status"] == "True" for one in conditions)
 
 
 def _unless_gone(act: Callable[[], Any]) -> None:

@@ -53,6 +53,7 @@ class Server:
         self.changes = deque[Change](maxlen=REMEMBERED)
         self.heard: list[Callable[[Change], None]] = []
         self._objects: dict[tuple[Kind, str], dict[str, Object]] = {}
+        self._applied: dict[tuple[Kind, str, str], Object] = {}
         self._news = asyncio.Event()
 
     def now(self) -> datetime:
@@ -71,7 +72,9 @@ class Server:
             case "create":
                 return self.create(ask.kind, ask.namespace, ask.body)
             case "patch":
-                return self.patch(ask.kind, ask.namespace, ask.name, ask.body, part=ask.part)
+                return self.patch(ask.kind, ask.namespace, ask.name, ask.body, ask.part, dry_run="dryRun" in ask.query)
+            case "apply":
+                return self.apply(ask.kind, ask.namespace, ask.body, dry_run="dryRun" in ask.query)
             case "update":
                 before = self.get(ask.kind, ask.namespace, ask.name).get(ask.part) or {}
                 change = {"metadata": ask.body["metadata"], ask.part: merge_patch(before, ask.body[ask.part])}
@@ -109,7 +112,20 @@ class Server:
         typed = {"apiVersion": kind.version, "kind": kind.name, **body}
         return self._keep("ADDED", kind, {**typed, "metadata": {**body["metadata"], **born}})
 
-    def patch(self, kind: Kind, namespace: str, name: str, change: Mapping[str, Any], part: str = "") -> Object:
+    def apply(self, kind: Kind, namespace: str, body: Object, *, dry_run: bool = False) -> Object:
+        """Apply as a single field manager does: remove the fields that its last apply had and this one lacks."""
+        name = body["metadata"]["name"]
+        declared = merged({}, {**body, "metadata": _without_server_fields(body["metadata"])})
+        last = self._applied.get((kind, namespace, name), {})
+        if not dry_run:
+            self._applied[kind, namespace, name] = declared
+        if not any(self.select(kind, namespace, name=name)):
+            return declared if dry_run else self.create(kind, namespace, declared)
+        return self.patch(kind, namespace, name, _with_removals(last, declared), dry_run=dry_run)
+
+    def patch(
+        self, kind: Kind, namespace: str, name: str, change: Mapping[str, Any], part: str = "", *, dry_run: bool = False
+    ) -> Object:
         """An object with a merge patch done to it, or the steps of a JSON patch."""
         before = self.get(kind, namespace, name)
         if isinstance(change, list):
@@ -126,7 +142,7 @@ class Server:
             return before
         if after.get("spec") != before.get("spec"):
             after["metadata"] = {**after["metadata"], "generation": before["metadata"]["generation"] + 1}
-        return self._keep("MODIFIED", kind, after)
+        return after if dry_run else self._keep("MODIFIED", kind, after)
 
     def delete(self, kind: Kind, namespace: str, name: str, version: str | None = None) -> Object:
         """Takes an object away, and what it owns."""
@@ -189,6 +205,17 @@ def merged(before: Any, change: Any) -> Any:
     return result
 
 
+def _without_server_fields(metadata: Object) -> Object:
+    return {key: metadata[key] for key in ("name", "labels", "annotations") if key in metadata}
+
+
+def _with_removals(last: Any, declared: Any) -> Any:
+    """Return `declared` as a merge patch that also removes what only `last` has."""
+    if not (isinstance(last, Mapping) and isinstance(declared, Mapping)):
+        return declared
+    return dict.fromkeys(last) | {key: _with_removals(last.get(key), value) for key, value in declared.items()}
+
+
 def _selected(query: Mapping[str, str]) -> dict[str, str]:
     return {"labels": query["labelSelector"], "name": query["fieldSelector"].removeprefix("metadata.name=")}
 
@@ -197,10 +224,9 @@ def _as_merge_patch(before: Object, steps: list[Any]) -> dict[str, Any]:
     """The merge patch that does the same as these steps, each of which puts a value somewhere."""
     after = json.loads(json.dumps(before))
     for step in steps:
-        *parents, last = step["path"].split("/")[1:]
+        *parents, last = (key.replace("~1", "/") for key in step["path"].split("/")[1:])
         place = after
         for key in parents:
             place = place[int(key) if isinstance(place, list) else key]
         place[int(last) if isinstance(place, list) else last] = step["value"]
-    gone = dict.fromkeys(before["metadata"].get("annotations", {}).keys() - after["metadata"]["annotations"].keys())
-    return {**after, "metadata": {**after["metadata"], "annotations": {**after["metadata"]["annotations"], **gone}}}
+    return _with_removals(before, after)

@@ -1,0 +1,149 @@
+"""A namespace of the simulated or the real cluster. Both have the same kubelet, which obeys a pod's annotations."""
+
+from __future__ import annotations
+
+import asyncio
+import re
+from collections import defaultdict
+from collections.abc import AsyncGenerator
+from contextlib import aclosing, asynccontextmanager, suppress
+from datetime import datetime
+from typing import Any, Final
+
+from bluegreen.backends.kubernetes.client.api import Api
+from bluegreen.backends.kubernetes.client.errors import NotFound
+from bluegreen.backends.kubernetes.client.kinds import JOB, POD, REPLICA_SET, SERVICE, Kind, Object
+from bluegreen.engine.clock import Clock
+from tests.cluster.node.pod import PREFIX, duration_s, script
+from tests.contract.manifest import NAME
+from tests.contract.world import SLOW_START_S, START_S, Health, World
+from tests.controller.simulated.machinery import is_ready
+from tests.support.waiting import until
+
+SCRIPTS: Final = {
+    Health.WELL: {"fate": None, "ready-after": f"{START_S}s"},
+    Health.SLOW: {"fate": None, "ready-after": f"{SLOW_START_S}s"},
+    Health.UNREADY: {"fate": "never-ready"},
+    Health.CRASHING: {"fate": "crash-loop"},
+}
+
+
+class ClusterWorld(World):
+    """Watches the namespace, and gives each pod the script for the health of its build."""
+
+    def __init__(self, api: Api, namespace: str) -> None:
+        super().__init__()
+        self._api = api
+        self._namespace = namespace
+        self._objects: dict[Kind, dict[str, Object]] = {kind: {} for kind in (SERVICE, REPLICA_SET, POD, JOB)}
+        self._health = defaultdict[str, Health](lambda: Health.WELL)
+        self._migrations: dict[str, str] = {}
+        self._changed = asyncio.Event()
+
+    @asynccontextmanager
+    async def running(self) -> AsyncGenerator[None]:
+        """Keep the world up to date while the block lasts."""
+        tasks = [asyncio.create_task(work) for work in (*map(self._watch, self._objects), self._script_pods())]
+        try:
+            yield
+        finally:
+            for task in tasks:
+                task.cancel()
+            for task in tasks:
+                with suppress(asyncio.CancelledError):
+                    await task
+
+    def replicas(self, build: str) -> int:
+        specs = (replica_set["spec"] for replica_set in self._objects[REPLICA_SET].values())
+        return sum(spec["replicas"] for spec in specs if _build_of(spec["template"]) == build)
+
+    def ready(self, build: str) -> int:
+        return sum(map(is_ready, self._pods(build)))
+
+    def migrations(self) -> list[str]:
+        return list(self._migrations.values())
+
+    async def make(self, health: Health, *builds: str) -> None:
+        self._health |= dict.fromkeys(builds, health)
+        self._changed.set()
+
+    async def crash_once(self, build: str) -> None:
+        name = self._pods(build)[0]["metadata"]["name"]
+        await self._annotate(name, {"crash-after": "3s"})
+        await until(lambda: self._objects[POD][name]["status"]["containerStatuses"][0]["restartCount"], "the restart")
+        await self._annotate(name, {"crash-after": None})
+
+    async def evict(self, build: str) -> None:
+        for pod in self._pods(build):
+            await self._api.delete(POD, self._namespace, pod["metadata"]["name"])
+
+    def pod(self, build: str) -> dict[str, Any]:
+        # A new pod is not ready until it has its script, however late that comes.
+        metadata = {"annotations": {f"{PREFIX}fate": "never-ready"}}
+        return {"metadata": metadata, "spec": {"containers": [{"name": NAME, "image": f"{NAME}:{build}"}]}}
+
+    def migration(self) -> dict[str, Any]:
+        pod = {"restartPolicy": "Never", "containers": [{"name": "migrate", "command": ["migrate"]}]}
+        return {"job": {"spec": {"template": {"spec": pod}}}}
+
+    def _pods(self, build: str | None = None) -> list[Object]:
+        """Return the replicas that are not terminating, of one build or of all."""
+        pods = (pod for pod in self._objects[POD].values() if pod["metadata"].get("labels", {}).get("app") == NAME)
+        return [pod for pod in pods if "deletionTimestamp" not in pod["metadata"] and build in (None, _build_of(pod))]
+
+    async def _watch(self, kind: Kind) -> None:
+        found, version = await self._api.list(kind, self._namespace)
+        for body in found:
+            self._see(kind, "ADDED", body)
+        while True:
+            async with aclosing(self._api.watch(kind, self._namespace, version)) as changes:
+                async for what, body in changes:
+                    version = body["metadata"]["resourceVersion"]
+                    if what != "BOOKMARK":
+                        self._see(kind, what, body)
+
+    def _see(self, kind: Kind, what: str, body: Object) -> None:
+        name = body["metadata"]["name"]
+        self._objects[kind][name] = body
+        if what == "DELETED":
+            del self._objects[kind][name]
+        if kind is JOB:
+            self._migrations[body["metadata"]["uid"]] = _build_of(body["spec"]["template"])
+        if service := self._objects[SERVICE].get(NAME):
+            selector = service["spec"]["selector"].items()
+            selected = (pod for pod in self._pods() if selector <= pod["metadata"]["labels"].items())
+            self._note_answer("+".join(sorted({_build_of(pod) for pod in selected if is_ready(pod)})) or None)
+        self._changed.set()
+
+    async def _script_pods(self) -> None:
+        while True:
+            self._changed.clear()
+            is_waiting = False
+            for pod in self._pods():
+                wanted = SCRIPTS[self._health[_build_of(pod)]]
+                if all(script(pod).get(key) == value for key, value in wanted.items()):
+                    continue
+                if _back_off_left_s(pod) > 2:  # the node would restart it at once, which no kubelet does
+                    is_waiting = True
+                else:
+                    await self._annotate(pod["metadata"]["name"], wanted)
+            with suppress(TimeoutError):
+                async with asyncio.timeout(0.5 if is_waiting else None):
+                    await self._changed.wait()
+
+    async def _annotate(self, pod: str, lines: dict[str, str | None]) -> None:
+        annotations = {PREFIX + key: value for key, value in lines.items()}
+        with suppress(NotFound):
+            await self._api.patch(POD, self._namespace, pod, {"metadata": {"annotations": annotations}})
+
+
+def _build_of(pod: Object) -> str:
+    return pod["spec"]["containers"][0]["image"].partition(":")[2]
+
+
+def _back_off_left_s(pod: Object) -> float:
+    for container in pod["status"].get("containerStatuses", ()):
+        if delay := re.match(r"back-off (\S+)", container["state"].get("waiting", {}).get("message", "")):
+            exited_at = datetime.fromisoformat(container["lastState"]["terminated"]["finishedAt"])
+            return duration_s(delay[1]) - (Clock().now() - exited_at).total_seconds()
+    return 0

@@ -1,0 +1,60 @@
+"""The manifest of the rollout `shop`. Whatever a scenario does not set has its default."""
+
+from __future__ import annotations
+
+from typing import Any, Final
+
+from bluegreen.backends.kubernetes.client.kinds import INSTANCE
+from tests.contract.world import World
+
+NAME: Final = "shop"
+PREVIEW: Final = "shop-preview"
+ERROR_RATE: Final = {"templates": [{"templateName": "error-rate"}]}
+"""The value for `prePromotionAnalysis` or `postPromotionAnalysis`. It measures `Shop.error_rate` three times."""
+
+_SPEC: Final = ("replicas", "progressDeadlineSeconds", "rollbackWindow", "revisionHistoryLimit")
+_POLICY: Final = ("onFailure", "settleSeconds", "drain")
+_METRIC: Final = {
+    "name": "error-rate",
+    "interval": "1s",
+    "count": 3,
+    "successCondition": "result < 0.05",
+    "failureCondition": "result > 0.5",
+    "provider": {"web": {"url": "http://metrics.invalid/error-rate"}},  # `modes` answers in place of the provider
+}
+
+
+def documents(world: World, namespace: str, build: str, fields: dict[str, Any]) -> list[dict[str, Any]]:
+    """Return the objects, with the Rollout last.
+
+    Each of `fields` goes into the spec, the policy or else `blueGreen`, except for `labels`, which are those of the
+    pods, and `migration`, which adds a `beforePreview` hook.
+    """
+    rest = {"replicas": 2, **fields}
+    selector = {"app": NAME}
+    template = world.pod(build)
+    template["metadata"] = {**template.get("metadata", {}), "labels": selector | rest.pop("labels", {})}
+    spec = {key: rest.pop(key) for key in _SPEC if key in rest}
+    policy = {key: rest.pop(key) for key in _POLICY if key in rest}
+    if rest.pop("migration", False):
+        policy["hooks"] = {"beforePreview": [{"name": "migrate", **world.migration()}]}
+    strategy = {"blueGreen": {"activeService": NAME, "previewService": PREVIEW, **rest}}
+
+    def document(version: str, kind: str, name: str, **spec: Any) -> dict[str, Any]:
+        return {"apiVersion": version, "kind": kind, "metadata": {"name": name, "namespace": namespace}, "spec": spec}
+
+    def service(name: str) -> dict[str, Any]:
+        port = {"port": world.port(name), "targetPort": 8080, "protocol": "TCP"}
+        return document("v1", "Service", name, selector=selector, ports=[port])
+
+    argo = "argoproj.io/v1alpha1"
+    rollout = document(argo, "Rollout", NAME, selector={"matchLabels": selector}, template=template, strategy=strategy)
+    rollout["spec"] |= spec
+    rollout["metadata"]["labels"] = {INSTANCE: namespace}  # no other test's controller takes it
+    return [
+        service(NAME),
+        service(PREVIEW),
+        document(argo, "AnalysisTemplate", "error-rate", metrics=[_METRIC]),
+        document("bluegreen.dev/v1alpha1", "RolloutPolicy", NAME, rolloutRef={"name": NAME}, **policy),
+        rollout,
+    ]

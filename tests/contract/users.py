@@ -1,0 +1,221 @@
+"""What a user calls in each mode. All of it runs in the test's event loop, so that it can run in virtual time."""
+
+from __future__ import annotations
+
+import asyncio
+import inspect
+from abc import ABC, abstractmethod
+from collections.abc import Awaitable, Coroutine
+from contextlib import suppress
+from contextvars import ContextVar
+from itertools import count
+from pathlib import Path
+from typing import Any, Final, TypeVar
+
+import yaml
+
+from bluegreen import Engines, deploy_async
+from bluegreen.backends import kubernetes
+from bluegreen.backends.kubernetes.client.api import Api
+from bluegreen.backends.kubernetes.client.kinds import ANALYSIS_TEMPLATE, ROLLOUT, ROLLOUT_POLICY, SERVICE
+from bluegreen.cli.options import CommonOptions
+from bluegreen.cli.output.formats import OutputFormat
+from bluegreen.cli.output.screen import Screen
+from bluegreen.cli.program import program
+from bluegreen.controller.controller import Controller
+from bluegreen.core import commands
+from bluegreen.core.record import Degraded, Healthy, Paused, PauseReason, Record
+from bluegreen.engine.engine import Engine
+from bluegreen.engine.job.exit_code import Exit, code_of
+from bluegreen.errors import BluegreenError
+from bluegreen.manifests import load_path
+from tests.contract.manifest import NAME
+from tests.support.waiting import until
+
+T = TypeVar("T")
+PROCESS: Final = ContextVar("PROCESS", default="the test")
+"""The name under which the running code holds a Lease. Each command stands for a process of its own."""
+_PROCESS_IDS: Final = count(1)
+_COMMON: Final = ("state_dir", "output", "debug", "backend", "context", "namespace", "secrets", "all_progress")
+_KINDS: Final = {kind.name: kind for kind in (SERVICE, ANALYSIS_TEMPLATE, ROLLOUT_POLICY, ROLLOUT)}
+
+
+def spawn(work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
+    """Run `work` as if it were another process."""
+    token = PROCESS.set(f"user@test:{next(_PROCESS_IDS)}")
+    try:
+        return asyncio.create_task(work)
+    finally:
+        PROCESS.reset(token)
+
+
+class User(ABC):
+    """Operates the rollout, and runs its supervisor: `bluegreen serve`, the controller or an operator."""
+
+    _supervisor: asyncio.Task[Any] | None = None
+
+    async def start(self) -> None:
+        """Start the supervisor."""
+        self._supervisor = spawn(self._supervise())
+
+    async def stop(self) -> None:
+        """Stop the supervisor, and raise the error with which it has ended, if any."""
+        if supervisor := self._supervisor:
+            self._supervisor = None
+            supervisor.cancel()
+            with suppress(asyncio.CancelledError):
+                await supervisor
+
+    @abstractmethod
+    async def _supervise(self) -> object: ...
+
+    @abstractmethod
+    async def sync(self, manifest: Path) -> None:
+        """Apply a manifest, and do not wait for its release."""
+
+    @abstractmethod
+    async def command(
+        self, name: str, to_revision: int | None = None, *, full: bool = False, waits: bool = True
+    ) -> int:
+        """Run undo, abort, retry, promote or pause, and return the exit code. Without `waits`, only send it."""
+
+    @abstractmethod
+    async def phase(self) -> str:
+        """Return the phase that the status shows."""
+
+
+class CliUser(User):
+    """Uses the command line and `deploy_async`, on one machine or on a cluster. `place` has the options for that."""
+
+    def __init__(self, **place: Any) -> None:
+        self._place = place
+
+    async def _supervise(self) -> object:
+        return await self._cli("serve")
+
+    async def sync(self, manifest: Path) -> None:
+        code = await spawn(self._cli("run", "-f", str(manifest), "--timeout", "0.1"))
+        assert code in (Exit.OK, Exit.DEGRADED, Exit.PAUSED, Exit.TIMED_OUT)
+
+    async def job(self, manifest: Path, **options: Any) -> int:
+        """Run a CI job, and return its exit code."""
+        return (await spawn(deploy_async(manifest, **self._place, **options))).exit_code
+
+    async def command(
+        self, name: str, to_revision: int | None = None, *, full: bool = False, waits: bool = True
+    ) -> int:
+        words = [name, NAME, *(["--to-revision", str(to_revision)] if to_revision else [])]
+        words += ["--full"] if full else []
+        words += [] if waits else ["--timeout", "0.1"]
+        code = await spawn(self._cli(*words))
+        return Exit.OK if code == Exit.TIMED_OUT and not waits else code
+
+    async def phase(self) -> str:
+        views = []
+        screen = Screen(OutputFormat.JSON)
+        screen.result = views.append  # the supervisor prints to the same output
+        assert await spawn(self._cli("get", NAME, screen=screen)) == Exit.OK
+        return views[0].data()["phase"]
+
+    async def _cli(self, name: str, *words: str, screen: Screen | None = None) -> int:
+        """Run a command as the program does, but in this event loop. pytest shows its output if the test fails."""
+        command = program.get_command(None, name)
+        given = command.make_context(name, list(words)).params
+        options = {option: value for option, value in given.items() if option not in _COMMON}
+        screen = screen or Screen()
+        common = CommonOptions(**{"state_dir": None, **self._place}, output=screen.output, debug=False)
+        try:
+            async with common.closing:
+                return await inspect.unwrap(command.callback)(common, screen, **options) or Exit.OK
+        except BluegreenError as error:
+            screen.echo(f"error: {error}")
+            return code_of(error)
+
+
+class ControllerUser(CliUser):
+    """Writes the objects as a GitOps tool does, and uses the command line and `deploy_async` for the rest."""
+
+    def __init__(self, api: Api, namespace: str) -> None:
+        super().__init__(backend="kubernetes", namespace=namespace)
+        self._api = api
+        self._namespace = namespace
+
+    async def _supervise(self) -> None:
+        async with kubernetes.connection() as opened:
+            controller = Controller(opened, namespace=self._namespace, instance=self._namespace)
+            async with controller.watching():
+                await controller.lead()
+
+    async def sync(self, manifest: Path) -> None:
+        for body in yaml.safe_load_all(manifest.read_text()):
+            await self._api.apply(_KINDS[body["kind"]], self._namespace, body["metadata"]["name"], body)
+
+    async def phase(self) -> str:
+        return (await self.status()).get("phase", "")
+
+    async def status(self) -> dict[str, Any]:
+        """Return the status of the Rollout object."""
+        return (await self._api.get(ROLLOUT, self._namespace, NAME)).get("status", {})
+
+    async def set_abort(self, abort: bool) -> None:
+        """Write `status.abort`, as Abort and Retry do in Argo's plugin and in Argo CD."""
+        await self._api.patch(ROLLOUT, self._namespace, NAME, {"status": {"abort": abort}}, part="status")
+
+
+class EnginesUser(User):
+    """Has written an operator with `Engines`, which applies its last manifest again when it starts."""
+
+    def __init__(self, namespace: str) -> None:
+        self._namespace = namespace
+        self._engines: Engines | None = None
+        self._manifest: Path | None = None
+
+    async def start(self) -> None:
+        self._engines = None
+        await super().start()
+        await until(lambda: self._engines, "the operator runs")
+        if self._manifest:
+            await self.sync(self._manifest)
+
+    async def _supervise(self) -> None:
+        async with Engines("kubernetes") as self._engines:
+            await asyncio.Future()
+
+    async def sync(self, manifest: Path) -> None:
+        self._manifest = manifest
+        await self._engines.apply(load_path(manifest), by="git")
+
+    async def command(
+        self, name: str, to_revision: int | None = None, *, full: bool = False, waits: bool = True
+    ) -> int:
+        engine = self._engine
+        try:
+            await self._send(name, to_revision, full, (await engine.status()).current)
+            if not waits or name == "pause":
+                return Exit.OK
+            if name == "abort":
+                await engine.wait_for(Degraded)
+                return Exit.OK
+            return await engine.wait(_exit_code, "Healthy, or waiting for an operator")
+        except BluegreenError as error:
+            return code_of(error)
+
+    def _send(self, name: str, to_revision: int | None, full: bool, current: str | None) -> Awaitable[object]:
+        if name == "undo":
+            return self._engine.undo(by="ada", to_revision=to_revision)
+        if name == "pause":
+            return self._engine.change(commands.pause, by="ada")
+        return getattr(self._engine, "promote_full" if full else name)(current, by="ada")
+
+    async def phase(self) -> str:
+        return (await self._engine.status()).phase
+
+    @property
+    def _engine(self) -> Engine:
+        return self._engines.get(NAME, self._namespace)
+
+
+def _exit_code(record: Record) -> Exit | None:
+    if isinstance(record.phase, Paused) and record.phase.reason is not PauseReason.GATE:
+        return Exit.PAUSED
+    return Exit.OK if isinstance(record.phase, Healthy) else None
