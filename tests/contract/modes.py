@@ -134,7 +134,9 @@ def _simulate_cluster(stack: AsyncExitStack) -> None:
 
     @asynccontextmanager
     async def connect(**_: object) -> AsyncGenerator[SimulatedApi]:
-        yield SimulatedApi(server)
+        api = SimulatedApi(server)
+        api.server_url = PROCESS.get  # a Lease needs it
+        yield api
 
     stack.enter_context(patch.object(kubernetes, "connect_api", connect))
     stack.enter_context(wall_clock.simulated(server.now))

@@ -30,7 +30,7 @@ class Shop:
         self.user = user
         self.world = world
         self.error_rate: float | None = 0.0
-        """What the analysis measures, for the whole service: 0 passes, 1 fails, 0.2 is inconclusive, None is no data."""
+        """What the analysis measures for all builds: 0 passes, 1 fails, 0.2 is inconclusive, and None is no data."""
         self.measurements = 0
         self._files = (folder / f"shop-{number}.yaml" for number in count())
         self._namespace = namespace

@@ -27,10 +27,6 @@ class SimulatedApi(Api):
         self.gone = False
         self.calls = 0
 
-    def server_url(self) -> str:
-        """A name for this connection, by which a process counts its uses of a Lease."""
-        return f"simulated:{id(self)}"
-
     async def watch(
         self, kind: Kind, namespace: str, version: str, *, labels: str = "", fields: str = ""
     ) -> AsyncGenerator[tuple[str, Object]]:

@@ -11,7 +11,7 @@ from datetime import UTC, datetime, timedelta
 from itertools import takewhile
 from typing import Any, Final
 
-from attrs import frozen
+from attrs import evolve, frozen
 
 from bluegreen.backends.kubernetes.cache.label_selector import parse_selector
 from bluegreen.backends.kubernetes.client.kinds import POD, REPLICA_SET, ROLLOUT, Kind, Object
@@ -63,6 +63,8 @@ class Server:
     def answer(self, ask: ApiRequest) -> Any:
         """What a call gives. Raises `Refusal`."""
         self.calls += 1
+        if "dryRun" in ask.query:
+            return self._dry_run(ask)
         match ask.verb:
             case "get":
                 return self.get(ask.kind, ask.namespace, ask.name)
@@ -72,9 +74,9 @@ class Server:
             case "create":
                 return self.create(ask.kind, ask.namespace, ask.body)
             case "patch":
-                return self.patch(ask.kind, ask.namespace, ask.name, ask.body, ask.part, dry_run="dryRun" in ask.query)
+                return self.patch(ask.kind, ask.namespace, ask.name, ask.body, part=ask.part)
             case "apply":
-                return self.apply(ask.kind, ask.namespace, ask.body, dry_run="dryRun" in ask.query)
+                return self.apply(ask.kind, ask.namespace, ask.body)
             case "update":
                 before = self.get(ask.kind, ask.namespace, ask.name).get(ask.part) or {}
                 change = {"metadata": ask.body["metadata"], ask.part: merge_patch(before, ask.body[ask.part])}
@@ -112,20 +114,17 @@ class Server:
         typed = {"apiVersion": kind.version, "kind": kind.name, **body}
         return self._keep("ADDED", kind, {**typed, "metadata": {**body["metadata"], **born}})
 
-    def apply(self, kind: Kind, namespace: str, body: Object, *, dry_run: bool = False) -> Object:
+    def apply(self, kind: Kind, namespace: str, body: Object) -> Object:
         """Apply as a single field manager does: remove the fields that its last apply had and this one lacks."""
         name = body["metadata"]["name"]
         declared = merged({}, {**body, "metadata": _without_server_fields(body["metadata"])})
         last = self._applied.get((kind, namespace, name), {})
-        if not dry_run:
-            self._applied[kind, namespace, name] = declared
+        self._applied[kind, namespace, name] = declared
         if not any(self.select(kind, namespace, name=name)):
-            return declared if dry_run else self.create(kind, namespace, declared)
-        return self.patch(kind, namespace, name, _with_removals(last, declared), dry_run=dry_run)
+            return self.create(kind, namespace, declared)
+        return self.patch(kind, namespace, name, _with_removals(last, declared))
 
-    def patch(
-        self, kind: Kind, namespace: str, name: str, change: Mapping[str, Any], part: str = "", *, dry_run: bool = False
-    ) -> Object:
+    def patch(self, kind: Kind, namespace: str, name: str, change: Mapping[str, Any], part: str = "") -> Object:
         """An object with a merge patch done to it, or the steps of a JSON patch."""
         before = self.get(kind, namespace, name)
         if isinstance(change, list):
@@ -142,7 +141,7 @@ class Server:
             return before
         if after.get("spec") != before.get("spec"):
             after["metadata"] = {**after["metadata"], "generation": before["metadata"]["generation"] + 1}
-        return after if dry_run else self._keep("MODIFIED", kind, after)
+        return self._keep("MODIFIED", kind, after)
 
     def delete(self, kind: Kind, namespace: str, name: str, version: str | None = None) -> Object:
         """Takes an object away, and what it owns."""
@@ -178,6 +177,15 @@ class Server:
         """Wakes who watches."""
         self._news.set()
         self._news.clear()
+
+    def _dry_run(self, ask: ApiRequest) -> Object:
+        """Return what a write would store. As in a real server, the object keeps its version."""
+        other = Server()
+        other._objects = {place: dict(objects) for place, objects in self._objects.items()}
+        other._applied = dict(self._applied)
+        result = other.answer(evolve(ask, query={}))
+        before = next(self.select(ask.kind, ask.namespace, name=result["metadata"]["name"]), None)
+        return merged(result, {"metadata": {"resourceVersion": before and before["metadata"]["resourceVersion"]}})
 
     def _keep(self, what: str, kind: Kind, body: Object) -> Object:
         self.version += 1
