@@ -63,17 +63,18 @@ def scenario(*, needs: str = "", ci: Collection[str] = ()) -> Callable[[Scenario
 
         names = ["mode", "request", *list(inspect.signature(play).parameters)[1:]]
         test.__signature__ = inspect.Signature([inspect.Parameter(n, inspect.Parameter.KEYWORD_ONLY) for n in names])
-        cases = [pytest.param(mode, marks=_marks(mode, in_ci=mode in ci)) for mode in modes]
+        cases = [pytest.param(mode, marks=_marks(mode, play.__module__, in_ci=mode in ci)) for mode in modes]
         return pytest.mark.parametrize("mode", cases)(test)
 
     return decorate
 
 
-def _marks(mode: str, *, in_ci: bool) -> list[pytest.MarkDecorator]:
+def _marks(mode: str, module: str, *, in_ci: bool) -> list[pytest.MarkDecorator]:
     if mode in SIMULATED:
         return []
     stage = pytest.mark.search if mode == "machine" else pytest.mark.cluster
-    marks = [pytest.mark.real, stage, pytest.mark.timeout(400), pytest.mark.xdist_group(f"contract-{mode}")]
+    group = pytest.mark.xdist_group(f"{module}-{mode}")  # they mostly wait, so the modes of a file run side by side
+    marks = [pytest.mark.real, stage, group, pytest.mark.timeout(400)]
     return marks if in_ci else [*marks, pytest.mark.nightly]
 
 

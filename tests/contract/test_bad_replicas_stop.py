@@ -44,12 +44,13 @@ async def test_an_automatic_rollback_stops_the_bad_build_at_once(shop: Shop) -> 
 
 @pytest.mark.parametrize("rollback", ["undo", "abort"])
 @scenario(needs="no supervisor")
-async def test_a_rollback_without_a_supervisor_stops_the_bad_build_before_it_exits(shop: Shop, rollback: str) -> None:
+async def test_a_rollback_without_a_supervisor_stops_the_bad_build_at_once(shop: Shop, rollback: str) -> None:
     await shop.release("v1", "v2", **WARM)
     await shop.user.stop()
-    assert await shop.user.command(rollback) == Exit.OK
+    command = asyncio.create_task(shop.user.command(rollback))
     await shop.serves("v1", within_s=1)
-    await shop.has(0, "v2", within_s=1)
+    await shop.has(0, "v2", within_s=STOP_S)
+    assert await command == Exit.OK
 
 
 @pytest.mark.parametrize("rollback", ["undo", "abort"])

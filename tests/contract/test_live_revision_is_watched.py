@@ -15,7 +15,8 @@ ROLLED_BACK = ["v1", "v2", "v1"]
 async def assert_v2_stays(shop: Shop) -> None:
     await shop.serves("v2", within_s=100)
     await shop.settle()
-    assert (shop.served, await shop.phase()) == (["v1", "v2"], "Healthy")
+    await shop.becomes("Healthy")
+    assert shop.served == ["v1", "v2"]
 
 
 async def push_a_build_that_cannot_start(shop: Shop) -> None:

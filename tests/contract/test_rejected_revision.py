@@ -89,6 +89,20 @@ async def test_an_undo_after_a_push_during_an_undo_does_not_end_on_the_undone_bu
     assert (shop.served, await shop.phase()) == (UNDONE, "Healthy")
 
 
+@scenario()
+async def test_an_undo_succeeds_although_a_build_that_cannot_start_is_pushed_meanwhile(shop: Shop) -> None:
+    await shop.release("v1", "v2", **COLD)
+    await shop.has(0, "v1")
+    await shop.world.make(Health.SLOW, "v1")
+    await shop.world.make(Health.UNREADY, "v3")
+    undo = asyncio.create_task(shop.undo())
+    await shop.has(2, "v1")
+    await shop.sync("v3")
+    await shop.serves("v1", within_s=15)
+    await shop.until(undo.done, "the undo has returned", within_s=10)
+    assert (undo.result(), shop.served) == (Exit.OK, UNDONE)
+
+
 @pytest.mark.parametrize("fields", [WARM, COLD], ids=["warm", "cold"])
 @scenario()
 async def test_a_loop_that_applies_the_bad_manifest_does_not_reverse_an_undo(shop: Shop, fields: dict) -> None:

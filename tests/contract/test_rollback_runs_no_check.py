@@ -68,17 +68,13 @@ async def test_a_failed_gate_of_a_return_never_sends_traffic_back(shop: Shop) ->
     assert (shop.served, await shop.phase()) == (["v1", "v2", "v3", "v1"], "Degraded")
 
 
-async def start_a_slow_revert(shop: Shop) -> None:
+@scenario(needs="a Rollout object")
+async def test_status_abort_does_not_cancel_a_revert(shop: Shop) -> None:
     await shop.release("v1", "v2", **COLD)
     await shop.has(0, "v1")
     await shop.world.make(Health.SLOW, "v1")
     await shop.sync("v1")
     await shop.has(2, "v1")
-
-
-@scenario(needs="a Rollout object")
-async def test_status_abort_does_not_cancel_a_revert(shop: Shop) -> None:
-    await start_a_slow_revert(shop)
     await shop.user.set_abort(True)
     await shop.serves("v1")
     await shop.becomes("Healthy")

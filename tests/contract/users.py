@@ -17,6 +17,7 @@ import yaml
 from bluegreen import Engines, deploy_async
 from bluegreen.backends import kubernetes
 from bluegreen.backends.kubernetes.client.api import Api
+from bluegreen.backends.kubernetes.client.errors import AlreadyExists
 from bluegreen.backends.kubernetes.client.kinds import ANALYSIS_TEMPLATE, ROLLOUT, ROLLOUT_POLICY, SERVICE
 from bluegreen.cli.options import CommonOptions
 from bluegreen.cli.output.formats import OutputFormat
@@ -37,7 +38,7 @@ PROCESS: Final = ContextVar("PROCESS", default="the test")
 """The name under which the running code holds a Lease. Each command stands for a process of its own."""
 _PROCESS_IDS: Final = count(1)
 _COMMON: Final = ("state_dir", "output", "debug", "backend", "context", "namespace", "secrets", "all_progress")
-_KINDS: Final = {kind.name: kind for kind in (SERVICE, ANALYSIS_TEMPLATE, ROLLOUT_POLICY, ROLLOUT)}
+_KINDS: Final = {kind.name: kind for kind in (ANALYSIS_TEMPLATE, ROLLOUT_POLICY, ROLLOUT)}
 
 
 def spawn(work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
@@ -148,7 +149,11 @@ class ControllerUser(CliUser):
 
     async def sync(self, manifest: Path) -> None:
         for body in yaml.safe_load_all(manifest.read_text()):
-            await self._api.apply(_KINDS[body["kind"]], self._namespace, body["metadata"]["name"], body)
+            if body["kind"] == SERVICE.name:  # a server-side apply would take the revision out of its selector
+                with suppress(AlreadyExists):
+                    await self._api.create(SERVICE, self._namespace, body)
+            else:
+                await self._api.apply(_KINDS[body["kind"]], self._namespace, body["metadata"]["name"], body)
 
     async def phase(self) -> str:
         return (await self.status()).get("phase", "")
