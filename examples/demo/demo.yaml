@@ -39,7 +39,6 @@ spec:
         - name: revision
           valueFrom: {podTemplateHashValue: Latest}
       scaleDownDelaySeconds: 20 # how long a fast rollback is possible
-      abortScaleDownDelaySeconds: 5
 ---
 apiVersion: v1
 kind: Service

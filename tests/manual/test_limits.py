@@ -1,11 +1,12 @@
 """The page of limits has the values of the constants in the code."""
 
 import re
+from fractions import Fraction
 from pkgutil import resolve_name
 
 from tests.manual.markdown import ROOT
 
-UNITS = {"KiB": 2**10, "MiB": 2**20}
+UNITS = {"KiB": 2**10, "MiB": 2**20, "minutes": 60, "hours": 3600}
 CONSTANTS = {
     "Size of one manifest file": "manifests.syntax.files.FILE_BYTES_MAX",
     "Size of all manifest files together": "manifests.syntax.files.FOLDER_BYTES_MAX",
@@ -134,6 +135,16 @@ CONSTANTS = {
         "engine.job.order.AWAITED_GATE_S"
     ),
     "Time for one request of a webhook router": "backends.gateways.webhook.REQUEST_S",
+    "Time after a release in which a revert takes the fast track": "core.decide.fast_track.REVERT_WITHIN_S",
+    "Time after a release in which a crash starts the previous revision again": (
+        "core.decide.crash_watch.RESTART_WITHIN_S"
+    ),
+    "Time between a crash and its rollback, in which a shared cause can show": "core.decide.crash_watch.CONFIRM_S",
+    "Time without an available replica after which a revision counts as dead": (
+        "core.decide.rollback_window.DEAD_AFTER_S"
+    ),
+    "Time for which a crashed revision is kept after its rollback": "core.record.RECOVERY_S",
+    "Rejected revisions of one rollout, of which those that outlast releases go last": "core.rejections.LIMIT",
     "History entries of one rollout": "core.history.LIMIT",
     "Newest history entries, among which gate results are kept": "core.record.HISTORY_LIMIT",
     "Lines of a hook's output in the record": "hooks.command.LINES",
@@ -148,6 +159,7 @@ CONSTANTS = {
 
 def test_each_limit_has_the_value_of_its_constant():
     page = (ROOT / "docs" / "reference" / "limits.md").read_text()
-    rows = re.findall(r"^\| (.+) \| ([\d,]+) ?(.*?) ?\|$", page, re.MULTILINE)
-    documented = {limit: int(number.replace(",", "")) * UNITS.get(unit, 1) for limit, number, unit in rows}
+    without_links = re.sub(r"\[(.*?)\]\(.*?\)", r"\1", page)
+    rows = re.findall(r"^\| (.+) \| ([\d,.]+) ?(.*?) ?\|$", without_links, re.MULTILINE)
+    documented = {limit: Fraction(number.replace(",", "")) * UNITS.get(unit, 1) for limit, number, unit in rows}
     assert documented == {limit: resolve_name(f"bluegreen.{name}") for limit, name in CONSTANTS.items()}

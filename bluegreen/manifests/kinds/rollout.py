@@ -141,7 +141,12 @@ BLUE_GREEN = Table(
         "The maximum number of old revisions that keep running.",
         default="no limit",
     ),
-    FieldRow("abortScaleDownDelaySeconds", seconds, "Seconds to keep an aborted revision running; 0 is for ever."),
+    FieldRow(
+        "abortScaleDownDelaySeconds",
+        seconds,
+        "Seconds to keep a revision running after an abort or a rollback; 0 is for ever.",
+        default="no delay if it had live traffic, otherwise 30",
+    ),
     FieldRow("antiAffinity", _anti_affinity, "Keeps revisions on different nodes. Set exactly one field."),
     FieldRow(
         "activeMetadata",

@@ -65,8 +65,8 @@ spec:
                           Default: 30.', type: integer, format: int32}
                       scaleDownDelayRevisionLimit: {description: 'The maximum number of old revisions that keep running. Default:
                           no limit.', type: integer, format: int32}
-                      abortScaleDownDelaySeconds: {description: 'Seconds to keep an aborted revision running; 0 is for ever.
-                          Default: 30.', type: integer, format: int32}
+                      abortScaleDownDelaySeconds: {description: 'Seconds to keep a revision running after an abort or a rollback;
+                          0 is for ever. Default: no delay if it had live traffic, otherwise 30.', type: integer, format: int32}
                       antiAffinity:
                         description: Keeps revisions on different nodes. Set exactly one field.
                         x-kubernetes-preserve-unknown-fields: true
