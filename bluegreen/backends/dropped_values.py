@@ -10,6 +10,7 @@ from collections.abc import Mapping
 from typing import Final
 
 from bluegreen.core.spec import JSON, RevisionId
+from bluegreen.core.spec.rollout import revision_name
 from bluegreen.io.kubernetes_types import pod_types
 
 _DEFAULTS: Final[Mapping[str, Mapping[str, JSON]]] = {
@@ -31,6 +32,11 @@ def alike_revision(
     plain = without_dropped_values(template)
     ranked = (revision for revision in (*preferred, *reversed(list(known))) if revision and revision in known)
     return next((revision for revision in ranked if without_dropped_values(known[revision]) == plain), None)
+
+
+def plain_hash(template: Mapping[str, JSON]) -> str:
+    """Return a hash that is equal for templates that differ only in dropped values."""
+    return revision_name(without_dropped_values(template))
 
 
 def without_dropped_values(value: JSON, kind: str = "PodTemplateSpec") -> JSON:

@@ -12,9 +12,9 @@ from typing import Final
 from attrs import evolve
 
 from bluegreen.core.record import Promoting, Record, Rejection, is_frozen, rejection_of
+from bluegreen.core.record.stable_order import is_earlier
 from bluegreen.core.snapshot import WorkloadsState
 from bluegreen.core.spec import JSON, RevisionId, Rollout
-from bluegreen.core.spec.rollout import revision_name
 
 LIMIT: Final = 50
 """The number of rejections that a record keeps. The oldest one goes first, unless it lasts and another does not."""
@@ -58,32 +58,27 @@ def declared_rejection(record: Record, rollout: Rollout, workloads: WorkloadsSta
         return None
     if rejection := rejection_of(record, declared):
         return rejection
-    if declared in record.stable_order or not any(rejection.digest for rejection in record.rejections):
+    is_good = declared == record.stable or is_earlier(record.stable_order, declared)
+    if is_good or not any(rejection.digest for rejection in record.rejections):
         return None
-    digest = _digest(workloads.referenced_template or rollout.template)
-    rejection = next((rejection for rejection in record.rejections if rejection.digest == digest), None)
-    return rejection if rejection and not _is_digest_of_good_revision(digest, record, workloads) else None
-
-
-def _is_digest_of_good_revision(digest: str, record: Record, workloads: WorkloadsState) -> bool:
-    """Return True if only the labels tell a good revision from the rejected one. They must then count."""
-    return any(
-        state.template is not None and _digest(state.template) == digest
-        for state in workloads.revisions
-        if state.id in record.stable_order and not rejection_of(record, state.id)
-    )
+    digest = _digest(workloads.referenced_template or rollout.template, workloads)
+    return next((rejection for rejection in record.rejections if rejection.digest == digest), None)
 
 
 def with_digests(record: Record, rollout: Rollout, workloads: WorkloadsState) -> Record:
     """Return the record with the digest of each rejected template that has a chart label. A command cannot see it."""
-    templates = {state.id: state.template for state in workloads.revisions}
-    templates[workloads.template] = workloads.referenced_template or rollout.template
+    templates = {state.id: state.template for state in workloads.revisions if state.template is not None}
+    templates.setdefault(workloads.template, workloads.referenced_template or rollout.template)
+    successor = record.undo.target if record.undo else record.stable
 
     def completed(rejection: Rejection) -> Rejection:
         template = templates.get(rejection.revision)
         if rejection.digest or template is None or CHART_LABELS.isdisjoint(_labels(template)):
             return rejection
-        return evolve(rejection, digest=_digest(template))
+        digest = _digest(template, workloads)
+        # If only the labels tell it from the revision that replaces it, they must count.
+        is_shared = successor in templates and _digest(templates[successor], workloads) == digest
+        return evolve(rejection, digest=rejection.revision if is_shared else digest)
 
     rejections = tuple(map(completed, record.rejections))
     return record if rejections == record.rejections else evolve(record, rejections=rejections)
@@ -93,9 +88,9 @@ def _labels(template: Mapping[str, JSON]) -> Mapping[str, str]:
     return (template.get("metadata") or {}).get("labels") or {}
 
 
-def _digest(template: Mapping[str, JSON]) -> str:
+def _digest(template: Mapping[str, JSON], workloads: WorkloadsState) -> str:
     labels = {name: value for name, value in _labels(template).items() if name not in CHART_LABELS}
-    return revision_name({**template, "metadata": {**(template.get("metadata") or {}), "labels": labels}})
+    return workloads._hash({**template, "metadata": {**(template.get("metadata") or {}), "labels": labels}})
 
 
 def rejection_text(rejection: Rejection, declared: RevisionId) -> str:

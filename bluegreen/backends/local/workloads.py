@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Final, TypedDict
 from attrs import evolve
 
 from bluegreen.backends.default_backend import local_option
+from bluegreen.backends.dropped_values import plain_hash
 from bluegreen.backends.local.state import logs
 from bluegreen.backends.local.state.state_dir import Place, default_state_dir
 from bluegreen.backends.local.state.store import ReplicaRow, RevisionRow, StateStore, age_s, now_s
@@ -131,7 +132,7 @@ def observe_store(store: StateStore, rollout: Rollout) -> WorkloadsState:
     )
     wanted = {row.id for row in revisions if row.wanted}
     terminating = frozenset(row.revision for row in replicas if row.leaving or row.revision not in wanted)
-    return WorkloadsState(revision_of(rollout.template), states, now_s(), terminating=terminating)
+    return WorkloadsState(revision_of(rollout.template), states, now_s(), terminating=terminating, _hash=plain_hash)
 
 
 def _state(rollout: Rollout, row: RevisionRow, replicas: list[ReplicaRow]) -> RevisionState:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 
 from bluegreen.backends.dependencies import missing
-from bluegreen.backends.dropped_values import alike_revision
+from bluegreen.backends.dropped_values import alike_revision, plain_hash
 from bluegreen.backends.last_observed import LastObserved
 from bluegreen.backends.memory.objects import MemoryRevision, revision_of
 from bluegreen.backends.memory.world import World
@@ -34,7 +34,9 @@ class MemoryWorkloads:
         now = self._world.time()
         restorable = frozenset(self._world.restorable)
         terminating = frozenset(revision for revision, until in self._world.stops_at.items() if now < until)
-        return WorkloadsState(self._revision(rollout), states, now, restorable, terminating=terminating)
+        return WorkloadsState(
+            self._revision(rollout), states, now, restorable, terminating=terminating, _hash=plain_hash
+        )
 
     def _revision(self, rollout: Rollout) -> RevisionId:
         """Return the revision of the rollout's pod template. An exact match comes first."""

@@ -53,6 +53,7 @@ from bluegreen.core.record import (
     Reason,
     WaiverKind,
     is_rollback,
+    rejection_of,
     waiver_kind,
 )
 from bluegreen.core.snapshot import ActionFailure, RouterState, Unobserved
@@ -252,6 +253,9 @@ def _ask_after_promotion(plan: Plan, current: RevisionId) -> None:
 
     The phase stays Promoting while a gate is pending. Paused is used only before traffic has moved.
     """
+    if rejection_of(plan.record, current):  # the attempt of its `undo` starts once the workloads can be read
+        plan.set_message(f"revision {current} was undone, and the rollback has yet to start")
+        return
     if (waiting := ask(plan, Stage.POST_PROMOTION)) is None:
         complete(plan)
         schedule_hooks(plan)

@@ -24,7 +24,18 @@ from bluegreen.core.decide.timekeeping import backend_confirms
 from bluegreen.core.decide.traffic import all_followed, followed, is_reconfirming
 from bluegreen.core.history import without_forgotten
 from bluegreen.core.outages import unknown_live_revision
-from bluegreen.core.record import RECOVERY_S, Healthy, Promoting, Record, Retained, is_frozen, is_rollback, rejection_of
+from bluegreen.core.record import (
+    RECOVERY_S,
+    Degraded,
+    Healthy,
+    Promoting,
+    Reason,
+    Record,
+    Retained,
+    is_frozen,
+    is_rollback,
+    rejection_of,
+)
 from bluegreen.core.snapshot import Everything, RevisionState, Target
 from bluegreen.core.spec import RevisionId, Rollout
 
@@ -283,6 +294,8 @@ def ensure_replicas(plan: Plan) -> None:
     kept = {record.stable, record.previous, plan.undo_target, *record.may_show} - plan.expired
     if not plan.given_up and plan.preparing:
         kept.add(record.current)
+    if _is_rejected_without_revision(plan, plan.workloads.template):
+        plan.act(Ensure(plan.workloads.template, 0))
     for revision in sorted(revision for revision in kept if revision is not None):
         state = plan.revisions.get(revision)
         if state is None:
@@ -295,6 +308,16 @@ def ensure_replicas(plan: Plan) -> None:
             plan.act(Retire(revision, state.version, maximum))
         elif state.replicas < minimum or plan.pending("revision", revision):  # invalidates a pending scale-down
             plan.act(Ensure(revision, max(minimum, state.replicas)))
+
+
+def _is_rejected_without_revision(plan: Plan, declared: RevisionId) -> bool:
+    """Return True if a rejected template is declared, and the backend does not list it.
+
+    Argo's plugin undoes to the second newest revision. Without this one, it would pass over the stable revision.
+    """
+    phase = plan.record.phase
+    is_rejected = isinstance(phase, Degraded) and phase.reason is Reason.REJECTED and phase.revision == declared
+    return is_rejected and declared not in plan.revisions and declared != plan.record.stable
 
 
 def _is_standby(plan: Plan, state: RevisionState) -> bool:

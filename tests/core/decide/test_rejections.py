@@ -192,6 +192,35 @@ def test_the_labels_count_if_nothing_else_tells_the_rejected_revision_from_a_goo
     assert play.reason is Reason.REJECTED
 
 
+def test_the_labels_still_count_after_a_later_release():
+    play, _ = undone_chart("v1")
+    upgrade(play, "v3", "3")
+    reverted = upgrade(play, "v1", "4")
+    assert play.live() == {"edge": reverted}
+
+
+@pytest.mark.parametrize("version", ["2", "4"])
+def test_an_image_that_was_stable_under_two_chart_versions_stays_out(version):
+    play = Play(rollout().with_template(chart("v1", "1")))
+    play.go(60)
+    good = play.memory.stable
+    upgrade(play, "v2", "2")
+    upgrade(play, "v2", "3")
+    play.undo(good)
+    play.go(100)
+    upgrade(play, "v2", version)
+    assert play.live() == {"edge": good}
+
+
+def test_a_value_that_the_api_server_drops_does_not_release_a_rejected_image():
+    play, good = undone_chart("v2")
+    relabelled = chart("v2", "3")
+    relabelled["spec"]["priorityClassName"] = ""
+    play.rollout = play.rollout.with_template(relabelled)
+    play.go(100)
+    assert (play.live(), play.world.revisions[play.memory.current].wanted) == ({"edge": good}, 0)
+
+
 # Records of schema 2.
 
 

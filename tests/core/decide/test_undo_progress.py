@@ -139,6 +139,17 @@ def test_a_second_undo_after_a_push_chooses_the_same_revision(pushed_s):
     assert (play.phase(Healthy).revision, play.wanted()) == (V1, {V1: 2})
 
 
+def test_an_undone_release_does_not_complete_while_the_workloads_cannot_be_read():
+    play = healthy(gates=(PENDING,))
+    play.apply("v2")
+    play.go(5)
+    play.undo()
+    play.world.blind("workloads")
+    play.apply(gates=())
+    play.go(60)
+    assert play.memory.stable == V1
+
+
 def test_an_operator_who_aborts_an_undo_keeps_the_live_revision():
     play = cold()
     play.undo()

@@ -117,7 +117,19 @@ class PodContainer:
         end = self._last_end
         if not end or self.status.get("ready") or (self.is_setup and not end.get("exitCode")):
             return False
-        return end.get("reason") not in _LOST and not self._failed_probes()
+        # The kubelet keeps the state of an earlier run if the runtime loses the container, and creates it anew.
+        is_lost = end.get("reason") in _LOST or self.waiting.get("reason") == "ContainerCreating"
+        return not is_lost and not self._failed_probes()
+
+    @property
+    def has_only_completed(self) -> bool:
+        """True for a setup container whose known runs have all succeeded, so that its restarts are no crashes."""
+        return self.is_setup and not (self._last_end.get("exitCode") or self.previous_end.get("exitCode"))
+
+    @property
+    def ended_at(self) -> str:
+        """The timestamp at which the container last terminated. It is empty if that is unknown."""
+        return self._last_end.get("finishedAt") or ""
 
     def exits(self, unready_since: str) -> int:
         """Return how often the container has exited, or 0 if its pod has been ready since the last time.

@@ -118,8 +118,14 @@ def _exits(pod: Object) -> int:
     if has_ended or _condition(pod, "DisruptionTarget").get("status") == "True":
         return 0
     since = _condition(pod, "ContainersReady").get("lastTransitionTime") or ""
-    containers = list(containers_of(pod))
-    is_down = any(container.has_crashed and container.exits(since) for container in containers)
+    # The kubelet stops every container to replace a pod's sandbox, and then runs the setup containers again.
+    sandbox = _condition(pod, "PodReadyToStartContainers")
+    if sandbox.get("status") == "False":
+        return 0
+    sandbox_at = sandbox.get("lastTransitionTime") or ""
+    containers = [container for container in containers_of(pod) if not container.has_only_completed]
+    crashed = (container for container in containers if container.has_crashed and container.exits(since))
+    is_down = any(not container.ended_at or container.ended_at >= sandbox_at for container in crashed)
     return sum(container.exits(since) for container in containers) if is_down else 0
 
 

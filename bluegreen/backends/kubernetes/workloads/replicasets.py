@@ -16,6 +16,7 @@ from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, POD, REPLICA_
 from bluegreen.backends.kubernetes.owners import FindOwner, is_live
 from bluegreen.backends.kubernetes.workloads.deleted_owners import split_by_owner
 from bluegreen.backends.kubernetes.workloads.deleted_revisions import RevisionMemory
+from bluegreen.backends.kubernetes.workloads.empty_values import short_stored_hash
 from bluegreen.backends.kubernetes.workloads.pod_metadata import pod_metadata_problem
 from bluegreen.backends.kubernetes.workloads.pod_template import affinity_patch, with_hash_label
 from bluegreen.backends.kubernetes.workloads.pods import (
@@ -159,7 +160,9 @@ class ReplicaSets:
             )
         restorable = frozenset(revision.id for revision in listing.deleted)
         history = await has_history(self._api, rollout, self._owner, listing.replica_sets)
-        state = WorkloadsState(listing.declared, states, clock_s, restorable, has_history=history, note=note)
+        state = WorkloadsState(
+            listing.declared, states, clock_s, restorable, has_history=history, note=note, _hash=short_stored_hash
+        )
         if self._with_terminating and any(hook.point is HookPoint.AFTER_RETIREMENT for hook in rollout.policy.hooks):
             state = evolve(state, terminating=await self._terminating.read(self._api, rollout, listing.replica_sets))
         return evolve(state, referenced_template=listing.template) if rollout.workload_ref else state
@@ -170,7 +173,7 @@ class ReplicaSets:
         states = tuple(_state(replica_set, None, None, None) for replica_set in listing.replica_sets)
         is_alone = sum(bool(state.replicas) for state in states) <= 1  # otherwise the pods make no difference
         terminating = await pods.read(self._api, self._rollout, listing.replica_sets) if is_alone else frozenset()
-        return WorkloadsState(listing.declared, states, terminating=terminating)
+        return WorkloadsState(listing.declared, states, terminating=terminating, _hash=short_stored_hash)
 
     def is_up_to_date(self) -> bool:
         """Return True if the ReplicaSets that were last read need no adoption and no update to match the spec."""

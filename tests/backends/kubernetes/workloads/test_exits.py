@@ -141,3 +141,22 @@ def test_the_controller_hears_of_a_pod_only_once_it_has_crashed(body: Any, is_he
     informer = Informer(POD, lambda *change: heard.append(change))
     informer.changed("MODIFIED", informer.kept(body), "1")
     assert bool(heard) == is_heard
+
+
+@pytest.mark.parametrize(
+    ("status", "since", "expected"), [("False", EARLIER, []), ("True", LATER, []), ("True", EARLIER, [1])]
+)
+def test_a_container_that_was_stopped_with_its_sandbox_has_not_exited(status, since, expected) -> None:
+    stopped = pod(container("shop", exited(143, **LONG_RUN)))
+    sandbox = {"type": "PodReadyToStartContainers", "status": status, "lastTransitionTime": since}
+    stopped["status"]["conditions"].append(sandbox)
+    assert counts(stopped) == expected
+
+
+def test_a_setup_container_that_completes_again_is_no_exit() -> None:
+    again = container("setup", exited(0, "Completed", startedAt=LATER), restarts=1, ready=True)
+    assert counts(pod(CRASHED, init=[again])) == [1]
+
+
+def test_a_container_that_the_runtime_has_lost_does_not_revive_an_old_crash() -> None:
+    assert counts(pod(container("shop", waiting("ContainerCreating"), exited(1), restarts=1))) == []
