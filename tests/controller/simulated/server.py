@@ -11,7 +11,7 @@ from datetime import UTC, datetime, timedelta
 from itertools import takewhile
 from typing import Any, Final
 
-from attrs import frozen
+from attrs import evolve, frozen
 
 from bluegreen.backends.kubernetes.cache.label_selector import parse_selector
 from bluegreen.backends.kubernetes.client.kinds import POD, REPLICA_SET, ROLLOUT, Kind, Object
@@ -53,6 +53,7 @@ class Server:
         self.changes = deque[Change](maxlen=REMEMBERED)
         self.heard: list[Callable[[Change], None]] = []
         self._objects: dict[tuple[Kind, str], dict[str, Object]] = {}
+        self._applied: dict[tuple[Kind, str, str], Object] = {}
         self._news = asyncio.Event()
 
     def now(self) -> datetime:
@@ -62,6 +63,8 @@ class Server:
     def answer(self, ask: ApiRequest) -> Any:
         """What a call gives. Raises `Refusal`."""
         self.calls += 1
+        if "dryRun" in ask.query:
+            return self._dry_run(ask)
         match ask.verb:
             case "get":
                 return self.get(ask.kind, ask.namespace, ask.name)
@@ -72,6 +75,8 @@ class Server:
                 return self.create(ask.kind, ask.namespace, ask.body)
             case "patch":
                 return self.patch(ask.kind, ask.namespace, ask.name, ask.body, part=ask.part)
+            case "apply":
+                return self.apply(ask.kind, ask.namespace, ask.body)
             case "update":
                 before = self.get(ask.kind, ask.namespace, ask.name).get(ask.part) or {}
                 change = {"metadata": ask.body["metadata"], ask.part: merge_patch(before, ask.body[ask.part])}
@@ -108,6 +113,16 @@ class Server:
         born |= {"creationTimestamp": self.now().strftime("%Y-%m-%dT%H:%M:%SZ")}
         typed = {"apiVersion": kind.version, "kind": kind.name, **body}
         return self._keep("ADDED", kind, {**typed, "metadata": {**body["metadata"], **born}})
+
+    def apply(self, kind: Kind, namespace: str, body: Object) -> Object:
+        """Apply as a single field manager does: remove the fields that its last apply had and this one lacks."""
+        name = body["metadata"]["name"]
+        declared = merged({}, {**body, "metadata": _without_server_fields(body["metadata"])})
+        last = self._applied.get((kind, namespace, name), {})
+        self._applied[kind, namespace, name] = declared
+        if not any(self.select(kind, namespace, name=name)):
+            return self.create(kind, namespace, declared)
+        return self.patch(kind, namespace, name, _with_removals(last, declared))
 
     def patch(self, kind: Kind, namespace: str, name: str, change: Mapping[str, Any], part: str = "") -> Object:
         """An object with a merge patch done to it, or the steps of a JSON patch."""
@@ -163,6 +178,15 @@ class Server:
         self._news.set()
         self._news.clear()
 
+    def _dry_run(self, ask: ApiRequest) -> Object:
+        """Return what a write would store. As in a real server, the object keeps its version."""
+        other = Server()
+        other._objects = {place: dict(objects) for place, objects in self._objects.items()}
+        other._applied = dict(self._applied)
+        result = other.answer(evolve(ask, query={}))
+        before = next(self.select(ask.kind, ask.namespace, name=result["metadata"]["name"]), None)
+        return merged(result, {"metadata": {"resourceVersion": before and before["metadata"]["resourceVersion"]}})
+
     def _keep(self, what: str, kind: Kind, body: Object) -> Object:
         self.version += 1
         body = {**body, "metadata": {**body["metadata"], "resourceVersion": str(self.version)}}
@@ -189,6 +213,17 @@ def merged(before: Any, change: Any) -> Any:
     return result
 
 
+def _without_server_fields(metadata: Object) -> Object:
+    return {key: metadata[key] for key in ("name", "labels", "annotations") if key in metadata}
+
+
+def _with_removals(last: Any, declared: Any) -> Any:
+    """Return `declared` as a merge patch that also removes what only `last` has."""
+    if not (isinstance(last, Mapping) and isinstance(declared, Mapping)):
+        return declared
+    return dict.fromkeys(last) | {key: _with_removals(last.get(key), value) for key, value in declared.items()}
+
+
 def _selected(query: Mapping[str, str]) -> dict[str, str]:
     return {"labels": query["labelSelector"], "name": query["fieldSelector"].removeprefix("metadata.name=")}
 
@@ -197,10 +232,9 @@ def _as_merge_patch(before: Object, steps: list[Any]) -> dict[str, Any]:
     """The merge patch that does the same as these steps, each of which puts a value somewhere."""
     after = json.loads(json.dumps(before))
     for step in steps:
-        *parents, last = step["path"].split("/")[1:]
+        *parents, last = (key.replace("~1", "/") for key in step["path"].split("/")[1:])
         place = after
         for key in parents:
             place = place[int(key) if isinstance(place, list) else key]
         place[int(last) if isinstance(place, list) else last] = step["value"]
-    gone = dict.fromkeys(before["metadata"].get("annotations", {}).keys() - after["metadata"]["annotations"].keys())
-    return {**after, "metadata": {**after["metadata"], "annotations": {**after["metadata"]["annotations"], **gone}}}
+    return _with_removals(before, after)
