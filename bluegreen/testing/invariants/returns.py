@@ -144,13 +144,13 @@ class ReturnLog(NamedTuple):
 
     def _rejection_problems(self, before: Record, turn: Turn) -> Iterator[str]:
         record = turn.decision.record
-        is_accepted = record.stable == before.current and (is_frozen(before) or turn.revisions is None)  # it is live
+        is_accepted = is_frozen(before) and record.stable == before.current
         if record.stable != before.stable and record.stable in self.rejected and not is_accepted:
             yield f"made the rejected revision {record.stable} stable"
         kept = {record.stable, record.current if is_frozen(record) else None}
         needed = {*kept, *before.may_show, *(state.active for state in turn.layers.values())}
         for action in turn.decision.actions:
-            if isinstance(action, Ensure) and action.revision in self.rejected - needed:
+            if isinstance(action, Ensure) and action.replicas and action.revision in self.rejected - needed:
                 yield f"started the rejected revision {action.revision}"
         for write in traffic_writes(turn):
             source = turn.layers[write.layer].active if write.layer in turn.layers else None

@@ -12,7 +12,7 @@ from unittest.mock import patch
 import pytest
 from attrs import evolve
 
-from bluegreen.core.decide import release_lifecycle
+from bluegreen.core.decide import fast_track
 from bluegreen.core.decide.decision import Plan
 from bluegreen.core.record import Healthy
 from bluegreen.core.retirement import is_hook_running, unfit_reason
@@ -55,7 +55,7 @@ BUGS: dict[str, Callable[[], Any]] = {
     "v1 is terminating": _ignoring_terminating,
     "the release was a rollback": lambda: plant("retirement_hooks.schedule_hooks", _as_newest),
     "v1 was not marked as unfit": lambda: plant("retirement_hooks._mark_unfit", lambda *_: None),
-    "gave v1 a fast track": lambda: patch.object(release_lifecycle, "unfit_reason", lambda *_: ""),
+    "gave v1 a fast track": lambda: patch.object(fast_track, "unfit_reason", lambda *_: ""),
 }
 
 
