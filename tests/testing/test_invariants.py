@@ -270,8 +270,8 @@ def a_restart_opens_every_gate(original: Any, plan: Plan, gate: Any, memory: Any
     return Yes("it said so, surely") if restarted else original(plan, gate, memory)
 
 
-def the_aborted_one_stays_stable(original: Any, record: Record, *args: Any) -> Record:
-    failed: Record = original(record, *args)
+def the_aborted_one_stays_stable(original: Any, record: Record, *args: Any, **options: Any) -> Record:
+    failed: Record = original(record, *args, **options)
     return evolve(failed, stable=record.stable)
 
 

@@ -175,6 +175,7 @@ ROLLBACK_BUGS: list[tuple[int, Scenario, Bug, str]] = [
     (15, revert_and_abort, lambda: plant("commands.abort", forgets_returns), "pointed router edge"),
     (15, undo_and_declare_again, rules_off.nothing_is_rejected, "rejected revision"),
     (16, crash_and_a_push, rules_off.watch_only_when_healthy, "kept the dead revision"),
+    (20, abort_and_undo_twice, returns("connection_draining.drain_seconds", value=30), "after its rollback"),
     (20, undo_twice, _keeps_the_delay, "after its rollback"),
     (16, one_restart, returns("rollback_window.is_held", value=False), "scaled the previous revision"),
     (16, one_restart, replaced("bluegreen.core.decide.rollback_window.RECOVERY_S", 50), "replicas 50 s before"),

@@ -121,7 +121,7 @@ def test_a_build_that_dies_while_the_old_one_is_there_is_taken_back() -> None:
     trace = released(build=Build("v2", dies_after_s=60), on=on)
     assert isinstance(trace.phase, Degraded)
     assert trace.phase.reason is Reason.DIED
-    assert timedelta(seconds=25) < trace.downtime < timedelta(seconds=40), "30 s, then back to the one that is whole"
+    assert timedelta(seconds=1) < trace.downtime < timedelta(seconds=5), "every replica has exited, so there is no wait"
 
 
 def test_somebody_promotes_what_has_waited_long_enough_and_nobody_leaves_it_waiting() -> None:
