@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 import asyncio
+import json
 from collections.abc import Callable
 from itertools import count
 from pathlib import Path
 from typing import Any, Final
-
-import yaml
 
 from tests.contract.manifest import documents
 from tests.contract.users import User
@@ -58,7 +57,7 @@ class Shop:
         self._fields |= fields
         path = next(self._files)
         objects = documents(self.world, self._namespace, build, self._fields)
-        path.write_text("\n---\n".join(yaml.safe_dump(body) for body in objects))
+        path.write_text("".join(f"---\n{json.dumps(body)}\n" for body in objects))  # faster to write than block style
         return path
 
     # Commands.

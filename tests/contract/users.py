@@ -8,6 +8,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Coroutine
 from contextlib import suppress
 from contextvars import ContextVar
+from functools import partial
 from itertools import count
 from pathlib import Path
 from typing import Any, Final, TypeVar
@@ -195,13 +196,13 @@ class EnginesUser(User):
     ) -> int:
         engine = self._engine
         try:
-            await self._send(name, to_revision, full, (await engine.status()).current)
+            target = await self._send(name, to_revision, full, (await engine.status()).current)
             if not waits or name == "pause":
                 return Exit.OK
             if name == "abort":
                 await engine.wait_for(Degraded)
                 return Exit.OK
-            return await engine.wait(_exit_code, "Healthy, or waiting for an operator")
+            return await engine.wait(partial(_exit_code, target), "Healthy, or waiting for an operator")
         except BluegreenError as error:
             return code_of(error)
 
@@ -220,7 +221,9 @@ class EnginesUser(User):
         return self._engines.get(NAME, self._namespace)
 
 
-def _exit_code(record: Record) -> Exit | None:
+def _exit_code(undo_target: object, record: Record) -> Exit | None:
+    if record.current != undo_target == record.stable:  # another build was pushed meanwhile
+        return Exit.OK
     if isinstance(record.phase, Paused) and record.phase.reason is not PauseReason.GATE:
         return Exit.PAUSED
     return Exit.OK if isinstance(record.phase, Healthy) else None
