@@ -21,7 +21,7 @@ from bluegreen.backends.kubernetes.rollout_client import RolloutClient, RolloutS
 from bluegreen.controller.status.client_requests import argo_fields
 from bluegreen.controller.status.command_requests import INTERRUPT, REQUEST_PREFIX, CommandRequest
 from bluegreen.core.gate_names import AFTER_GATE_PREFIX, WINDOW_GATE
-from bluegreen.core.record import Degraded, Healthy, Paused, PauseReason, Promoting, Reason, active_routes
+from bluegreen.core.record import Degraded, Healthy, Paused, PauseReason, Promoting, Reason, active_routes, rejection_of
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.core.standing import Standing
 from bluegreen.deployment.progress import ProgressOutput
@@ -232,7 +232,8 @@ class HandOver:
             revision = self._evidence.revision
             if status.record and status.record.undo and status.record.undo.target == revision:
                 return None  # it completes whatever is declared meanwhile
-            if status.record and revision and status.stable == _confirmed_live(status) == revision:
+            is_accepted = status.record is not None and not rejection_of(status.record, revision)
+            if is_accepted and revision and status.stable == _confirmed_live(status) == revision:
                 return outcome_for(Standing.RELEASED, None, "")
             result = ReleaseResult.REFUSED if status.active != self._evidence.revision else ReleaseResult.LATE
             return JobOutcome(result, SUPERSEDED, "another pod template was applied to the Rollout", Exit.DEGRADED)

@@ -26,6 +26,7 @@ from bluegreen.backends.kubernetes.rollout_client import record_in
 from bluegreen.backends.kubernetes.workloads.workload_ref import KINDS
 from bluegreen.cli.program import program
 from bluegreen.controller.install.rbac import user_roles
+from bluegreen.controller.status.command_requests import request_types
 from bluegreen.core.record import has_ended
 from bluegreen.core.spec import BlueGreen, Rollout
 from bluegreen.dashboard.buttons import buttons_for
@@ -137,6 +138,11 @@ async def test_with_a_workload_ref_the_workloads_template_is_changed(world, cli,
     await cli("undo", "shop", code=2)
     assert (await shop.traffic(), len((await shop.versions()).keys() - {""})) == (["good", "bad", "good"], 2)
     assert (await shop.get())["spec"] == spec
+    synced = {"template": template("bad")}
+    await world.api.patch(KINDS[kind], world.namespace, "shop", {"spec": synced} if kind == "Deployment" else synced)
+    await shop.becomes("Degraded", "RolloutAborted")
+    await shop.runs(good=1)
+    assert await shop.traffic() == ["good", "bad", "good"]
 
 
 @pytest.mark.parametrize("creator", ["Deployment", "Argo"])
@@ -201,17 +207,39 @@ async def test_a_template_that_came_with_an_invalid_spec_is_withdrawn(world, cli
     assert await shop.traffic() == ["v1", "v2"]
 
 
-async def test_a_promoter_is_told_to_abort(world, cli, cluster, tmp_path):
-    shop = await released(world, "good", "bad")
-    role = next(role for role in user_roles(world.namespace) if role["metadata"]["name"] == "rollout-promoter")
+def role_named(world, name):
+    return next(role for role in user_roles(world.namespace) if role["metadata"]["name"] == name)
+
+
+async def user_with(role, world, cluster, tmp_path):
+    """Return the shell of a user who has only this Role."""
     await world.api.create(Kind(f"{RBAC}/v1", "Role", "roles"), world.namespace, role)
-    binding = {"roleRef": {"apiGroup": RBAC, "kind": "Role", "name": "rollout-promoter"}}
+    binding = {"roleRef": {"apiGroup": RBAC, "kind": "Role", "name": role["metadata"]["name"]}}
     binding["subjects"] = [{"kind": "User", "name": "pat"}]
     await world.make(Kind(f"{RBAC}/v1", "RoleBinding", "rolebindings"), "pat", **binding)
     config = yaml.safe_load(cluster.kubeconfig.read_text())
     config["users"][0]["user"]["as"] = "pat"
     (tmp_path / "kubeconfig").write_text(yaml.safe_dump(config))
-    pat = Shell(tmp_path / "kubeconfig", world.namespace)
+    return Shell(tmp_path / "kubeconfig", world.namespace)
+
+
+async def test_a_user_who_may_not_patch_the_status_is_refused_before_any_write(world, cluster, tmp_path):
+    shop = await released(world, "good", "bad")
+    role = role_named(world, "rollout-editor")
+    for rule in role["rules"]:
+        rule["resources"] = [name for name in rule["resources"] if name != "rollouts/status"]
+    role["rules"] = [rule for rule in role["rules"] if rule["resources"]]
+    pat = await user_with(role, world, cluster, tmp_path)
+    before = await shop.get()
+    assert "rollouts/status" in await pat("undo", "shop", code=1)
+    after = await shop.get()
+    assert (after["spec"], request_types(after), record_in(after).rejections) == (before["spec"], [], ())
+    assert await shop.traffic() == ["good", "bad"]
+
+
+async def test_a_promoter_is_told_to_abort(world, cli, cluster, tmp_path):
+    shop = await released(world, "good", "bad")
+    pat = await user_with(role_named(world, "rollout-promoter"), world, cluster, tmp_path)
     await pat("pause", "shop", code=2)
     await pat.hint((await pat("undo", "shop", code=2)).partition("\n")[0], "abort")
     assert await shop.live() == "good"

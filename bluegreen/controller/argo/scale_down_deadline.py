@@ -13,7 +13,7 @@ from bluegreen.backends.kubernetes.client.kinds import annotations_of
 from bluegreen.backends.kubernetes.workloads.revisions import DEADLINE, ReplicaSetRevision
 from bluegreen.controller.status.parser import format_time
 from bluegreen.core.decide.replicas import retention
-from bluegreen.core.record import Record, Retained
+from bluegreen.core.record import RECOVERY_S, Record, Retained, rejection_of
 from bluegreen.core.spec import Rollout
 
 WRITTEN: Final = "bluegreen.dev/scale-down-deadline"
@@ -33,8 +33,11 @@ def with_edited_deadlines(record: Record, rollout: Rollout, revisions: Iterable[
         deadline = edits.get(entry.revision)
         if deadline is None or entry.delay_s is None:
             return entry
+        rejection = rejection_of(record, entry.revision)
         declared_s = rollout.strategy.scale_down_delay_seconds
-        if entry.revision == record.current or not entry.drains:
+        if not entry.drains:  # a rollback has left it, which the record may no longer show
+            declared_s = RECOVERY_S if rejection and rejection.crashed else 0
+        elif rejection or entry.revision in (record.current, record.previous):
             declared_s = retention(rollout, record, entry.revision).delay_s or 0
         if entry.since is None:  # a delay that was extended before a hold would count again from the hold's end
             return evolve(entry, delay_s=declared_s or entry.delay_s)

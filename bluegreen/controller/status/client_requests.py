@@ -17,7 +17,7 @@ from typing import Any, Final, TypeAlias
 from attrs import frozen
 
 from bluegreen.backends.kubernetes.client.kinds import Object
-from bluegreen.controller.status.command_requests import INTERRUPT, CommandRequest, requests_in
+from bluegreen.controller.status.command_requests import INTERRUPT, UNDO, CommandRequest, requests_in
 from bluegreen.controller.status.parser import status_in
 from bluegreen.core import commands
 from bluegreen.core.gate_names import APPROVAL_GATE_PREFIX, UNFIT_GATE
@@ -100,13 +100,14 @@ class RequestResult:
 
 @frozen
 class _Pending:
-    """A request of either form. `label` names it in the history."""
+    """A request of either form. `label` names it in the history. `leaves` is True for an undo to another revision."""
 
     label: str
     by: str
     apply: Callable[[Record], Record]
     aborts: bool
     id: str = ""
+    leaves: bool = False
 
 
 def apply_client_requests(declared: Object, record: Record, now: datetime, rollout: Rollout | None = None) -> Record:
@@ -121,14 +122,14 @@ def apply_client_requests(declared: Object, record: Record, now: datetime, rollo
 def carry_out_requests(
     declared: Object, record: Record, now: datetime, rollout: Rollout | None = None
 ) -> tuple[Record, list[RequestResult]]:
-    """Like `apply_client_requests`, but also return the result of each request. Nothing after an abort is applied."""
+    """Like `apply_client_requests`, but also return the result of each request. None of them reverses an abort."""
     results: list[RequestResult] = []
     aborted = False
     for request in _pending(declared, record, now, rollout):
         updated = record
         refusal = None
         try:
-            if aborted and not request.aborts:
+            if aborted and not (request.aborts or request.leaves):
                 raise IllegalCommand("an abort was requested first; try again when the controller has recorded it")
             updated = request.apply(record)
         except CommandError as error:
@@ -190,6 +191,7 @@ def _pending(declared: Object, record: Record, now: datetime, rollout: Rollout |
             partial(request.apply, rollout=rollout, now=now),
             request.command in ("abort", INTERRUPT),
             request.id,
+            leaves=request.command == UNDO and request.revision != record.current,
         )
         for request in requests
     ]

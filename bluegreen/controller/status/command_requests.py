@@ -32,6 +32,7 @@ INTERRUPT: Final = "interrupt"
 """The command of a stopped job. Unlike `abort`, it rejects nothing, and stops no release but the job's own."""
 UNDO: Final = "undo"
 """The command that precedes the spec edit of an `undo`. It holds in any attempt, so a push cannot make it stale."""
+_MALFORMED: Final = "the request is malformed, or is for a newer controller"
 _NAME_MAX: Final = 100
 _UNDONE_MAX: Final = 3
 """An `undo` rejects at most the declared, the current and the stable revision."""
@@ -73,6 +74,8 @@ class CommandRequest:
         """
         revision = RevisionId(self.revision)
         if self.command == UNDO:
+            if not revision or revision in self.undone or not all(self.undone):
+                raise IllegalCommand(_MALFORMED)
             return commands.store_undo(record, revision, self.undone, self.author, now)
         if not (self.command == INTERRUPT and revision == record.queued):
             must_be_in_attempt(record, revision, self.attempt)
@@ -91,7 +94,7 @@ class CommandRequest:
                 self._check_gate(rollout, record)
                 return commands.approve(record, revision, self.author, now, gate=self.gate, why=self.reason)
             case _:
-                raise IllegalCommand("the request is malformed, or is for a newer controller")
+                raise IllegalCommand(_MALFORMED)
 
     def _check_gate(self, rollout: Rollout | None, record: Record) -> None:
         if self.gate in STAND_IN_NAMES.values():
@@ -124,7 +127,10 @@ def _parse(request_id: str, message: Any) -> CommandRequest:
         fields = json.loads(message)
         texts = {name: _text(fields.get(name, ""), WHY_MAX) for name in ("command", "revision", "gate", "reason")}
         by = _text(fields.get("by", ""), _NAME_MAX)
-        undone = tuple(RevisionId(_text(revision, _NAME_MAX)) for revision in fields.get("undone", ())[:_UNDONE_MAX])
+        listed = fields.get("undone", [])
+        if not isinstance(listed, list) or len(listed) > _UNDONE_MAX:
+            return CommandRequest(request_id, "")
+        undone = tuple(RevisionId(_text(revision, _NAME_MAX)) for revision in listed)
         attempt = int(fields.get("attempt", 0))
         return CommandRequest(request_id, attempt=attempt, by=" ".join(by.split()), undone=undone, **texts)
     except (ValueError, TypeError, AttributeError, KeyError, OverflowError, RecursionError):

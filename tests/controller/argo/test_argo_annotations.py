@@ -14,7 +14,7 @@ from attrs import evolve
 from bluegreen.backends.kubernetes.client.kinds import DEPLOYMENT, REPLICA_SET, ROLLOUT
 from bluegreen.backends.kubernetes.workloads.revisions import ReplicaSetRevision
 from bluegreen.controller.argo.scale_down_deadline import with_edited_deadlines
-from bluegreen.core.record import Retained
+from bluegreen.core.record import Rejection, Retained
 from bluegreen.testing import virtual_time
 from tests.controller.simulated.life import Process, Team
 from tests.controller.simulated.server import Refusal, Server
@@ -93,6 +93,19 @@ def test_an_edited_deadline_is_not_added_to_the_end_of_a_hold() -> None:
     body = {"metadata": {"annotations": {"scale-down-deadline": (held.now + timedelta(minutes=10)).isoformat()}}}
     edited = with_edited_deadlines(record, held.rollout, [ReplicaSetRevision(V1, 1, "", body)])
     assert edited.retained == (Retained(V1, 30),)
+
+
+@pytest.mark.parametrize(
+    ("rejections", "edit_s", "delay_s"),
+    [((), 120, 120), ((Rejection(V1, "ann"),), 120, 120), ((Rejection(V1, crashed=True),), 10, 60)],
+    ids=["reverted", "undone", "crashed"],
+)
+def test_the_edited_deadline_of_a_rolled_back_revision_ignores_the_scale_down_delay(rejections, edit_s, delay_s):
+    left = released(scale_down_delay_seconds=600)
+    record = evolve(left.memory, retained=(Retained(V1, 0, left.now, drains=False),), rejections=rejections)
+    body = {"metadata": {"annotations": {"scale-down-deadline": (left.now + timedelta(seconds=edit_s)).isoformat()}}}
+    edited = with_edited_deadlines(record, left.rollout, [ReplicaSetRevision(V1, 1, "", body)])
+    assert edited.retained == (Retained(V1, delay_s, left.now, drains=False),)
 
 
 def test_the_stable_mark_follows_a_promotion_and_an_abort() -> None:

@@ -7,6 +7,7 @@ from datetime import timedelta
 from typing import Any
 
 import pytest
+from attrs import evolve
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -20,7 +21,7 @@ from bluegreen.core.actions import Point, Retire
 from bluegreen.core.decide import decide
 from bluegreen.core.gate_order import gates_of
 from bluegreen.core.gates import PROMOTION, Stage
-from bluegreen.core.record import Degraded, PauseReason, Reason
+from bluegreen.core.record import Degraded, PauseReason, Reason, Rejection
 from bluegreen.core.snapshot import EVERYTHING, Observed, Slot
 from bluegreen.core.spec import Hook, HookPoint
 from bluegreen.core.spec.check import PRE_ANALYSIS
@@ -259,6 +260,33 @@ def test_the_record_is_out_of_date_once_argos_controller_has_done_something() ->
     assert new is not None
     assert (new.stable, new.current) == (V2, V2)
     assert new.attempt > record.attempt, "what was measured and run before is no answer now"
+
+
+UNDONE = Rejection(V2, "ann", served=True)
+FAILED = Rejection(V2)
+ABORTED = {"abort": True, "abortedAt": "2026-01-01T12:01:00Z"}
+
+
+@pytest.mark.parametrize(
+    ("before", "stable", "current", "status", "after"),
+    [
+        pytest.param(UNDONE, V1, V1, {}, (UNDONE,), id="nothing was released"),
+        pytest.param(FAILED, V1, V1, {}, (FAILED,), id="a failure, and nothing was released"),
+        pytest.param(UNDONE, V3, V3, {}, (UNDONE,), id="a later release"),
+        pytest.param(FAILED, V3, V3, {}, (), id="a failure, and a later release"),
+        pytest.param(UNDONE, V1, V2, ABORTED, (UNDONE,), id="it is still declared and aborted"),
+        pytest.param(UNDONE, V1, V2, {}, (), id="it is being released"),
+        pytest.param(UNDONE, V2, V2, {}, (), id="it was released"),
+        pytest.param(UNDONE, V1, V3, ABORTED, (UNDONE, Rejection(V3)), id="another revision was aborted"),
+    ],
+)
+def test_a_rejection_outlasts_a_period_under_argo_unless_that_released_it(before, stable, current, status, after):
+    play = healthy()
+    conditions = [{"type": "Progressing", "status": "True", "lastUpdateTime": format_time(play.now)}]
+    revisions = {"stableRS": stable, "currentPodHash": current, "blueGreen": {"activeSelector": stable}}
+    body = declared(play.rollout, {**revisions, "conditions": conditions, **status})
+    record = evolve(play.memory, rejections=(before,))
+    assert latest_record(body, play.rollout, record, play.now).rejections == after
 
 
 @pytest.mark.property

@@ -13,7 +13,7 @@ from bluegreen.ports import Stored
 from tests.controller.stories import SCENES, Heard, played, story
 from tests.support.engines import driving, virtual
 from tests.support.sentences import deciding
-from tests.support.worlds import rollout
+from tests.support.worlds import V1, V2, V3, rollout
 
 FIRST = [
     "RolloutAddedToInformer",
@@ -144,6 +144,35 @@ async def test_a_rollout_that_is_taken_over_as_it_runs_is_no_release() -> None:
         await engine.apply(rollout("v2"))
         await engine.wait_for(Healthy)
     assert heard.reasons == [*BEGUN, "SwitchService", "RolloutCompleted"]
+
+
+@virtual
+async def test_an_undo_is_a_release_and_not_an_abort() -> None:
+    heard = Heard()
+    async with driving(rollout(), heard) as (engine, _):
+        await asyncio.sleep(50)
+        await engine.apply(rollout("v2"))
+        await asyncio.sleep(100)
+        heard.said.clear()
+        await engine.undo(by="ann")
+        await asyncio.sleep(100)
+    assert heard.reasons == ["RolloutUpdated", "ScalingReplicaSet", "SwitchService", "RolloutCompleted"]
+
+
+@virtual
+async def test_a_rollback_beside_another_attempt_is_a_warning_that_names_both_revisions() -> None:
+    heard = Heard()
+    async with driving(rollout(), heard) as (engine, world):
+        await asyncio.sleep(50)
+        await engine.apply(rollout("v2"))
+        await asyncio.sleep(100)
+        await engine.undo(by="ann")
+        await engine.apply(rollout("v3", auto_promotion_enabled=False))
+        await asyncio.sleep(100)
+    (warning,) = (event for event in heard.said if event.warning)
+    assert (warning.reason, world.live()["edge"]) == ("RolloutAborted", V1)
+    assert warning.message.index(V2) < warning.message.index(V1)
+    assert V3 not in warning.message
 
 
 def forget(world: World) -> None:

@@ -9,11 +9,12 @@ import yaml
 from bluegreen.backends.kubernetes.client.kinds import OWN_ROLLOUT
 from bluegreen.controller.install import bluegreen_crds
 from bluegreen.controller.status import WORKLOAD_GENERATION, invalid
+from bluegreen.controller.status.client_requests import apply_client_requests
 from bluegreen.controller.status.kstatus import status_for_kind
 from bluegreen.core import commands
 from tests.cluster.programs import on_path
 from tests.cluster.skipping import skipping
-from tests.controller.objects import declared, status_now
+from tests.controller.objects import declared, patched, status_now
 from tests.controller.status.test_kstatus import written
 from tests.support.manual import DOCS, code_blocks
 from tests.support.worlds import healthy
@@ -85,6 +86,21 @@ def test_the_outcome_of_the_previous_release_does_not_count(changed, command, pr
     play.apply("v3")
     body["metadata"] |= {"generation": 8} if changed == "rollout" else {"annotations": {WORKLOAD_GENERATION: "10"}}
     assert health(body) == health(written(play, body)) == "Progressing"
+    play.go(10)
+    assert health(written(play, body)) == "Suspended"
+
+
+def test_a_rejected_template_is_degraded_until_it_is_retried():
+    play = healthy(auto_promotion_enabled=False)
+    play.apply("v2")
+    play.go(10)
+    play.command(commands.abort)
+    for version, expected in (("v1", "Healthy"), ("v2", "Degraded")):
+        play.apply(version)
+        play.go(60)
+        body = written(play, declared(play.rollout))
+        assert check(body) == (expected, body["status"].get("message", ""))
+    play.record = apply_client_requests(patched(body, abort=None), play.memory, play.now)
     play.go(10)
     assert health(written(play, body)) == "Suspended"
 

@@ -9,12 +9,12 @@ from bluegreen.controller.status.client_requests import apply_client_requests, a
 from bluegreen.controller.status.command_requests import REQUEST_PREFIX, CommandRequest, request_types
 from bluegreen.controller.status.record_condition import as_stored
 from bluegreen.core.gates import PROMOTION
-from bluegreen.core.record import Degraded, Paused, PauseReason
+from bluegreen.core.record import Degraded, Paused, PauseReason, rejection_of
 from bluegreen.core.spec import ApprovalRule, OnNoData
 from tests.controller.objects import declared, patched, status_now
 from tests.controller.status.test_client_requests import waiting
 from tests.support.analyses import answer, before, metric
-from tests.support.worlds import V1, V2, healthy
+from tests.support.worlds import V1, V2, V3, healthy
 
 
 def with_requests(play, *commands, **fields):
@@ -154,8 +154,43 @@ def test_argos_promote_at_an_approval_gate_is_ignored_once_with_the_command_to_u
     assert why.endswith(f"bluegreen approve {play.rollout.name} --gate business --backend kubernetes -n default")
 
 
+@pytest.mark.parametrize(("command", "is_rejected"), [("abort", True), ("interrupt", False)])
+def test_an_interrupt_is_an_abort_that_rejects_nothing(command, is_rejected):
+    play = waiting()
+    assert [what for what, _, _ in reconcile(play, with_requests(play, command))] == ["Aborted"]
+    assert (bool(rejection_of(play.memory, V2)), play.memory.interrupted) == (is_rejected, not is_rejected)
+
+
+@pytest.mark.parametrize("stale", [{"revision": V1}, {"attempt": 99}])
+def test_an_interrupt_does_not_stop_the_release_of_another_job(stale):
+    play = waiting()
+    assert [what for what, _, _ in reconcile(play, with_requests(play, "interrupt", **stale))] == ["Ignored"]
+
+
+def test_an_undo_holds_in_a_later_attempt():
+    play = waiting()
+    reconcile(play, with_requests(play, "undo", revision=V1, attempt=0, undone=(V2,)))
+    assert (play.memory.undo.target, rejection_of(play.memory, V2).by) == (V1, "ann (unverified)")
+
+
+@pytest.mark.parametrize(("target", "undone"), [(V1, (V2, V3)), (V2, ())], ids=["back", "aborted revision"])
+def test_an_undo_that_waits_behind_an_abort_counts_unless_it_would_reverse_that(target, undone):
+    play = waiting()
+    body = with_requests(play, "abort")
+    body["status"]["conditions"].append(CommandRequest("x", "undo", target, undone=undone).condition(play.now))
+    reconcile(play, body)
+    assert ({rejection.revision for rejection in play.memory.rejections}, play.memory.request) == ({V2, *undone}, None)
+
+
+MALFORMED_UNDOS = [
+    json.dumps({"command": "undo", "revision": V1, "undone": undone})
+    for undone in (V2, None, {V2: 1}, [5], [""], [[V2]], [V1], ["a", "b", "c", V2])
+]
+
+
 @pytest.mark.parametrize(
-    "message", [None, "{", "[]", '{"attempt": 1e999}', '{"command": 5}', '{"reason": {}}', '{"command": "undo"}']
+    "message",
+    [None, "{", "[]", '{"attempt": 1e999}', '{"command": 5}', '{"reason": {}}', '{"command": "undo"}', *MALFORMED_UNDOS],
 )
 def test_a_malformed_request_is_removed_and_does_not_block_an_abort(message):
     play = waiting()

@@ -88,6 +88,8 @@ class CachedDecision:
             return False
         if self.snapshot.approvals is not None and before is not None and before.approvals != after.approvals:
             return False  # a lagging cache would add a withdrawal that never happened to the history, or undo one
+        if before is not None and before.stable != after.stable and not isinstance(after.phase, Healthy):
+            return False  # a rollback beside the current attempt changes no phase
         allowed = SAVABLE_ACTIONS.get(type(after.phase))
         if allowed is None:
             return False

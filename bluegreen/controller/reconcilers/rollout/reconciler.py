@@ -241,7 +241,8 @@ class Reconciler:
         engine = await self._open_engine(body, rollout)
         conflicted = self._save_conflicted
         self._save_conflicted = False
-        rolling_back = cached.stored.record is not None and isinstance(cached.stored.record.phase, Degraded)
+        record = cached.stored.record
+        rolling_back = record is not None and (isinstance(record.phase, Degraded) or record.undo is not None)
         with urgent(rolling_back):
             version = await self._read_uncached(body) if conflicted else cached
             with self._records.step_from(version):
