@@ -118,7 +118,7 @@ class HandOver:
             with suppress(BluegreenError, TimeoutError):
                 async with asyncio.timeout(OBSERVE_S):
                     self._evidence.note(await self._observe(), datetime.now(UTC))
-        live = _confirmed_live(self._status) if self._status else None
+        live = confirmed_live(self._status) if self._status else None
         paused = outcome.code is Exit.PAUSED and self._options.until is Until.PAUSED
         return Ending(Exit.OK if paused else outcome.code), self._evidence.report_of(outcome, datetime.now(UTC), live)
 
@@ -233,7 +233,7 @@ class HandOver:
             if status.record and status.record.undo and status.record.undo.target == revision:
                 return None  # it completes whatever is declared meanwhile
             is_accepted = status.record is not None and not rejection_of(status.record, revision)
-            if is_accepted and revision and status.stable == _confirmed_live(status) == revision:
+            if is_accepted and revision and status.stable == confirmed_live(status) == revision:
                 return outcome_for(Standing.RELEASED, None, "")
             result = ReleaseResult.REFUSED if status.active != self._evidence.revision else ReleaseResult.LATE
             return JobOutcome(result, SUPERSEDED, "another pod template was applied to the Rollout", Exit.DEGRADED)
@@ -357,7 +357,7 @@ def paused_line(name: str, phase: Paused | Promoting) -> str:
     return f"{name}: {type(phase).__name__} ({phase.reason}): {phase.message}{hint}"
 
 
-def _confirmed_live(status: RolloutStatus) -> RevisionId | None:
+def confirmed_live(status: RolloutStatus) -> RevisionId | None:
     """Return the live revision, if the status confirms it. Its fields describe one router, and its record all."""
     # Once the release is complete, the record may still have the last state of a router that was removed.
     routes = active_routes(status.record) if status.record and status.standing is not Standing.RELEASED else ()

@@ -26,7 +26,7 @@ from bluegreen.backends.kubernetes.rollout_client import record_in
 from bluegreen.backends.kubernetes.workloads.workload_ref import KINDS
 from bluegreen.cli.program import program
 from bluegreen.controller.install.rbac import user_roles
-from bluegreen.controller.status.command_requests import request_types
+from bluegreen.controller.status.command_requests import REQUEST_PREFIX, request_types
 from bluegreen.core.record import has_ended
 from bluegreen.core.spec import BlueGreen, Rollout
 from bluegreen.dashboard.buttons import buttons_for
@@ -101,12 +101,9 @@ async def test_the_commands_change_only_their_field_and_a_second_rollback_is_ref
     await cli("set", "image", "shop", "shop:bad")
     assert await shop.live() == "bad"
     await cli("pause", "shop")
-    line = (await cli("undo", "shop", code=4)).partition("\n")[0]
-    refusal = await cli("abort", "shop", code=2)
-    await cli.hint(refusal, "status", code=4)
-    await cli("undo", "shop", code=4)
-    assert await shop.live() == "bad"
-    assert before["status"]["stableRS"] in (await cli.hint(line, "resume")).splitlines()[-1]
+    assert before["status"]["stableRS"] in (await cli("undo", "shop")).splitlines()[-1]
+    assert (await shop.live(), (await shop.get())["spec"]) == ("good", {**before["spec"], "paused": True})
+    await cli("resume", "shop")
     for second in ("undo", "abort"):
         assert "--to-revision" in await cli(second, "shop", code=2)
     after = await shop.get()
@@ -231,7 +228,7 @@ async def test_a_user_who_may_not_patch_the_status_is_refused_before_any_write(w
     role["rules"] = [rule for rule in role["rules"] if rule["resources"]]
     pat = await user_with(role, world, cluster, tmp_path)
     before = await shop.get()
-    assert "rollouts/status" in await pat("undo", "shop", code=1)
+    assert "rollouts/status" in await pat("undo", "shop", code=6)
     after = await shop.get()
     assert (after["spec"], request_types(after), record_in(after).rejections) == (before["spec"], [], ())
     assert await shop.traffic() == ["good", "bad"]
@@ -341,11 +338,17 @@ async def test_a_new_object_with_an_invalid_spec_does_not_hide_the_rollout_that_
 
 async def test_an_aborted_return_is_started_again_by_naming_its_revision(world, cli):
     shop = await released(world, "good", "bad")
-    await shop.declare(paused=True, template=template("good"))
-    await shop.becomes("Paused")
+    good = next(revision for revision, version in (await shop.versions()).items() if version == "good")
+    await shop.befall("good", "never-ready")
+    await shop.has(bad=1)
+    await shop.release("good")
+    await shop.becomes("Progressing")
+    await cli("abort", "shop", code=2)
     await shop.abort()
+    await shop.tells("RolloutRequestIgnored")
+    await cli("abort", "shop", "--revision", good)
     await shop.becomes("Degraded")
-    await shop.declare(paused=False)
+    await shop.befall("good", None)
     await cli("undo", "shop", code=2)
     await cli("undo", "shop", "--to-revision", "1")
     assert await shop.traffic() == ["good", "bad", "good"]
@@ -358,8 +361,9 @@ async def test_a_conflict_is_decided_again_and_a_newer_template_is_kept(world, c
     rivals = []
 
     async def after_a_rival(api, *arguments, **options):
-        if rivals and "dry_run" in options:
-            await rivals.pop()()
+        is_request = REQUEST_PREFIX in json.dumps(arguments[-1])
+        if rivals and (is_request if rivals[0][0] == "request" else "dry_run" in options):
+            await rivals.pop()[1]()
         return await patch(api, *arguments, **options)
 
     monkeypatch.setattr(Api, "patch", after_a_rival)
@@ -367,15 +371,31 @@ async def test_a_conflict_is_decided_again_and_a_newer_template_is_kept(world, c
         handle = await ClusterRolloutStore(closing, namespace=world.namespace).controlled("shop")
         plan = await plan_undo(handle)
         assert (await shop.get())["spec"]["template"] == template("bad"), "a plan changes nothing"
-        rivals.append(lambda: shop.release("fix", fate="never-ready"))
+        rivals.append(("request", lambda: shop.release("fix", fate="never-ready")))
         with pytest.raises(StaleCommand):
             await send_undo(handle, plan)
         assert (await shop.get())["spec"]["template"] == template("fix", fate="never-ready")
         plan = await plan_undo(handle, 1)
-        rivals.append(lambda: shop.declare(replicas=2))
+        rivals.append(("edit", lambda: shop.declare(replicas=2)))
         await send_undo(handle, plan)
     spec = (await shop.becomes("Healthy"))["spec"]
     assert (await shop.live(), spec["replicas"]) == ("good", 2)
+
+
+async def test_a_push_between_the_request_and_the_edit_is_kept_and_the_undo_completes(world, cli, monkeypatch):
+    shop = await released(world, "good", "bad")
+    fix = template("fix", fate="never-ready")
+    patch = Api.patch
+
+    async def before_a_push(api, kind, namespace, name, change, **options):
+        body = await patch(api, kind, namespace, name, change, **options)
+        if REQUEST_PREFIX in json.dumps(change):
+            await patch(api, kind, namespace, name, {"spec": {"template": fix}})
+        return body
+
+    monkeypatch.setattr(Api, "patch", before_a_push)
+    await cli("undo", "shop", "--timeout", "100")
+    assert ((await shop.get())["spec"]["template"], await shop.traffic()) == (fix, ["good", "bad", "good"])
 
 
 async def test_a_revision_from_before_a_retirement_hook_needs_force(world, cli):

@@ -78,9 +78,7 @@ def test_a_sync_during_an_undo_never_looks_like_a_healthy_release():
     play(scene)
 
 
-@pytest.mark.parametrize(
-    ("image", "phase"), [("shop:v0", "Healthy"), ("shop:bad", "Degraded"), ("shop:fix", "Paused")]
-)
+@pytest.mark.parametrize(("image", "phase"), [("shop:v0", "Healthy"), ("shop:bad", "Degraded"), ("shop:fix", "Paused")])
 def test_an_undo_waits_for_a_controller_that_is_down_whatever_is_declared_meanwhile(image, phase):
     async def scene(shop):
         good, bad = await released(shop)

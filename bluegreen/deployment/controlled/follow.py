@@ -217,6 +217,10 @@ def ending_of(goal: Goal, current: RolloutObject) -> Ending:
     is_down = record.stable is not None and status.phase != Healthy.__name__ and not status.is_available
     if is_down and not has_failed:  # the command must not report success while the live revision lacks replicas
         return NOT_DONE
+    if goal.revision == record.stable != record.current and not has_failed:
+        restored = superseded_ending(goal, record, hand_over.confirmed_live(status))
+        if restored.code is Exit.OK:  # an undo does not wait for the release of a later push
+            return restored
     code = exit_code_of(goal.until, record, _serving(current))
     if code is not None and goal.revision not in (None, record.current):
         return superseded_ending(goal, record, None if is_down else _serving(current).live)

@@ -73,6 +73,56 @@ async def test_abort_after_the_release_has_finished(world: World) -> None:
     assert await shop.traffic() == ["v1", "v2", "v1"]
 
 
+async def test_rollback_after_the_old_pods_have_stopped(world: World) -> None:
+    shop = await world.deploy(strategy={**BY_HAND, "scaleDownDelaySeconds": 0})
+    await shop.upgrade("v2")
+    await shop.runs(v2=1)
+    await shop.release("v1")
+    await shop.becomes("Healthy")
+    assert await shop.traffic() == ["v1", "v2", "v1"]
+
+
+async def test_rollback_while_the_rollout_is_paused(world: World) -> None:
+    shop = await world.deploy()
+    await shop.upgrade("v2")
+    await shop.declare(paused=True)
+    await shop.release("v1")
+    await shop.shows("v1")
+
+
+async def test_abort_during_a_rollback(world: World) -> None:
+    shop = await world.deploy(strategy={"scaleDownDelaySeconds": A_DAY_S})
+    await shop.upgrade("v2")
+    await shop.befall("v1", "never-ready")
+    await shop.has(v2=1)
+    await shop.release("v1")
+    await shop.becomes("Progressing")
+    await shop.abort()
+    await shop.tells("RolloutRequestIgnored")
+    await shop.befall("v1", None)
+    await shop.becomes("Healthy")
+    assert await shop.traffic() == ["v1", "v2", "v1"]
+
+
+async def test_clients_stay_connected_after_a_rollback(world: World) -> None:
+    shop = await world.deploy(strategy={"scaleDownDelaySeconds": A_DAY_S})
+    await shop.upgrade("v2")
+    await shop.release("v1")
+    await shop.runs(v1=1)
+
+
+async def test_an_aborted_template_is_reverted_and_applied_again(world: World) -> None:
+    shop = await world.deploy()
+    await shop.upgrade("v2")
+    await shop.abort()
+    await shop.becomes("Degraded")
+    await shop.upgrade("v1")
+    await shop.release("v2")
+    await shop.becomes("Degraded", "RolloutAborted")
+    await shop.runs(v1=1)
+    assert await shop.traffic() == ["v1", "v2", "v1"]
+
+
 async def test_two_revisions_are_created_in_the_same_second(world: World) -> None:
     shop = await world.deploy(strategy={**BY_HAND, "scaleDownDelaySeconds": 0}, rollbackWindow={"revisions": 1})
     await shop.upgrade("v2")

@@ -19,13 +19,16 @@ async def test_a_version_that_still_runs_is_live_again_without_a_pause(world: Wo
     assert await shop.traffic() == ["v1", "v2", "v1"]
 
 
-async def test_a_version_that_was_scaled_down_waits_for_a_person_again(world: World) -> None:
+async def test_of_the_versions_that_were_scaled_down_only_the_last_one_needs_nobody(world: World) -> None:
     shop = await world.deploy(strategy={**BY_HAND, "scaleDownDelaySeconds": 0})
     await shop.upgrade("v2")
-    await shop.runs(v2=1)
+    await shop.upgrade("v3")
+    await shop.runs(v3=1)
     await shop.release("v1")
     await shop.becomes("Paused")
-    assert await shop.live() == "v2"
+    await shop.release("v2")
+    await shop.becomes("Healthy")
+    assert await shop.traffic() == ["v1", "v2", "v3", "v2"]
 
 
 async def test_within_the_rollback_window_a_version_that_was_scaled_down_needs_nobody(world: World) -> None:

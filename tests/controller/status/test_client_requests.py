@@ -14,7 +14,7 @@ from bluegreen.controller.status.client_requests import apply_client_requests
 from bluegreen.core import commands
 from bluegreen.core.gate_names import UNFIT_GATE
 from bluegreen.core.gates import PROMOTION, ManualGate
-from bluegreen.core.record import Degraded, Paused, PauseReason, Promoting, Record
+from bluegreen.core.record import Degraded, Paused, PauseReason, Promoting, Record, has_ended
 from bluegreen.errors import CommandError
 from tests.controller.lives import Life, lives
 from tests.controller.objects import PLUGIN, declared, patched, status_now, stored
@@ -203,6 +203,8 @@ def expected(what: str, record: Record, now: datetime) -> Record:
                 return commands.promote(record, current, "", now)
             case "promote --full":
                 return commands.promote_full(record, current, "", now)
+            case "abort" if record.is_return and not has_ended(record):
+                return record  # only `bluegreen abort --revision` cancels a rollback
             case "abort":
                 return commands.abort(record, current, "", now)
             case _:
@@ -221,5 +223,6 @@ def _remembered(record: Record) -> Any:
     if isinstance(phase, Degraded) and phase.why.startswith("aborted by"):
         phase = evolve(phase, why="aborted", message="")
     parts = {"waiver": nobody(record.waiver), "request": nobody(record.request), "history": ()}
+    parts["rejections"] = tuple(evolve(one, by=one.by and "an operator") for one in record.rejections)
     gates = tuple(evolve(one, run=None) for one in record.gates)
     return evolve(record, phase=phase, approvals=approvals, gates=gates, called_off=nobody(record.called_off), **parts)

@@ -190,7 +190,16 @@ MALFORMED_UNDOS = [
 
 @pytest.mark.parametrize(
     "message",
-    [None, "{", "[]", '{"attempt": 1e999}', '{"command": 5}', '{"reason": {}}', '{"command": "undo"}', *MALFORMED_UNDOS],
+    [
+        None,
+        "{",
+        "[]",
+        '{"attempt": 1e999}',
+        '{"command": 5}',
+        '{"reason": {}}',
+        '{"command": "undo"}',
+        *MALFORMED_UNDOS,
+    ],
 )
 def test_a_malformed_request_is_removed_and_does_not_block_an_abort(message):
     play = waiting()
