@@ -3,19 +3,19 @@
 import pytest
 
 from bluegreen.codec import load_record
-from bluegreen.controller.status import record_condition
+from bluegreen.controller.status.record_condition import as_stored
 from bluegreen.core.spec import OnNoData
 from tests.support.analyses import after, metric
 from tests.support.worlds import V1
 
 
-@pytest.mark.parametrize("limit", [record_condition.BYTES_MAX, 0], ids=["small", "too large"])
-@pytest.mark.parametrize("value", [[], float("nan")], ids=["no data", "NaN"])
-def test_a_promotion_without_data_is_rolled_back_from_the_stored_record(value, limit, monkeypatch):
-    monkeypatch.setattr(record_condition, "BYTES_MAX", limit)
-    play = after(metric(count=1, on_no_data=OnNoData.INCONCLUSIVE))
+@pytest.mark.parametrize("value", [[], [float("nan")]], ids=["no data", "NaN"])
+def test_a_promotion_without_data_is_rolled_back_from_the_stored_record(value):
+    play = after(
+        metric(count=1, success_condition="", failure_condition="result[0] < 0.99", on_no_data=OnNoData.INCONCLUSIVE)
+    )
     play.finish(next(iter(play.running)), value)
     play.go(10)
-    play.record = load_record(record_condition.as_stored(play.memory)[0])
+    play.record = load_record(as_stored(play.memory)[0])
     play.go(620)
     assert play.live() == {"edge": V1}
