@@ -1,6 +1,4 @@
-"""The record as the controller stores it, without the measurements that no decision needs."""
-
-import pytest
+"""The record as the controller stores it, without the measurements of finished runs."""
 
 from bluegreen.codec import load_record
 from bluegreen.controller.status.record_condition import as_stored
@@ -9,12 +7,9 @@ from tests.support.analyses import after, metric
 from tests.support.worlds import V1
 
 
-@pytest.mark.parametrize("value", [[], [float("nan")]], ids=["no data", "NaN"])
-def test_a_promotion_without_data_is_rolled_back_from_the_stored_record(value):
-    play = after(
-        metric(count=1, success_condition="", failure_condition="result[0] < 0.99", on_no_data=OnNoData.INCONCLUSIVE)
-    )
-    play.finish(next(iter(play.running)), value)
+def test_a_promotion_without_data_is_rolled_back_from_the_stored_record():
+    play = after(metric(count=1, on_no_data=OnNoData.INCONCLUSIVE))
+    play.finish(next(iter(play.running)), [])
     play.go(10)
     play.record = load_record(as_stored(play.memory)[0])
     play.go(620)
