@@ -26,6 +26,7 @@ from bluegreen.backends.kubernetes.rollout_client import record_in
 from bluegreen.backends.kubernetes.workloads.workload_ref import KINDS
 from bluegreen.cli.program import program
 from bluegreen.controller.install.rbac import user_roles
+from bluegreen.controller.status.command_requests import REQUEST_PREFIX, request_types
 from bluegreen.core.record import has_ended
 from bluegreen.core.spec import BlueGreen, Rollout
 from bluegreen.dashboard.buttons import buttons_for
@@ -100,12 +101,9 @@ async def test_the_commands_change_only_their_field_and_a_second_rollback_is_ref
     await cli("set", "image", "shop", "shop:bad")
     assert await shop.live() == "bad"
     await cli("pause", "shop")
-    line = (await cli("undo", "shop", code=4)).partition("\n")[0]
-    refusal = await cli("abort", "shop", code=2)
-    await cli.hint(refusal, "status", code=4)
-    await cli("undo", "shop", code=4)
-    assert await shop.live() == "bad"
-    assert before["status"]["stableRS"] in (await cli.hint(line, "resume")).splitlines()[-1]
+    assert before["status"]["stableRS"] in (await cli("undo", "shop")).splitlines()[-1]
+    assert (await shop.live(), (await shop.get())["spec"]) == ("good", {**before["spec"], "paused": True})
+    await cli("resume", "shop")
     for second in ("undo", "abort"):
         assert "--to-revision" in await cli(second, "shop", code=2)
     after = await shop.get()
@@ -137,6 +135,11 @@ async def test_with_a_workload_ref_the_workloads_template_is_changed(world, cli,
     await cli("undo", "shop", code=2)
     assert (await shop.traffic(), len((await shop.versions()).keys() - {""})) == (["good", "bad", "good"], 2)
     assert (await shop.get())["spec"] == spec
+    synced = {"template": template("bad")}
+    await world.api.patch(KINDS[kind], world.namespace, "shop", {"spec": synced} if kind == "Deployment" else synced)
+    await shop.becomes("Degraded", "RolloutAborted")
+    await shop.runs(good=1)
+    assert await shop.traffic() == ["good", "bad", "good"]
 
 
 @pytest.mark.parametrize("creator", ["Deployment", "Argo"])
@@ -201,17 +204,39 @@ async def test_a_template_that_came_with_an_invalid_spec_is_withdrawn(world, cli
     assert await shop.traffic() == ["v1", "v2"]
 
 
-async def test_a_promoter_is_told_to_abort(world, cli, cluster, tmp_path):
-    shop = await released(world, "good", "bad")
-    role = next(role for role in user_roles(world.namespace) if role["metadata"]["name"] == "rollout-promoter")
+def role_named(world, name):
+    return next(role for role in user_roles(world.namespace) if role["metadata"]["name"] == name)
+
+
+async def user_with(role, world, cluster, tmp_path):
+    """Return the shell of a user who has only this Role."""
     await world.api.create(Kind(f"{RBAC}/v1", "Role", "roles"), world.namespace, role)
-    binding = {"roleRef": {"apiGroup": RBAC, "kind": "Role", "name": "rollout-promoter"}}
+    binding = {"roleRef": {"apiGroup": RBAC, "kind": "Role", "name": role["metadata"]["name"]}}
     binding["subjects"] = [{"kind": "User", "name": "pat"}]
     await world.make(Kind(f"{RBAC}/v1", "RoleBinding", "rolebindings"), "pat", **binding)
     config = yaml.safe_load(cluster.kubeconfig.read_text())
     config["users"][0]["user"]["as"] = "pat"
     (tmp_path / "kubeconfig").write_text(yaml.safe_dump(config))
-    pat = Shell(tmp_path / "kubeconfig", world.namespace)
+    return Shell(tmp_path / "kubeconfig", world.namespace)
+
+
+async def test_a_user_who_may_not_patch_the_status_is_refused_before_any_write(world, cluster, tmp_path):
+    shop = await released(world, "good", "bad")
+    role = role_named(world, "rollout-editor")
+    for rule in role["rules"]:
+        rule["resources"] = [name for name in rule["resources"] if name != "rollouts/status"]
+    role["rules"] = [rule for rule in role["rules"] if rule["resources"]]
+    pat = await user_with(role, world, cluster, tmp_path)
+    before = await shop.get()
+    assert "rollouts/status" in await pat("undo", "shop", code=6)
+    after = await shop.get()
+    assert (after["spec"], request_types(after), record_in(after).rejections) == (before["spec"], [], ())
+    assert await shop.traffic() == ["good", "bad"]
+
+
+async def test_a_promoter_is_told_to_abort(world, cli, cluster, tmp_path):
+    shop = await released(world, "good", "bad")
+    pat = await user_with(role_named(world, "rollout-promoter"), world, cluster, tmp_path)
     await pat("pause", "shop", code=2)
     await pat.hint((await pat("undo", "shop", code=2)).partition("\n")[0], "abort")
     assert await shop.live() == "good"
@@ -313,11 +338,17 @@ async def test_a_new_object_with_an_invalid_spec_does_not_hide_the_rollout_that_
 
 async def test_an_aborted_return_is_started_again_by_naming_its_revision(world, cli):
     shop = await released(world, "good", "bad")
-    await shop.declare(paused=True, template=template("good"))
-    await shop.becomes("Paused")
+    good = next(revision for revision, version in (await shop.versions()).items() if version == "good")
+    await shop.befall("good", "never-ready")
+    await shop.has(bad=1)
+    await shop.release("good")
+    await shop.becomes("Progressing")
+    await cli("abort", "shop", code=2)
     await shop.abort()
+    await shop.tells("RolloutRequestIgnored")
+    await cli("abort", "shop", "--revision", good)
     await shop.becomes("Degraded")
-    await shop.declare(paused=False)
+    await shop.befall("good", None)
     await cli("undo", "shop", code=2)
     await cli("undo", "shop", "--to-revision", "1")
     assert await shop.traffic() == ["good", "bad", "good"]
@@ -330,8 +361,9 @@ async def test_a_conflict_is_decided_again_and_a_newer_template_is_kept(world, c
     rivals = []
 
     async def after_a_rival(api, *arguments, **options):
-        if rivals and "dry_run" in options:
-            await rivals.pop()()
+        is_request = REQUEST_PREFIX in json.dumps(arguments[-1])
+        if rivals and (is_request if rivals[0][0] == "request" else "dry_run" in options):
+            await rivals.pop()[1]()
         return await patch(api, *arguments, **options)
 
     monkeypatch.setattr(Api, "patch", after_a_rival)
@@ -339,15 +371,31 @@ async def test_a_conflict_is_decided_again_and_a_newer_template_is_kept(world, c
         handle = await ClusterRolloutStore(closing, namespace=world.namespace).controlled("shop")
         plan = await plan_undo(handle)
         assert (await shop.get())["spec"]["template"] == template("bad"), "a plan changes nothing"
-        rivals.append(lambda: shop.release("fix", fate="never-ready"))
+        rivals.append(("request", lambda: shop.release("fix", fate="never-ready")))
         with pytest.raises(StaleCommand):
             await send_undo(handle, plan)
         assert (await shop.get())["spec"]["template"] == template("fix", fate="never-ready")
         plan = await plan_undo(handle, 1)
-        rivals.append(lambda: shop.declare(replicas=2))
+        rivals.append(("edit", lambda: shop.declare(replicas=2)))
         await send_undo(handle, plan)
     spec = (await shop.becomes("Healthy"))["spec"]
     assert (await shop.live(), spec["replicas"]) == ("good", 2)
+
+
+async def test_a_push_between_the_request_and_the_edit_is_kept_and_the_undo_completes(world, cli, monkeypatch):
+    shop = await released(world, "good", "bad")
+    fix = template("fix", fate="never-ready")
+    patch = Api.patch
+
+    async def before_a_push(api, kind, namespace, name, change, **options):
+        body = await patch(api, kind, namespace, name, change, **options)
+        if REQUEST_PREFIX in json.dumps(change):
+            await patch(api, kind, namespace, name, {"spec": {"template": fix}})
+        return body
+
+    monkeypatch.setattr(Api, "patch", before_a_push)
+    await cli("undo", "shop", "--timeout", "100")
+    assert ((await shop.get())["spec"]["template"], await shop.traffic()) == (fix, ["good", "bad", "good"])
 
 
 async def test_a_revision_from_before_a_retirement_hook_needs_force(world, cli):
