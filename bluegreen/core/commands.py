@@ -39,6 +39,7 @@ from bluegreen.core.record import (
     has_failed,
     is_frozen,
     is_given_up,
+    is_undo_target,
     requests_full_promotion,
     waits_aborted,
 )
@@ -200,12 +201,12 @@ def abort(record: Record, revision: RevisionId, by: str, now: datetime, *, why: 
 def interrupt(record: Record, revision: RevisionId, by: str, now: datetime, *, why: str = "") -> Record:
     """Return the record with the attempt aborted by a job that was stopped. That rejects nothing.
 
-    A revision that is queued behind the attempt is another job's, and is left alone.
+    A revision that is queued behind the attempt is another job's, and is left alone. So is an operator's `undo`.
     """
     if revision == record.queued:  # the hook that it waits for may outlast the job
         return abort_queued(record, revision, by, interrupted=True)
     _must_be_current(record, revision, "abort")
-    if has_ended(record):
+    if has_ended(record) or is_undo_target(record, revision):
         return record
     aborted = abort(record, revision, by, now, why=why)
     return evolve(aborted, interrupted=True, called_off=record.called_off, rejections=record.rejections)

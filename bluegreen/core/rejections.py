@@ -11,7 +11,7 @@ from typing import Final
 
 from attrs import evolve
 
-from bluegreen.core.record import Promoting, Record, Rejection, is_frozen, rejection_of
+from bluegreen.core.record import Promoting, Record, Rejection, is_frozen, is_undo_target, rejection_of
 from bluegreen.core.record.stable_order import is_earlier
 from bluegreen.core.snapshot import WorkloadsState
 from bluegreen.core.spec import JSON, RevisionId, Rollout
@@ -54,7 +54,7 @@ def without_declared_rejection(record: Record, rollout: Rollout, workloads: Work
 def declared_rejection(record: Record, rollout: Rollout, workloads: WorkloadsState) -> Rejection | None:
     """Return the rejection that keeps the declared pod template out, or None."""
     declared = workloads.template
-    if record.undo and record.undo.target == declared:
+    if is_undo_target(record, declared):
         return None
     if rejection := rejection_of(record, declared):
         return rejection

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from attrs import evolve, frozen
 
-from bluegreen.core.record import EntryKind, Healthy, Record, has_ended, has_failed, rejection_of
+from bluegreen.core.record import EntryKind, Healthy, Record, has_ended, has_failed, is_undo_target, rejection_of
 from bluegreen.core.record.stable_order import is_earlier, stable_before
 from bluegreen.core.release_variables import container_images
 from bluegreen.core.retirement import unfit_reason
@@ -22,8 +22,7 @@ def is_return(record: Record, workloads: WorkloadsState) -> bool:
     declared = workloads.template
     if declared == record.current:
         return record.is_return
-    is_requested = record.undo is not None and record.undo.target == declared
-    if rejection_of(record, declared) and not is_requested:
+    if rejection_of(record, declared) and not is_undo_target(record, declared):
         return False
     if declared == record.stable:
         return record.current is not None

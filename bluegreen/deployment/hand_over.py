@@ -21,7 +21,17 @@ from bluegreen.backends.kubernetes.rollout_client import RolloutClient, RolloutS
 from bluegreen.controller.status.client_requests import argo_fields
 from bluegreen.controller.status.command_requests import INTERRUPT, REQUEST_PREFIX, CommandRequest
 from bluegreen.core.gate_names import AFTER_GATE_PREFIX, WINDOW_GATE
-from bluegreen.core.record import Degraded, Healthy, Paused, PauseReason, Promoting, Reason, active_routes, rejection_of
+from bluegreen.core.record import (
+    Degraded,
+    Healthy,
+    Paused,
+    PauseReason,
+    Promoting,
+    Reason,
+    active_routes,
+    is_undo_target,
+    rejection_of,
+)
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.core.standing import Standing
 from bluegreen.deployment.progress import ProgressOutput
@@ -230,7 +240,7 @@ class HandOver:
     def _outcome(self, status: RolloutStatus, stopped: Exit | None) -> JobOutcome | None:
         if self._is_superseded(status):
             revision = self._evidence.revision
-            if status.record and status.record.undo and status.record.undo.target == revision:
+            if status.record and is_undo_target(status.record, revision):
                 return None  # it completes whatever is declared meanwhile
             is_accepted = status.record is not None and not rejection_of(status.record, revision)
             if is_accepted and revision and status.stable == confirmed_live(status) == revision:
@@ -287,7 +297,8 @@ class HandOver:
         is_open = outcome is None or outcome.reason in (STALLED, "paused")
         wanted = stopped is not None or (self._options.abort_on_stop and status.is_stalled)
         is_unfinished = status.stable != status.current and not status.aborted
-        return wanted and is_open and is_unfinished
+        is_undo = status.record is not None and is_undo_target(status.record, status.current)
+        return wanted and is_open and is_unfinished and not is_undo
 
     def _is_called_off(self, status: RolloutStatus) -> bool:
         """Return True if this job's revision was aborted while it waited.

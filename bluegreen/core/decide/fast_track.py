@@ -7,7 +7,7 @@ from typing import Final
 
 from bluegreen.core.decide.connection_draining import is_unserved
 from bluegreen.core.decide.decision import Plan
-from bluegreen.core.record import elapsed, is_known_good
+from bluegreen.core.record import elapsed, is_known_good, is_undo_target
 from bluegreen.core.record.stable_order import stable_before
 from bluegreen.core.retirement import unfit_reason
 from bluegreen.core.spec import RevisionId
@@ -30,7 +30,7 @@ def fast_track(plan: Plan, revision: RevisionId) -> str:
 def _cause(plan: Plan, revision: RevisionId) -> str:
     record = plan.record
     window = plan.rollout.rollback_window_revisions
-    if record.undo and record.undo.target == revision:
+    if is_undo_target(record, revision):
         return "undo returns to a revision that served before"
     if revision not in record.proven:  # a revert has left it
         return ""

@@ -22,6 +22,7 @@ from bluegreen.core.record import (
     WaiverKind,
     active_routes,
     is_called_off,
+    is_undo_target,
     waits_aborted,
     waiver_kind,
 )
@@ -42,6 +43,7 @@ from bluegreen.engine.job.end_condition import (
     Until,
     called_off_notice,
     exit_code_of,
+    restored_ending,
     runs_abort_hooks,
     superseded_ending,
 )
@@ -208,7 +210,7 @@ def ending_of(goal: Goal, current: RolloutObject) -> Ending:
         return _rollback_ending(goal, current)
     if status.reason == INVALID_SPEC and status.seen:
         return Ending(Exit.DEGRADED)
-    is_undoing = record.undo is not None and record.undo.target == goal.revision != record.current
+    is_undoing = is_undo_target(record, goal.revision) and goal.revision != record.current
     if record.request or is_undoing or not current.is_up_to_date:
         return NOT_DONE
     has_failed = standing_of(record) in FAILED
@@ -217,10 +219,8 @@ def ending_of(goal: Goal, current: RolloutObject) -> Ending:
     is_down = record.stable is not None and status.phase != Healthy.__name__ and not status.is_available
     if is_down and not has_failed:  # the command must not report success while the live revision lacks replicas
         return NOT_DONE
-    if goal.revision == record.stable != record.current and not has_failed:
-        restored = superseded_ending(goal, record, hand_over.confirmed_live(status))
-        if restored.code is Exit.OK:  # an undo does not wait for the release of a later push
-            return restored
+    if restored := restored_ending(goal, record, hand_over.confirmed_live(status)):
+        return restored
     code = exit_code_of(goal.until, record, _serving(current))
     if code is not None and goal.revision not in (None, record.current):
         return superseded_ending(goal, record, None if is_down else _serving(current).live)

@@ -44,6 +44,7 @@ from bluegreen.core.record import (
     is_called_off,
     is_given_up,
     is_switching,
+    is_undo_target,
     owes_rollback,
     rejection_of,
     waits_aborted,
@@ -153,8 +154,8 @@ def ending_of(goal: Goal, rollout: Rollout, decision: Decision, snapshot: Snapsh
     if (unobserved := _unobserved_routers(snapshot)) and not isinstance(record.phase, Degraded):
         return Ending(None, unobserved)
     template = workloads.value.template
-    if record.undo and record.undo.target == goal.revision == record.current:  # no rejected template supersedes it
-        template = goal.revision
+    if goal.revision and goal.revision == record.current and is_undo_target(record, goal.revision):
+        template = goal.revision  # no rejected template supersedes it
     if (restored := restored_ending(goal, record, confirmed_live(snapshot))) and not owes_rollback(record):
         return restored
     if record.request or template != record.current:

@@ -15,7 +15,16 @@ from bluegreen.codec import dump_rollout
 from bluegreen.core import commands
 from bluegreen.core.check_gate import CheckGate, without_hold
 from bluegreen.core.gates import PROMOTION
-from bluegreen.core.record import Degraded, Healthy, Paused, Promoting, Record, owes_rollback, waits_aborted
+from bluegreen.core.record import (
+    Degraded,
+    Healthy,
+    Paused,
+    Promoting,
+    Record,
+    is_undo_target,
+    owes_rollback,
+    waits_aborted,
+)
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.engine.clock import Clock
 from bluegreen.engine.declaration import revision_to_apply, run_command, update_stored
@@ -97,6 +106,8 @@ class ReleaseJob:
         """Whether `apply` changed the stored rollout, or the job follows a command."""
         self.retried = ""
         """Why `apply` requested a new attempt of a failed revision, or "" if it did not."""
+        self.stays_failed = False
+        """Whether the revision had failed before, and `apply` requested no new attempt."""
         self.wake: Callable[[], object] = lambda: None
         """Wakes the engine that reconciles in this process. It may not notice a save through its own record store."""
         self._connect = connect
@@ -133,6 +144,7 @@ class ReleaseJob:
             self.retried = "its last attempt was only interrupted"
         elif failed is not None and self.options.retry:
             self.retried = "a retry was requested"
+        self.stays_failed = failed is not None and not self.retried and failed.request is None
         if self.retried:
             self._attempt += 1
             await run_command(driver_of(engine), lambda record, now: self._retry(record, revision, now))
@@ -337,7 +349,8 @@ class ReleaseJob:
     # Commands.
 
     def _may_abort(self, record: Record, revision: RevisionId) -> bool:
-        return checks.is_open(record, revision, self._attempt) and record.stable != revision
+        is_own = record.stable != revision and not is_undo_target(record, revision)
+        return is_own and checks.is_open(record, revision, self._attempt)
 
     async def _abort_attempt(self, why: str, *, interrupted: bool) -> None:
         """Abort this job's attempt. If the attempt has not started yet, wait until it has.

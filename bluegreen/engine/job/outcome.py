@@ -7,7 +7,7 @@ from typing import Final
 from attrs import frozen
 
 from bluegreen.core.check_gate import CheckGate
-from bluegreen.core.record import Record, is_switching, rejection_of
+from bluegreen.core.record import Record, is_switching, is_undo_target, rejection_of
 from bluegreen.core.snapshot import Observed, Snapshot
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.core.standing import COMPLETED, GIVEN_UP, Standing, standing_of
@@ -37,7 +37,7 @@ def outcome_of(revision: RevisionId, rollout: Rollout, record: Record, snapshot:
     if not isinstance(snapshot.workloads, Observed):
         return None
     declared = snapshot.workloads.value.template
-    if record.undo and record.undo.target == revision:  # it completes whatever is declared meanwhile
+    if is_undo_target(record, revision):  # it completes whatever is declared meanwhile
         declared = revision
     serving = serving_in(rollout, record, snapshot)
     standing = standing_of(record, serving)

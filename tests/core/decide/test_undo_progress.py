@@ -150,6 +150,15 @@ def test_an_undone_release_does_not_complete_while_the_workloads_cannot_be_read(
     assert play.memory.stable == V1
 
 
+def test_a_stopped_job_that_has_applied_the_same_revision_does_not_abort_an_undo():
+    play = cold()
+    play.undo()
+    play.go(5)
+    play.command(commands.interrupt)
+    play.go(START_S)
+    assert play.live() == {"edge": V1}
+
+
 def test_an_operator_who_aborts_an_undo_keeps_the_live_revision():
     play = cold()
     play.undo()
