@@ -165,7 +165,7 @@ def _inconclusive_text(record: Record) -> str:
     if not isinstance(phase, Paused | Promoting) or phase.reason is not PauseReason.INCONCLUSIVE:
         return ""
     run = next((memory.run for memory in record.gates if memory.gate == phase.gate), None)
-    limit = f". Without a decision, the release is rolled back at {phase.until:%H:%M:%S} UTC" if phase.until else ""
+    limit = f". Without a decision, the analysis fails at {phase.until:%H:%M:%S} UTC" if phase.until else ""
     return f"analysis inconclusive: {run.message}{limit}" if run else ""
 
 

@@ -18,8 +18,7 @@ from attrs import evolve
 from bluegreen.backends.dependencies import POLL_S
 from bluegreen.backends.kubernetes.client.kinds import Object
 from bluegreen.backends.kubernetes.rollout_client import RolloutClient, RolloutStatus
-from bluegreen.controller.status.client_requests import argo_fields
-from bluegreen.controller.status.command_requests import INTERRUPT, REQUEST_PREFIX, CommandRequest
+from bluegreen.controller.status.command_requests import INTERRUPT, REQUEST_PREFIX, CommandRequest, argo_fields
 from bluegreen.core.gate_names import AFTER_GATE_PREFIX, WINDOW_GATE
 from bluegreen.core.record import (
     Degraded,

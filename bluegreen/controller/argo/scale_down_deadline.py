@@ -12,8 +12,8 @@ from attrs import evolve
 from bluegreen.backends.kubernetes.client.kinds import annotations_of
 from bluegreen.backends.kubernetes.workloads.revisions import DEADLINE, ReplicaSetRevision
 from bluegreen.controller.status.parser import format_time
-from bluegreen.core.decide.replicas import retention
 from bluegreen.core.record import RECOVERY_S, Record, Retained, rejection_of
+from bluegreen.core.retention import retention
 from bluegreen.core.spec import Rollout
 
 WRITTEN: Final = "bluegreen.dev/scale-down-deadline"

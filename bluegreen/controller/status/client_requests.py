@@ -17,7 +17,7 @@ from typing import Any, Final, TypeAlias
 from attrs import frozen
 
 from bluegreen.backends.kubernetes.client.kinds import Object
-from bluegreen.controller.status.command_requests import INTERRUPT, UNDO, CommandRequest, requests_in
+from bluegreen.controller.status.command_requests import INTERRUPT, UNDO, CommandRequest, argo_fields, requests_in
 from bluegreen.controller.status.parser import status_in
 from bluegreen.core import commands
 from bluegreen.core.gate_names import APPROVAL_GATE_PREFIX, UNFIT_GATE
@@ -143,16 +143,6 @@ def carry_out_requests(
             updated = with_entry(record, EntryKind.IGNORED, now, by=request.by, why=why, request=ignored)
         record = updated
     return record, results
-
-
-def argo_fields(request: CommandRequest, record: Record) -> dict[str, bool]:
-    """Return the status fields that a client sets together with the request.
-
-    The controller gives priority to a Rollout whose `abort` is true. And unless a retry sets that field to false, a
-    later abort by one of Argo's clients would not change the object.
-    """
-    fields = {"abort": {"abort": True}, INTERRUPT: {"abort": True}, "retry": {"abort": False}}
-    return fields.get(request.command, {}) if request.is_for(record) else {}
 
 
 def _same_request(request: CommandRequest, record: Record) -> dict[str, bool]:

@@ -110,6 +110,16 @@ class CommandRequest:
         must_have_gate(rollout, self.gate, record)
 
 
+def argo_fields(request: CommandRequest, record: Record) -> dict[str, bool]:
+    """Return the status fields that a client sets together with the request.
+
+    The controller gives priority to a Rollout whose `abort` is true. And unless a retry sets that field to false, a
+    later abort by one of Argo's clients would not change the object.
+    """
+    fields = {"abort": {"abort": True}, INTERRUPT: {"abort": True}, "retry": {"abort": False}}
+    return fields.get(request.command, {}) if request.is_for(record) else {}
+
+
 def requests_in(body: Object) -> Iterator[CommandRequest]:
     """Yield the requests in an object's status, oldest first. A malformed one has an empty `command`."""
     for condition in conditions_in(body):

@@ -25,22 +25,17 @@ from bluegreen.core.decide.traffic import all_followed, followed, is_reconfirmin
 from bluegreen.core.history import without_forgotten
 from bluegreen.core.outages import unknown_live_revision
 from bluegreen.core.record import (
-    RECOVERY_S,
     Degraded,
     Healthy,
     Promoting,
     Reason,
-    Record,
     Retained,
     is_frozen,
-    is_rollback,
-    rejection_of,
 )
+from bluegreen.core.retention import retention
 from bluegreen.core.snapshot import Everything, RevisionState, Target
-from bluegreen.core.spec import RevisionId, Rollout
+from bluegreen.core.spec import RevisionId
 
-ABORT_DELAY_S = 30
-"""The default of `abortScaleDownDelaySeconds` for a revision that never had live traffic."""
 RESTART_GRACE_S = 30
 """Seconds after a process starts during which it scales no old revision down. A shorter delay shortens this too.
 
@@ -155,26 +150,6 @@ def _retained_entries(plan: Plan) -> list[Retained]:
             continue
         entries.append(retention(plan.rollout, record, state.id))
     return entries
-
-
-def retention(rollout: Rollout, record: Record, revision: RevisionId) -> Retained:
-    """Return for how long a revision keeps running, now that it is no longer needed.
-
-    A client that keeps its connection stays with a replica until that stops. So a rollback is complete only once the
-    revision that it has left is scaled down.
-    """
-    rejection = rejection_of(record, revision)
-    has_served = revision not in record.unserved
-    is_rolled_back = has_served and (rejection is not None or is_rollback(record))
-    written_s = rollout.strategy.abort_scale_down_delay_seconds
-    if revision != record.current and not is_rolled_back:
-        return Retained(revision, rollout.strategy.scale_down_delay_seconds)
-    if written_s is not None:
-        return Retained(revision, written_s or None)
-    if not has_served:
-        return Retained(revision, ABORT_DELAY_S)
-    # The cause of a crash may be one that the stable revision shares, and that shows only once it has the traffic.
-    return Retained(revision, RECOVERY_S if rejection and rejection.crashed else 0, drains=False)
 
 
 def _is_last_resort(plan: Plan, revision: RevisionId) -> bool:
