@@ -5,8 +5,8 @@ import json
 import pytest
 from attrs import evolve
 
-from bluegreen.controller.status.client_requests import apply_client_requests, argo_fields
-from bluegreen.controller.status.command_requests import REQUEST_PREFIX, CommandRequest, request_types
+from bluegreen.controller.status.client_requests import apply_client_requests
+from bluegreen.controller.status.command_requests import REQUEST_PREFIX, CommandRequest, argo_fields, request_types
 from bluegreen.controller.status.record_condition import as_stored
 from bluegreen.core.gates import PROMOTION
 from bluegreen.core.record import Degraded, Paused, PauseReason, rejection_of

@@ -7,8 +7,7 @@ import pytest
 from bluegreen.backends.kubernetes.client.kinds import JOB, REPLICA_SET, ROLLOUT_POLICY, Object
 from bluegreen.backends.kubernetes.rollout_client import RolloutStatus
 from bluegreen.controller.reconcilers.rollout import reconciler
-from bluegreen.controller.status.client_requests import argo_fields
-from bluegreen.controller.status.command_requests import CommandRequest
+from bluegreen.controller.status.command_requests import CommandRequest, argo_fields
 from bluegreen.controller.status.parser import format_time
 from bluegreen.controller.status.record_condition import record_in
 from bluegreen.core.retirement import unfit_reason
