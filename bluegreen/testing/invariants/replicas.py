@@ -158,7 +158,8 @@ def _check_scale_down_delay(facts: Facts, landed: Landed) -> Iterator[Broken]:
     The required wait is the shortest of the revision's scale-down delays, capped at `GRACE_S` (30 seconds). After a
     rollback, it is only the time that the switch needs to propagate.
     """
-    revision = landed.action.revision  # type: ignore[union-attr]
+    assert isinstance(landed.action, Retire)  # the caller passes only these
+    revision = landed.action.revision
     turn = landed.turn
     strategy = turn.look.rollout.strategy
     if strategy.scale_down_delay_revision_limit is not None:

@@ -56,7 +56,9 @@ class ReturnLog(NamedTuple):
         """Return the log after `record` has replaced the record `before`. A lost record takes its history with it."""
         if record is None:
             return ReturnLog()
-        log = self._replace(order=(*self.order, record.stable)) if record.stable not in (*self.order, None) else self
+        log = self
+        if record.stable and record.stable not in log.order:
+            log = log._replace(order=(*log.order, record.stable))
         if before is None:
             return log
         log = log._after_command(before, record) if is_command else log
