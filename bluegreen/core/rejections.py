@@ -11,7 +11,16 @@ from typing import Final
 
 from attrs import evolve
 
-from bluegreen.core.record import Promoting, Record, Rejection, is_frozen, is_undo_target, rejection_of
+from bluegreen.core.record import (
+    Promoting,
+    Record,
+    Rejection,
+    is_frozen,
+    is_given_up,
+    is_known_good,
+    is_undo_target,
+    rejection_of,
+)
 from bluegreen.core.record.stable_order import is_earlier
 from bluegreen.core.snapshot import WorkloadsState
 from bluegreen.core.spec import JSON, RevisionId, Rollout
@@ -63,6 +72,24 @@ def declared_rejection(record: Record, rollout: Rollout, workloads: WorkloadsSta
         return None
     digest = _digest(workloads.referenced_template or rollout.template, workloads)
     return next((rejection for rejection in record.rejections if rejection.digest == digest), None)
+
+
+def is_overruled(record: Record, rollout: Rollout, workloads: WorkloadsState) -> bool:
+    """Return True if the declared template is rejected, and must not keep an `undo` from having its attempt.
+
+    An attempt that has failed stays in place, so that its job learns why. A good target then needs no attempt.
+    """
+    if record.undo is None or all(state.id != record.undo.target for state in workloads.revisions):
+        return False
+    if workloads.template == record.current and is_given_up(record) and can_run_beside(record, record.undo.target):
+        return False
+    return declared_rejection(record, rollout, workloads) is not None
+
+
+def can_run_beside(record: Record, target: RevisionId) -> bool:
+    """Return True if the target of an `undo` needs no check, and so may replace the undone stable revision directly."""
+    is_fit = all(mark.revision != target for mark in record.unfit)
+    return is_known_good(record, target) and is_fit and rejection_of(record, record.stable) is not None
 
 
 def with_digests(record: Record, rollout: Rollout, workloads: WorkloadsState) -> Record:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from bluegreen.core.record import RECOVERY_S, Record, Retained, is_rollback, rejection_of
+from bluegreen.core.record import RECOVERY_S, Record, Retained, WaiverKind, is_rollback, rejection_of, waiver_kind
 from bluegreen.core.spec import RevisionId, Rollout
 
 ABORT_DELAY_S = 30
@@ -17,7 +17,9 @@ def retention(rollout: Rollout, record: Record, revision: RevisionId) -> Retaine
     """
     rejection = rejection_of(record, revision)
     has_served = revision not in record.unserved
-    is_rolled_back = has_served and (rejection is not None or is_rollback(record))
+    # A return that has passed its gates is a release, and keeps the revision before it like any other.
+    was_released_over = revision == record.previous and waiver_kind(record) is not WaiverKind.FAST_TRACK
+    is_rolled_back = has_served and (rejection is not None or (is_rollback(record) and not was_released_over))
     written_s = rollout.strategy.abort_scale_down_delay_seconds
     if revision != record.current and not is_rolled_back:
         return Retained(revision, rollout.strategy.scale_down_delay_seconds)

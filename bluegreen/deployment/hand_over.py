@@ -249,6 +249,8 @@ class HandOver:
         if not status.seen:
             if stopped and self._is_called_off(status):
                 return JobOutcome(ReleaseResult.REFUSED, stop_reason(stopped), _CALLED_OFF, stopped)
+            if stopped and status.record and is_undo_target(status.record, status.current):  # nothing is to be aborted
+                return JobOutcome(ReleaseResult.LATE, stop_reason(stopped), status.hook_wait, stopped)
             return None
         standing = status.standing
         if standing is Standing.WAITING and _has_completed_return(status):

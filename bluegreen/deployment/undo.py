@@ -23,6 +23,7 @@ from bluegreen.core.undo import (
     UndoChoice,
     choose_undo,
     described,
+    fallback_of,
     is_exempt,
     is_return,
     refusal,
@@ -105,6 +106,9 @@ async def plan_undo(
             warnings.append(f"this cancels hook {hook} of revision {record.current}, whose work may be half done")
     if was_undone(record, target) or (rejection_of(record, target) and target not in record.failed):
         warnings.insert(0, f"a rollback from {described(choice.revision)} was requested before, so it may be faulty")
+    if set(record.may_show) == {target} and (earlier := fallback_of(record)):
+        command = f"bluegreen undo {shlex.quote(handle.name)} --to-revision {earlier}{flags}"
+        warnings.append(f"revision {target} keeps the live traffic. To roll that back too: {command}")
     if reason := unfit_reason(record, target):
         warnings.insert(0, reason)
     headline = _headline(choice, waits, shlex.quote(handle.name), flags, is_stable=target == record.stable)

@@ -119,6 +119,19 @@ async def test_a_loop_that_applies_the_bad_manifest_does_not_reverse_an_undo(sho
 
 
 @scenario(needs="a CI job")
+async def test_a_job_that_applies_the_bad_build_during_a_slow_undo_ends_by_its_timeout(shop: Shop) -> None:
+    await shop.release("v1", "v2", **COLD)
+    await shop.has(0, "v1")
+    await shop.world.make(Health.UNREADY, "v1")
+    assert await shop.undo(waits=False) == Exit.OK
+    job = asyncio.create_task(shop.job("v2", timeout_s=5))
+    await shop.until(job.done, "the job ends", within_s=10)
+    assert job.result() in (Exit.DEGRADED, Exit.TIMED_OUT)
+    await shop.world.make(Health.WELL, "v1")
+    await shop.serves("v1")
+
+
+@scenario(needs="a CI job")
 async def test_the_abort_of_a_job_that_timed_out_rejects_nothing(shop: Shop) -> None:
     await shop.release("v1")
     await shop.world.make(Health.UNREADY, "v2")

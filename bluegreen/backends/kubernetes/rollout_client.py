@@ -59,7 +59,7 @@ class RolloutStatus:
     held: Paused | None = None
     has_old_replicas: bool = False
     hook_wait: str = ""
-    """Which hook or policy a new pod template has to wait for, as a sentence. It is empty if there is none."""
+    """Which hook, policy or undo a new pod template has to wait for, as a sentence. It is empty if there is none."""
     reason: str = ""
     """Why the rollout is in its phase, such as `InvalidSpec` or `ProgressDeadlineExceeded`."""
     queued: str = ""
@@ -202,6 +202,8 @@ def has_controller(body: Object) -> bool:
 
 
 def _hook_wait(record: Record | None) -> str:
+    if record and record.undo and record.undo.target == record.current:
+        return f"an undo to revision {record.current} is in progress, and a rejected revision is not released"
     if record is None or not waits_for_hooks(record):
         return ""
     if record.findings.awaits_policy:

@@ -75,6 +75,8 @@ def _whereabouts(plan: Plan, stable: RevisionId) -> tuple[Rollback, bool, str]:
     if plan.workloads is None:
         text = f"cannot observe the workloads; the rollback to revision {stable} is not confirmed on {routers}"
         return Rollback.BLOCKED, False, text
+    if plan.undo_target:
+        return Rollback.SWITCHING, False, f"traffic returns to revision {plan.undo_target} once that has started"
     if not is_down:
         return Rollback.SWITCHING, False, f"rolling traffic back to revision {stable} (waiting for {routers})"
     active = {state.active for state in off.values() if state and isinstance(state.active, str)}

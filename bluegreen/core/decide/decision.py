@@ -24,7 +24,7 @@ from bluegreen.core.record import (
     is_rollback,
     is_switching,
 )
-from bluegreen.core.rejections import declared_rejection, with_digests
+from bluegreen.core.rejections import is_overruled, with_digests
 from bluegreen.core.runs import AnalysisPhase, AnalysisRun
 from bluegreen.core.snapshot import Key, Observed, RevisionState, RouterState, Slot, Snapshot, WorkloadsState
 from bluegreen.core.spec import RevisionId, Rollout
@@ -93,7 +93,7 @@ class Plan:
         plan = Plan(rollout, record, snapshot, now, layers, seen.value, revisions)
         if record.rejections:
             plan.record = with_digests(record, rollout, seen.value)
-        if record.undo and record.undo.target in revisions and declared_rejection(plan.record, rollout, seen.value):
+        if record.undo and is_overruled(plan.record, rollout, seen.value):
             plan.workloads = evolve(seen.value, template=record.undo.target)
             plan.ignores_spec = True
         return plan

@@ -36,6 +36,7 @@ from bluegreen.core.record import (
     has_failed,
     is_frozen,
     is_known_good,
+    is_undo_target,
     rejection_of,
     requests_full_promotion,
     waiver_kind,
@@ -322,7 +323,9 @@ def fail(plan: Plan, reason: Reason, why: str, *, may_freeze: bool = False) -> N
     If `may_freeze` is true, the traffic has moved. It then stays where it is if the policy has `onFailure: freeze`, or
     if a gate of a return has failed: that gate may still be measuring the revision that the return has left.
     """
-    is_gate_of_return = plan.record.is_return and reason in (Reason.GATE_FAILED, Reason.GATE_DEADLINE)
+    # A stale job that applies a revision which has failed before is no rollback.
+    is_wanted = plan.record.current not in plan.record.failed or is_undo_target(plan.record, plan.record.current)
+    is_gate_of_return = plan.record.is_return and is_wanted and reason in (Reason.GATE_FAILED, Reason.GATE_DEADLINE)
     if may_freeze and (plan.rollout.policy.on_failure is OnFailure.FREEZE or is_gate_of_return):
         plan.record = attempt_failed(plan.record)
         if isinstance(plan.record.phase, Healthy):  # a later abort needs a revision to roll back to

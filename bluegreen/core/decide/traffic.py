@@ -237,6 +237,8 @@ def backend_for(prepared: frozenset[Target], revision: RevisionId) -> Target | N
 def _may_go_back(plan: Plan, name: str, state: RouterState, target: RevisionId) -> bool:
     memory = plan.record.layer(name)
     serving = _serving_replicas(plan, state.active, target)
+    if serving and plan.undo_target and not isinstance(state.active, Everything):
+        return False  # `target` was undone, and the revision that replaces it is starting
     if serving and not isinstance(state.active, Everything) and not backoff_expired(plan, memory):
         return False
     available = plan.available(target)

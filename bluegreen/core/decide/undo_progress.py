@@ -14,8 +14,8 @@ from bluegreen.core.decide.decision import Plan
 from bluegreen.core.decide.release_lifecycle import fall_back
 from bluegreen.core.decide.retirement_hooks import NEXT_RELEASE_S
 from bluegreen.core.decide.rollback_window import can_take_over
-from bluegreen.core.record import Healthy, Promoting, Reason, Undo, is_known_good, rejection_of
-from bluegreen.core.retirement import unfit_reason
+from bluegreen.core.record import Healthy, Promoting, Reason, Undo, rejection_of
+from bluegreen.core.rejections import can_run_beside
 
 EDIT_S: Final = 5
 """Seconds that the client of an `undo` may take to edit the spec, before the old spec counts as declared again."""
@@ -24,7 +24,7 @@ EDIT_S: Final = 5
 def keep_undone_traffic(plan: Plan) -> None:
     """Make the target stable if its promotion is superseded. The next attempt would otherwise move the traffic back."""
     record = plan.record
-    if not (record.undo and _leaves_rejected(plan) and isinstance(record.phase, Promoting)):
+    if not (record.undo and rejection_of(record, record.stable) and isinstance(record.phase, Promoting)):
         return
     if record.current == record.undo.target and plan.is_superseded:
         _take_over(plan, record.undo)
@@ -64,13 +64,8 @@ def _is_in_progress(plan: Plan, undo: Undo) -> bool:
 
 def _runs_beside_attempt(plan: Plan, undo: Undo) -> bool:
     """Return True if the target needs no check, and has no attempt of its own."""
-    record = plan.record
-    is_good = is_known_good(record, undo.target) and not unfit_reason(record, undo.target)
-    return is_good and record.current != undo.target and undo.target in plan.revisions and _leaves_rejected(plan)
-
-
-def _leaves_rejected(plan: Plan) -> bool:
-    return rejection_of(plan.record, plan.record.stable) is not None
+    is_waiting = plan.record.current != undo.target and undo.target in plan.revisions
+    return is_waiting and can_run_beside(plan.record, undo.target)
 
 
 def _take_over(plan: Plan, undo: Undo) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import os
 from collections.abc import Awaitable, Callable, Coroutine
 from contextlib import AbstractAsyncContextManager, suppress
 from datetime import datetime
@@ -35,7 +36,7 @@ from bluegreen.engine.job.end_condition import NOT_DONE, Ending, Goal, Until, qu
 from bluegreen.engine.job.evidence import STOP_TEXTS, JobEvidence
 from bluegreen.engine.job.exit_code import Exit
 from bluegreen.engine.job.order import PlaceInOrder
-from bluegreen.engine.job.outcome import STALLED, SUPERSEDED, is_rolling_back
+from bluegreen.engine.job.outcome import STALLED, SUPERSEDED, is_rolling_back, why_overruled
 from bluegreen.engine.job.report import ReleaseReport
 from bluegreen.engine.job.signals import StopSignal
 from bluegreen.engine.job.state import RolloutState
@@ -263,6 +264,11 @@ class ReleaseJob:
         if record is None or revision is None:
             return NOT_DONE
         outcome = evidence.outcome()
+        if outcome is not None and why_overruled(
+            revision, state.observation.rollout, record, state.observation.snapshot
+        ):
+            is_needed = state.driver == os.getpid() and evidence.stopped is None  # nothing else carries out the undo
+            return NOT_DONE if is_needed else Ending(outcome.code, outcome.why)
         if evidence.is_superseded and outcome is not None:
             if outcome.code is Exit.OK and evidence.stopped is None and owes_rollback(record):
                 return NOT_DONE

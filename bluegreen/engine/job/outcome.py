@@ -8,6 +8,7 @@ from attrs import frozen
 
 from bluegreen.core.check_gate import CheckGate
 from bluegreen.core.record import Record, is_switching, is_undo_target, rejection_of
+from bluegreen.core.rejections import declared_rejection, is_overruled, rejection_text
 from bluegreen.core.snapshot import Observed, Snapshot
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.core.standing import COMPLETED, GIVEN_UP, Standing, standing_of
@@ -36,6 +37,8 @@ def outcome_of(revision: RevisionId, rollout: Rollout, record: Record, snapshot:
     """Return how the release of `revision` has ended, or None if it is still in progress or is being rolled back."""
     if not isinstance(snapshot.workloads, Observed):
         return None
+    if why := why_overruled(revision, rollout, record, snapshot):
+        return JobOutcome(ReleaseResult.REFUSED, "aborted", why, Exit.DEGRADED)
     declared = snapshot.workloads.value.template
     if is_undo_target(record, revision):  # it completes whatever is declared meanwhile
         declared = revision
@@ -61,6 +64,15 @@ def outcome_of(revision: RevisionId, rollout: Rollout, record: Record, snapshot:
     if standing is Standing.SUSPENDED:
         standing = Standing.WAITING  # an operator must scale the rollout up
     return outcome_for(standing, record, why)
+
+
+def why_overruled(revision: RevisionId, rollout: Rollout, record: Record, snapshot: Snapshot) -> str:
+    """Return why the declared `revision` is not released, if an `undo` in progress has rejected it. Otherwise ""."""
+    seen = snapshot.workloads
+    if not isinstance(seen, Observed) or seen.value.template != revision:
+        return ""
+    rejection = declared_rejection(record, rollout, seen.value) if is_overruled(record, rollout, seen.value) else None
+    return rejection_text(rejection, revision) if rejection else ""
 
 
 def outcome_for(standing: Standing, record: Record | None, why: str) -> JobOutcome | None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from bluegreen.core.record import Degraded, Healthy, Progressing, Promoting, Reason, Record
+from bluegreen.core.record import Degraded, Healthy, Progressing, Promoting, Reason, Record, rejection_of
 from bluegreen.core.snapshot import Observed, RouterState
 from bluegreen.core.spec import RevisionId
 from bluegreen.testing.invariants.replicas import ENOUGH_FRACTION, is_marked_unserved
@@ -87,6 +87,10 @@ def _routers_not_rolled_back(turn: Turn, stable: RevisionId) -> Iterator[tuple[s
     for name, state in turn.layers.items():
         # When external edits keep recurring, the engine reverts them with an increasing delay.
         backing_off = record.layer(name).heals >= 2 and available_behind(turn, state.active, stable) > 0
+        # Traffic that is served does not return to a revision that an undo in progress leaves.
+        awaits_undo = record.undo is not None and rejection_of(record, stable) is not None
+        if awaits_undo and available_behind(turn, state.active, stable):
+            continue
         if state.active != stable and name not in moved and has_address(turn, state, stable) and not backing_off:
             yield name, state
 

@@ -9,10 +9,10 @@ from typing import TypeAlias
 from attrs import define, evolve, field
 
 from bluegreen.backends.memory import World
-from bluegreen.core.decide.replicas import ABORT_DELAY_S
 from bluegreen.core.gate_order import window_name
 from bluegreen.core.gates import PROMOTION
 from bluegreen.core.record import Paused, PauseReason, Promoting, Record
+from bluegreen.core.retention import ABORT_DELAY_S
 from bluegreen.core.spec import Analysis, Metric, Rollout
 from bluegreen.testing import virtual_time
 from bluegreen.testing.simulator.engine_process import START, simulated_clock

@@ -2,7 +2,7 @@
 
 import pytest
 
-from bluegreen import Healthy, Paused, Promoting
+from bluegreen import Degraded, Healthy, Paused, Promoting
 from bluegreen.backends.memory import NEVER
 from bluegreen.core import commands
 from bluegreen.core.attempts import AttemptOutcome, attempts
@@ -110,6 +110,35 @@ def test_an_undo_ends_the_checks_of_a_revert_that_is_under_way(fields):
     play.undo()
     play.go(START_S)
     assert (play.phase(Healthy).revision, play.wanted(), play.running) == (V1, {V1: 2}, set())
+
+
+def test_a_fix_that_fails_during_an_undo_does_not_give_the_traffic_back_to_the_undone_revision():
+    play = cold()
+    play.undo()
+    play.go(5)
+    play.apply("v3", gates=(HIGH_ERROR_RATE,))
+    play.go(START_S - 6)
+    assert (play.phase(Degraded).revision, play.live()) == (V3, {"edge": V3})
+    play.go(1)
+    assert (play.reason, play.live(), play.wanted()) == (Reason.GATE_FAILED, {"edge": V1}, {V1: 2})
+
+
+def test_a_stale_release_of_a_revision_that_had_failed_is_rolled_back_by_its_gate():
+    play = released()
+    play.world.fail(V2)
+    play.go(100)
+    play.apply("v3")
+    play.go(100)
+    play.apply("v2", gates=(HIGH_ERROR_RATE,))
+    play.go(5)
+    assert (play.reason, play.live()) == (Reason.GATE_FAILED, {"edge": V3})
+
+
+def test_a_return_that_has_passed_its_gates_keeps_the_revision_before_it():
+    play = cold(scale_down_delay_seconds=300)
+    play.apply("v1")
+    play.go(START_S + 299)
+    assert play.wanted() == {V1: 2, V2: 2}
 
 
 def test_a_push_during_the_switch_of_an_undo_does_not_send_the_traffic_back():

@@ -20,6 +20,7 @@ from bluegreen.backends.local.runtime.process import Launch
 from bluegreen.backends.local.runtime.replica_processes import ReplicaProcesses
 from bluegreen.backends.local.state import logs
 from bluegreen.backends.local.state.store import ReplicaRow, RevisionRow, age_s, now_s
+from bluegreen.codec import load_record
 from bluegreen.core.units import backoff_s
 from bluegreen.errors import BackendError
 from bluegreen.io.processes import Process, alive, boot, exit_code, exited, spawn
@@ -80,7 +81,7 @@ class ReplicaSupervisor:
                 running = await self._find(row)
                 row = self._row() or row  # `_find` may have stored the pid
                 if row.leaving:
-                    await self.stop(row, drain=True)
+                    await self.stop(row, drain=not self._is_retired(row))
                 elif running is not None:
                     return await self._watch(row, running)
                 elif row.process is not None:
@@ -261,6 +262,17 @@ class ReplicaSupervisor:
             with suppress(TimeoutError):
                 async with asyncio.timeout(moment - now_s()):
                     await self._changed.wait()
+
+    def _is_retired(self, row: ReplicaRow) -> bool:
+        """Return True if the engine has scaled down a revision without live traffic.
+
+        It has then waited for the clients as long as the policy asks. After a rollback, that is not at all.
+        """
+        revision = self._store.revision(row.revision)
+        text = self._store.stored_texts()[0]
+        if revision is None or revision.replicas or text is None:
+            return False
+        return row.revision not in load_record(text).may_show
 
     async def _wait_until_drained(self, row: ReplicaRow) -> None:
         """Wait until the replica is out of the routes of the proxy and of all gateways, and has no in-flight requests.

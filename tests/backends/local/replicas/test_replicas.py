@@ -12,6 +12,7 @@ from typing import Any
 import pytest
 from aiohttp import ClientSession
 
+from bluegreen import Engine, Healthy
 from bluegreen.backends import local
 from bluegreen.backends.local.proxy.caddy import Caddy
 from bluegreen.backends.local.replicas.replica import restart_delay_s
@@ -158,6 +159,25 @@ async def test_a_replica_finishes_its_slow_request_before_it_is_stopped(
         assert slow.result() == 200
         await until(lambda: _gone(state_dir, old.id))
         assert (await backend.routers[0].observe()).drained
+
+
+async def test_an_undo_does_not_wait_for_a_connection_that_stays_open(
+    state_dir: Path, make_rollout: MakeRollout, http: ClientSession
+) -> None:
+    good, bad = (
+        make_rollout("v1"),
+        make_rollout("v2", pod={"terminationGracePeriodSeconds": 300}, env={"ON_TERM": "die"}),
+    )
+    async with local.connect(good, state_dir=state_dir) as backend, Engine(good, backend) as engine:
+        for rollout in (good, bad):
+            revision = await engine.apply(rollout)
+            await engine.wait_for(Healthy, timeout_s=30)
+        stream = asyncio.create_task(_status(http, active_url(bad, "/slow/300")))
+        await _in_flight(state_dir, next(row.address for row in rows(state_dir) if row.revision == revision))
+        await engine.undo(by="ann")
+        await until(lambda: _gone(state_dir, revision))
+        stream.cancel()
+        await asyncio.gather(stream, return_exceptions=True)
 
 
 async def test_stopping_is_pre_stop_then_sigterm_then_sigkill_for_the_whole_session(
