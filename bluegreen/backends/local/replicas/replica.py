@@ -270,7 +270,7 @@ class ReplicaSupervisor:
         """
         revision = self._store.revision(row.revision)
         text = self._store.stored_texts()[0]
-        if revision is None or revision.replicas or text is None:
+        if revision is None or revision.wanted or text is None:
             return False
         return row.revision not in load_record(text).may_show
 
