@@ -146,9 +146,9 @@ def _needed_by_layers(turn: Turn, stable: RevisionId | None, revision: RevisionI
 
 
 def _was_rolled_back(turn: Turn, revision: RevisionId) -> bool:
-    """Return True if the record says that a rollback has left the revision, and no release can have replaced it."""
+    """Return True if the record says that a rollback has left the revision, and not the last release."""
     record = turn.decision.record
-    is_replaced = is_earlier(record.stable_order, revision) and revision in record.proven
+    is_replaced = revision == record.previous and is_earlier(record.stable_order, revision)
     return not is_replaced and any(kept.revision == revision and not kept.drains for kept in record.retained)
 
 
