@@ -183,7 +183,7 @@ def test_a_name_with_its_namespace_finds_the_dependents_there(
     assert f"warning: {namespace}/web" in deleted.stderr
 
 
-def test_undo_rolls_back_once_and_names_the_command_that_skips_its_gates(
+def test_undo_rolls_back_once_and_without_a_promotion(
     cluster: Cluster, namespace: str, shop: Callable[..., str]
 ) -> None:
     def run(*words: str, code: int = 0) -> str:
@@ -192,9 +192,8 @@ def test_undo_rolls_back_once_and_names_the_command_that_skips_its_gates(
     run("run", "-f", shop("shop:good"))
     run("run", "-f", shop("shop:bad", autoPromotionEnabled=False), code=4)
     run("promote", "--until", "retired")
-    assert "bluegreen promote" in run("undo", code=4).partition("\n")[0]
+    run("undo")
     run("abort", code=2)
-    run("promote", "--full")
     run("undo", code=2)
     (row,) = json.loads(run("list", "-o", "json"))
     assert (row["phase"], row["live_image"]) == ("Healthy", "shop:good")
