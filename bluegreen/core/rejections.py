@@ -67,11 +67,20 @@ def declared_rejection(record: Record, rollout: Rollout, workloads: WorkloadsSta
         return None
     if rejection := rejection_of(record, declared):
         return rejection
-    is_good = declared == record.stable or is_earlier(record.stable_order, declared)
-    if is_good or not any(rejection.digest for rejection in record.rejections):
+    if declared == record.stable or not any(rejection.digest for rejection in record.rejections):
         return None
     digest = _digest(workloads.referenced_template or rollout.template, workloads)
-    return next((rejection for rejection in record.rejections if rejection.digest == digest), None)
+    twin = next((rejection for rejection in record.rejections if rejection.digest == digest), None)
+    if twin is None or _is_like_stable(digest, record, workloads):
+        return None
+    is_revert = is_earlier(record.stable_order, declared)
+    return twin if twin.lasts or not is_revert else None
+
+
+def _is_like_stable(digest: str, record: Record, workloads: WorkloadsState) -> bool:
+    """Return True if the stable revision has this digest, because an operator has brought that build back."""
+    template = next((state.template for state in workloads.revisions if state.id == record.stable), None)
+    return template is not None and not rejection_of(record, record.stable) and _digest(template, workloads) == digest
 
 
 def is_overruled(record: Record, rollout: Rollout, workloads: WorkloadsState) -> bool:

@@ -21,7 +21,12 @@ from tests.mutants.sandbox import ROOT, Unusable, Verdict, copy, examine, run
 
 BUGS = all_bugs()
 AREAS = {
-    "decide": ("bluegreen/core/decide/", "bluegreen/core/gate_order.py", "bluegreen/core/preview.py"),
+    "decide": (
+        "bluegreen/core/decide/",
+        "bluegreen/core/gate_order.py",
+        "bluegreen/core/preview.py",
+        "bluegreen/core/retention.py",
+    ),
     "analysis": ("bluegreen/core/analysis/", "bluegreen/core/runs.py"),
     "engine": ("bluegreen/engine/",),
     "commands": ("bluegreen/core/commands.py", "bluegreen/core/history.py", "bluegreen/core/undo.py"),

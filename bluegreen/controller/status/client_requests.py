@@ -219,7 +219,7 @@ def _requests(declared: Object, status: Mapping[str, Any], record: Record) -> It
 
 
 def _abort_release(record: Record, revision: RevisionId, by: str, now: datetime) -> Record:
-    """Abort, unless that would cancel a rollback. Whoever sets the field may not know that a rollback has started."""
+    """Abort, unless that would cancel a rollback. The client may have set the field before the rollback started."""
     if record.is_return and not has_ended(record):
         anyway = f"to cancel that, use bluegreen abort --revision {record.current}"
         raise IllegalCommand(f"the rollout is already rolling back to revision {record.current}: {anyway}")

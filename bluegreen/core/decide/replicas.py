@@ -29,6 +29,7 @@ from bluegreen.core.record import (
     Healthy,
     Promoting,
     Reason,
+    Record,
     Retained,
     is_frozen,
 )
@@ -290,9 +291,12 @@ def _is_rejected_without_revision(plan: Plan, declared: RevisionId) -> bool:
 
     Argo's plugin undoes to the second newest revision. Without this one, it would pass over the stable revision.
     """
-    phase = plan.record.phase
-    is_rejected = isinstance(phase, Degraded) and phase.reason is Reason.REJECTED and phase.revision == declared
-    return is_rejected and declared not in plan.revisions and declared != plan.record.stable
+    is_missing = declared not in plan.revisions and declared != plan.record.stable
+    return is_missing and declared == plan.record.current and _refuses_template(plan.record)
+
+
+def _refuses_template(record: Record) -> bool:
+    return isinstance(record.phase, Degraded) and record.phase.reason is Reason.REJECTED
 
 
 def _is_standby(plan: Plan, state: RevisionState) -> bool:
@@ -334,7 +338,7 @@ def _desired_size(plan: Plan, revision: RevisionId) -> int:
 
 
 def forget_oldest(plan: Plan) -> None:
-    """Delete revisions without replicas that exceed revisionHistoryLimit. This happens only while Healthy.
+    """Delete revisions without replicas that exceed revisionHistoryLimit. This happens only between releases.
 
     Revisions that never served or were rolled back are deleted first. Within each group, the oldest goes first.
     """
@@ -344,7 +348,8 @@ def forget_oldest(plan: Plan) -> None:
         plan.record = record = without_forgotten(
             record, {None, *plan.revisions, record.current, plan.workloads.template}
         )
-    if len(plan.revisions) <= limit or not isinstance(record.phase, Healthy) or not _window_open(plan):
+    is_at_rest = isinstance(record.phase, Healthy) or _refuses_template(record)
+    if len(plan.revisions) <= limit or not is_at_rest or not _window_open(plan):
         return
     needed = {record.stable, record.current, record.previous, *(entry.revision for entry in record.retained)}
     old = [state for state in plan.revisions.values() if not (state.replicas or state.available or state.id in needed)]

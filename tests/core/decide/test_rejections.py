@@ -199,17 +199,40 @@ def test_the_labels_still_count_after_a_later_release():
     assert play.live() == {"edge": reverted}
 
 
-@pytest.mark.parametrize("version", ["2", "4"])
-def test_an_image_that_was_stable_under_two_chart_versions_stays_out(version):
+def undone_past_a_twin():
+    """Revisions 2 and 3 have the same image, and `undo` has gone back to revision 1."""
     play = Play(rollout().with_template(chart("v1", "1")))
     play.go(60)
-    good = play.memory.stable
     upgrade(play, "v2", "2")
     upgrade(play, "v2", "3")
-    play.undo(good)
+    play.undo(1)
     play.go(100)
+    return play
+
+
+@pytest.mark.parametrize("has_later_release", [False, True])
+@pytest.mark.parametrize("version", ["2", "5"])
+def test_an_image_that_was_stable_under_two_chart_versions_stays_out(version, has_later_release):
+    play = undone_past_a_twin()
+    good = upgrade(play, "v3", "4") if has_later_release else play.memory.stable
     upgrade(play, "v2", version)
     assert play.live() == {"edge": good}
+
+
+def test_an_image_that_an_operator_has_brought_back_is_released_under_later_chart_versions():
+    play = undone_past_a_twin()
+    play.undo(2)
+    play.go(100)
+    later = upgrade(play, "v2", "4")
+    assert play.live() == {"edge": later}
+
+
+def test_rejected_chart_versions_count_towards_the_history_limit():
+    play, _ = undone_chart("v2")
+    play.apply(revision_history_limit=2)
+    for version in range(3, 10):
+        upgrade(play, "v2", str(version))
+    assert len(play.world.revisions) == 4
 
 
 def test_a_value_that_the_api_server_drops_does_not_release_a_rejected_image():

@@ -117,8 +117,8 @@ class PodContainer:
         end = self._last_end
         if not end or self.status.get("ready") or (self.is_setup and not end.get("exitCode")):
             return False
-        # The kubelet keeps the state of an earlier run if the runtime loses the container, and creates it anew.
-        is_lost = end.get("reason") in _LOST or self.waiting.get("reason") == "ContainerCreating"
+        # The kubelet keeps the state of an earlier run if the runtime loses the container, and creates it again.
+        is_lost = end.get("reason") in _LOST or self.waiting.get("reason") in CREATING
         return not is_lost and not self._failed_probes()
 
     @property

@@ -125,7 +125,7 @@ def _exits(pod: Object) -> int:
     sandbox_at = sandbox.get("lastTransitionTime") or ""
     containers = [container for container in containers_of(pod) if not container.has_only_completed]
     crashed = (container for container in containers if container.has_crashed and container.exits(since))
-    is_down = any(not container.ended_at or container.ended_at >= sandbox_at for container in crashed)
+    is_down = any(not container.ended_at or container.ended_at > sandbox_at for container in crashed)
     return sum(container.exits(since) for container in containers) if is_down else 0
 
 

@@ -144,7 +144,7 @@ def test_the_controller_hears_of_a_pod_only_once_it_has_crashed(body: Any, is_he
 
 
 @pytest.mark.parametrize(
-    ("status", "since", "expected"), [("False", EARLIER, []), ("True", LATER, []), ("True", EARLIER, [1])]
+    ("status", "since", "expected"), [("False", EARLIER, []), ("True", UNREADY_AT, []), ("True", EARLIER, [1])]
 )
 def test_a_container_that_was_stopped_with_its_sandbox_has_not_exited(status, since, expected) -> None:
     stopped = pod(container("shop", exited(143, **LONG_RUN)))
@@ -158,5 +158,6 @@ def test_a_setup_container_that_completes_again_is_no_exit() -> None:
     assert counts(pod(CRASHED, init=[again])) == [1]
 
 
-def test_a_container_that_the_runtime_has_lost_does_not_revive_an_old_crash() -> None:
-    assert counts(pod(container("shop", waiting("ContainerCreating"), exited(1), restarts=1))) == []
+@pytest.mark.parametrize("reason", ["ContainerCreating", "PodInitializing"])
+def test_a_container_that_the_runtime_has_lost_does_not_revive_an_old_crash(reason: str) -> None:
+    assert counts(pod(container("shop", waiting(reason), exited(1), restarts=1))) == []
