@@ -106,7 +106,7 @@ async def plan_undo(
             warnings.append(f"this cancels hook {hook} of revision {record.current}, whose work may be half done")
     if was_undone(record, target) or (rejection_of(record, target) and target not in record.failed):
         warnings.insert(0, f"a rollback from {described(choice.revision)} was requested before, so it may be faulty")
-    if set(record.may_show) == {target} and (earlier := fallback_of(record)):
+    if to_revision is None and set(record.may_show) == {target} and (earlier := fallback_of(record)):
         command = f"bluegreen undo {shlex.quote(handle.name)} --to-revision {earlier}{flags}"
         warnings.append(f"revision {target} keeps the live traffic. To roll that back too: {command}")
     if reason := unfit_reason(record, target):

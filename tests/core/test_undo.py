@@ -268,6 +268,15 @@ def test_the_target_of_an_abort_that_no_engine_has_seen_is_not_shown_as_due_for_
     assert (target.retained, target.retires_at, target.delay_s) == (False, None, None)
 
 
+def test_a_release_that_undo_has_withdrawn_is_listed_as_undone():
+    play = healthy(auto_promotion_enabled=False)
+    play.apply("v2")
+    play.go(5)
+    play.undo()
+    play.go(5)
+    assert outcome(play.memory, V2) == "undone"
+
+
 def test_undo_is_refused_after_a_first_deployment():
     refusal(healthy())
 

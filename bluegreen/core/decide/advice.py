@@ -13,7 +13,7 @@ from bluegreen.core.decide.connection_draining import is_unserved
 from bluegreen.core.decide.decision import Plan
 from bluegreen.core.decide.traffic import stranded
 from bluegreen.core.outages import is_lost, lost_revision_text, unknown_live_revision, unserved_routers
-from bluegreen.core.record import Degraded, Healthy, Rollback, scale_down_at
+from bluegreen.core.record import Degraded, Healthy, Rollback, rejection_of, scale_down_at
 from bluegreen.core.record.stable_order import is_earlier
 from bluegreen.core.snapshot import Unobserved
 from bluegreen.core.spec import RevisionId
@@ -77,6 +77,9 @@ def _whereabouts(plan: Plan, stable: RevisionId) -> tuple[Rollback, bool, str]:
         return Rollback.BLOCKED, False, text
     if plan.undo_target:
         return Rollback.SWITCHING, False, f"traffic returns to revision {plan.undo_target} once that has started"
+    if not is_down and rejection_of(plan.record, stable):
+        text = f"traffic does not return to the undone revision {stable}. Use undo, or apply a different pod template"
+        return Rollback.BLOCKED, False, text
     if not is_down:
         return Rollback.SWITCHING, False, f"rolling traffic back to revision {stable} (waiting for {routers})"
     active = {state.active for state in off.values() if state and isinstance(state.active, str)}

@@ -35,6 +35,7 @@ from bluegreen.core.record import (
     Promoting,
     Reason,
     WaiverKind,
+    rejection_of,
     waiver_kind,
 )
 from bluegreen.core.restrictions.approvals import ApprovalGate
@@ -240,10 +241,13 @@ def _may_prepare(plan: Plan, stable: RevisionId) -> bool:
     """Return True if the new revision may be scaled up now, without waiting for a rollback to the stable revision.
 
     That is normally the case once every observed router routes to the stable revision. If the stable revision has no
-    available replicas, the rollback cannot happen, so the wait ends after `DEAD_AFTER_S` seconds.
+    available replicas, the rollback cannot happen, so the wait ends after `DEAD_AFTER_S` seconds. Traffic does not
+    return to a rejected one at all.
     """
     for name, state in plan.layers:
         if state is None or state.active == stable:
+            continue
+        if rejection_of(plan.record, stable) and isinstance(state.active, str):
             continue
         off_since = plan.record.layer(name).off_since or plan.now
         dead = plan.workloads is not None and plan.available(stable) == 0 and not isinstance(state.active, Everything)

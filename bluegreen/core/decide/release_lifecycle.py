@@ -359,6 +359,7 @@ def complete(plan: Plan) -> None:
     if rejection_of(record, left) and not record.is_return:  # this release has overtaken an `undo`
         left = record.undo.target if record.undo else stable_before(order)
         order = ending_with(order, left)
+        plan.undo_target = None  # it is now kept like any previous revision
     if record.is_return and record.current not in order:  # it was stable before the record can tell
         order = (record.current, *order)
     # The first stable revision may have been adopted. It cannot have been undone, because none came before it.

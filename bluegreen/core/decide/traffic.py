@@ -7,7 +7,7 @@ from attrs import evolve
 from bluegreen.core.actions import Point, router_names
 from bluegreen.core.decide.connection_draining import settle_seconds, unmark_unserved
 from bluegreen.core.decide.decision import Plan
-from bluegreen.core.record import LayerMemory, elapsed
+from bluegreen.core.record import LayerMemory, elapsed, rejection_of
 from bluegreen.core.snapshot import Everything, Observed, RevisionState, RouterState, Shown, Slot, Target
 from bluegreen.core.spec import RevisionId
 from bluegreen.core.units import backoff_s
@@ -237,8 +237,8 @@ def backend_for(prepared: frozenset[Target], revision: RevisionId) -> Target | N
 def _may_go_back(plan: Plan, name: str, state: RouterState, target: RevisionId) -> bool:
     memory = plan.record.layer(name)
     serving = _serving_replicas(plan, state.active, target)
-    if serving and plan.undo_target and not isinstance(state.active, Everything):
-        return False  # `target` was undone, and the revision that replaces it is starting
+    if serving and rejection_of(plan.record, target) and not isinstance(state.active, Everything):
+        return False  # it is stable only because its `undo` has not completed
     if serving and not isinstance(state.active, Everything) and not backoff_expired(plan, memory):
         return False
     available = plan.available(target)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from bluegreen.core.record import Degraded, Healthy, Progressing, Promoting, Reason, Record, rejection_of
-from bluegreen.core.snapshot import Observed, RouterState
+from bluegreen.core.snapshot import Observed, RouterState, Shown
 from bluegreen.core.spec import RevisionId
 from bluegreen.testing.invariants.replicas import ENOUGH_FRACTION, is_marked_unserved
 from bluegreen.testing.invariants.trace_queries import (
@@ -52,12 +52,18 @@ def check_abort_rolls_back(facts: Facts) -> Iterator[Broken]:
     truth, record = end
     if has_failed(record) and record.stable is not None and truth.available(record.stable):
         for name, layer in truth.layers.items():
-            if layer.active != record.stable:
+            serving = truth.available(layer.active) if isinstance(layer.active, str) else 0
+            if layer.active != record.stable and not _stays_off_rejected(record, layer.active, serving):
                 yield Broken(
                     facts.trace.moments[-1].number,
                     f"the attempt has failed, but at the end of the simulation router {name} still routes to"
                     f" {layer.active} instead of the stable revision {record.stable}",
                 )
+
+
+def _stays_off_rejected(record: Record, shown: Shown, serving: int) -> bool:
+    """Return True if a route reaches `serving` replicas, and so must not return to a stable revision that is undone."""
+    return isinstance(shown, str) and serving > 0 and rejection_of(record, record.stable) is not None
 
 
 def _check_aborted_not_stable(before: Record | None, moment: Moment) -> Iterator[Broken]:
@@ -87,9 +93,7 @@ def _routers_not_rolled_back(turn: Turn, stable: RevisionId) -> Iterator[tuple[s
     for name, state in turn.layers.items():
         # When external edits keep recurring, the engine reverts them with an increasing delay.
         backing_off = record.layer(name).heals >= 2 and available_behind(turn, state.active, stable) > 0
-        # Traffic that is served does not return to a revision that an undo in progress leaves.
-        awaits_undo = record.undo is not None and rejection_of(record, stable) is not None
-        if awaits_undo and available_behind(turn, state.active, stable):
+        if _stays_off_rejected(record, state.active, available_behind(turn, state.active, stable)):
             continue
         if state.active != stable and name not in moved and has_address(turn, state, stable) and not backing_off:
             yield name, state
@@ -222,6 +226,7 @@ def _unsettled_reason(turn: Turn, truth: Truth, record: Record) -> str:
                 retained.revision
                 for retained in record.retained
                 if (has_enough or (not drifted and is_marked_unserved(turn, retained.revision)))
+                and (has_enough or retained.revision != record.previous)  # that one is held
                 and retained.delay_s is not None
                 and (retained.since is None or (turn.look.at - retained.since).total_seconds() > retained.delay_s)
             ]

@@ -284,3 +284,15 @@ def test_undo_warns_if_it_cancels_a_rollback_or_returns_to_a_revision_that_was_b
         assert (len(warnings), shop.stored.record.current in warnings[1]) == (2, True)
 
     play(main(), shop.machine)
+
+
+def test_an_undo_that_only_withdraws_a_release_says_how_to_leave_the_live_revision_too(shop):
+    async def main():
+        await shop.release("good", "bad")
+        await shop.change(lambda rollout: commands.pause(rollout.with_image("fix")))
+        done = await shop.machine("undo")
+        assert (done.code, shop.live) == (Exit.OK, "bad")
+        hint = next(line for line in done.text.splitlines() if "--to-revision" in line)
+        assert ((await shop.run_hint(hint, "undo")).code, shop.live) == (Exit.OK, "good")
+
+    play(main(), shop.machine)

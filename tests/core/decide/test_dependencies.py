@@ -205,7 +205,7 @@ def test_an_undo_keeps_what_the_revision_needed_when_it_was_released():
     pair.release_api("3", 60)
     pair.web.apply(after=(Dependency("api", version="3"),))
     pair.release_web("v3")
-    pair.web.go(120)
+    pair.web.go(25 * 3600)  # too late for the fast track
     pair.release_web("v2")
     pair.release_api("2.1", 60)
     assert pair.message() == ""

@@ -106,6 +106,13 @@ def test_a_revision_that_is_only_draining_has_no_fast_track(delay_s: int) -> Non
     assert play.live() == {"edge": V3}
 
 
+def test_the_window_does_not_cover_a_revision_that_is_later_than_the_stable_one() -> None:
+    play = lived_through("v2", "v3", "v1", rollback_window_revisions=5, **WAITING)
+    play.apply("v2")
+    play.go(5)
+    assert play.phase(Paused).revision == V2
+
+
 def test_the_window_opens_backwards_only() -> None:
     play = lived_through("v2", rollback_window_revisions=5, **WAITING)
     play.apply("v3")

@@ -10,7 +10,7 @@ from bluegreen.core.gates import No, Stage
 from bluegreen.core.record import Reason, owes_rollback
 from bluegreen.core.spec import Hook, HookPoint
 from bluegreen.errors import IllegalCommand
-from tests.support.worlds import V1, V2, V3, Says, healthy, released
+from tests.support.worlds import V1, V2, V3, V4, Says, healthy, released
 
 START_S = 40
 MIGRATION = Hook("migrate", HookPoint.BEFORE_PREVIEW, "command", {"argv": ["migrate"]})
@@ -121,6 +121,55 @@ def test_a_fix_that_fails_during_an_undo_does_not_give_the_traffic_back_to_the_u
     assert (play.phase(Degraded).revision, play.live()) == (V3, {"edge": V3})
     play.go(1)
     assert (play.reason, play.live(), play.wanted()) == (Reason.GATE_FAILED, {"edge": V1}, {V1: 2})
+
+
+NEXT_STEPS = {
+    "sync": (lambda play: play.apply("v2"), V1),
+    "undo": (lambda play: play.undo(), V1),
+    "revert": (lambda play: play.apply("v1"), V1),
+    "fix": (lambda play: play.apply("v4", gates=()), V4),
+}
+
+
+@pytest.mark.parametrize("gate", [PENDING, HIGH_ERROR_RATE], ids=["running", "failed"])
+@pytest.mark.parametrize("step", NEXT_STEPS)
+def test_traffic_that_has_left_the_undone_revision_never_returns_to_it(step, gate):
+    act, expected = NEXT_STEPS[step]
+    play = cold()
+    play.undo()
+    play.go(5)
+    play.apply("v3", gates=(gate,))
+    play.go(5)
+    served = set()
+    play.world.before = lambda call: note(served, play)
+    act(play)
+    play.go(100)
+    assert (served, play.wanted()) == ({V3, expected}, {expected: 2})
+
+
+async def note(served, play):
+    served.add(play.live()["edge"])
+
+
+def test_it_does_not_return_even_if_the_revision_of_the_undo_never_starts():
+    play = cold()
+    play.world.revisions[V1].ready_after_s = NEVER
+    play.undo()
+    play.go(5)
+    play.apply("v3", gates=(HIGH_ERROR_RATE,))
+    play.go(5000)
+    assert (play.live(), "undo" in play.memory.phase.message) == ({"edge": V3}, True)
+
+
+def test_a_fix_that_overtakes_an_undo_and_dies_falls_back_to_its_revision():
+    play = cold()
+    play.undo()
+    play.go(5)
+    play.apply("v3")
+    play.go(1)
+    play.world.fail(V3)
+    play.go(START_S + 30)
+    assert play.live() == {"edge": V1}
 
 
 def test_a_stale_release_of_a_revision_that_had_failed_is_rolled_back_by_its_gate():
