@@ -98,7 +98,10 @@ def promoting(plan: Plan) -> None:
     moved = any(state is not None and state.active == current for _, state in plan.layers)
     if plan.workloads is not None and plan.available(current) == 0:
         why = f"revision {current} has nothing available: its replicas became unavailable during promotion"
-        fail(plan, Reason.NOT_AVAILABLE, why, may_freeze=moved)
+        if moved and is_rollback(plan.record) and rejection_of(plan.record, stable):
+            _keep_rolling_back(plan, current, Reason.NOT_AVAILABLE, why)
+        else:
+            fail(plan, Reason.NOT_AVAILABLE, why, may_freeze=moved)
         return
     if not moved and _is_refused_before_switch(plan, current):
         plan.reset_router_deadlines()
@@ -176,10 +179,15 @@ def _switch_routers(plan: Plan, current: RevisionId, stable: RevisionId | None, 
 def _fail_switch(plan: Plan, current: RevisionId, why: str) -> None:
     """Fail the promotion, unless it is a rollback. That keeps the routers that have moved, and tries the rest."""
     if is_rollback(plan.record):
-        fall_back(plan, current, Reason.LAYER_DEADLINE, why)
-        plan.enter(Progressing(current, plan.now))
+        _keep_rolling_back(plan, current, Reason.LAYER_DEADLINE, why)
     else:
         fail(plan, Reason.LAYER_DEADLINE, why)
+
+
+def _keep_rolling_back(plan: Plan, current: RevisionId, reason: Reason, why: str) -> None:
+    """Make the revision of a rollback stable in mid-promotion. A failure would send the traffic to the one it left."""
+    fall_back(plan, current, reason, why)
+    plan.enter(Progressing(current, plan.now))
 
 
 def _is_suspended(plan: Plan, current: RevisionId) -> bool:

@@ -11,6 +11,7 @@ from attrs import evolve
 from bluegreen.core.actions import Action, Cancel, Ensure, Forget, Measure, Point, Prepare, Retire, RunHook
 from bluegreen.core.decide import Decision, _decide, decide
 from bluegreen.core.decide.crash_watch import CONFIRM_S
+from bluegreen.core.decide.retirement_hooks import NEXT_RELEASE_S
 from bluegreen.core.record import Record, Write
 from bluegreen.core.snapshot import (
     EVERYTHING,
@@ -175,7 +176,7 @@ class DecisionCache:
         record, snapshot = self.look(inputs)
         decision = _decide(self._scope.rollout, record, snapshot, NOW, keeps_time=False)
         wake_s = None if decision.wake_at is None else (decision.wake_at - NOW).total_seconds()
-        if wake_s and wake_s <= CONFIRM_S and decision.record != record:
+        if wake_s in (CONFIRM_S, NEXT_RELEASE_S) and decision.record != record:
             wake_s = None  # until the save, this short wait would repeat, and give each timer countless values
         with_notes = decide(self._scope.rollout, record, snapshot, NOW)
         turn = Turn(0, 0.0, "an engine", SnapshotTaken(record, snapshot, NOW, self._scope.rollout), with_notes)

@@ -92,11 +92,12 @@ def test_undo_set_image_pause_and_resume_change_the_declaration(cli: Cli, manife
     cli("set", "image", "shop", "shop=shop:v2")
     assert manifest.live() == "shop:v2"
     cli("pause")
-    cli("undo", code=Exit.PAUSED)
-    assert manifest.live() == "shop:v2"
+    cli("undo")
+    cli("set", "image", "shop", "shop=shop:v3", code=Exit.PAUSED)
+    assert manifest.live() == "shop:v1"
     assert "bluegreen resume shop" in cli("status", code=Exit.PAUSED).stdout
     cli("resume")
-    assert manifest.live() == "shop:v1"
+    assert manifest.live() == "shop:v3"
     assert "no container named 'web'" in cli("set", "image", "web=shop:v3", code=Exit.BAD_INPUT).stderr
     assert "no such revision" in cli("undo", "--to-revision", "9", code=Exit.BAD_INPUT).stderr
 

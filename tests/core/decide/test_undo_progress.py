@@ -190,6 +190,18 @@ def test_a_return_that_has_passed_its_gates_keeps_the_revision_before_it():
     assert play.wanted() == {V1: 2, V2: 2}
 
 
+def test_an_undo_whose_replicas_fail_during_the_switch_keeps_the_traffic_and_the_undone_replicas():
+    play = released()
+    play.world.layers["edge"].converge_after_s = 5
+    play.undo()
+    play.go(1)
+    play.world.fail(V1, for_s=20)
+    play.go(19)
+    assert (play.live(), play.wanted()) == ({"edge": V1}, {V1: 2, V2: 2})
+    play.go(1)
+    assert (play.phase(Healthy).revision, play.wanted()) == (V1, {V1: 2})
+
+
 def test_a_push_during_the_switch_of_an_undo_does_not_send_the_traffic_back():
     play = released(auto_promotion_enabled=True)
     play.world.layers["edge"].converge_after_s = 5

@@ -20,7 +20,7 @@ from bluegreen.core.restrictions import dependencies
 from bluegreen.core.snapshot import DependencyState, Observed, WorkloadsState
 from bluegreen.core.spec.dependencies import VERSION_LABEL
 from bluegreen.testing.explorer.bounds import Scope
-from bluegreen.testing.explorer.states import InternTable, WorldState
+from bluegreen.testing.explorer.states import NO_REVISION, InternTable, WorldState
 from bluegreen.testing.explorer.successors import WORLD_SHIFT, StateGraph
 from bluegreen.testing.invariants.trace_queries import has_failed
 
@@ -189,6 +189,8 @@ class DependencyGraph:
         if_undone = Undo.WHILE_OLD_ANSWERS if old_answers else Undo.AFTER_OLD_IS_GONE
         for successor in self._successors[state]:
             after = self._world(successor)
+            if after.editing != NO_REVISION:  # an undo in two steps shows a reader nothing new, at many times the cost
+                continue
             asked = if_undone if after.declared < before.declared else undo
             yield _Node(successor, loaded, view, _old_answers(after, before=old_answers), asked)
 

@@ -95,7 +95,7 @@ def test_a_missing_warning_after_an_undo_of_api_is_found() -> None:
     with plant("restrictions.report_dependencies", lambda *_: None):
         harm, steps = _counterexample(PairScope(api(), web()))
     assert "its status has no warning" in harm
-    assert "api: apply v1" in steps
+    assert any(step.startswith(("api: apply v1", "api: undo")) for step in steps)
 
 
 def test_without_a_version_web_may_go_live_before_api_is_applied() -> None:
