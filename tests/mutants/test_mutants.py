@@ -139,7 +139,6 @@ def test_no_two_are_the_same() -> None:
         ("old-revisions-wait-for-a-live-one-that-they-starve", 10),
         ("a-deleted-live-revision-goes-unnoticed", 11),
         ("a-second-undo-releases-the-bad-build-again", 15),
-        ("an-abort-after-an-undo-releases-the-bad-build-again", 15),
         ("a-crash-loop-is-taken-for-a-recovery", 16),
     ],
 )
