@@ -1,4 +1,4 @@
-# Every target sets itself up: the only things needed beforehand are make and Python 3.11 or newer.
+# Every target sets itself up: the only things needed beforehand are make and the Python in .python-version.
 SHELL := /bin/bash
 .DEFAULT_GOAL := help
 .PHONY: help test lint stages searches servers docs manual programs cluster pods nightly oldest demo bench mutants explore soak format lock types clean
@@ -124,7 +124,7 @@ clean: ## remove the virtual environment and everything generated
 	@find . -name __pycache__ -type d -prune -exec rm -rf {} +
 
 # pip knows no lock for several platforms but a requirements file with hashes, which uv writes.
-LOCK := $(BIN)/uv pip compile pyproject.toml --quiet --universal --python-version 3.11 --generate-hashes \
+LOCK := $(BIN)/uv pip compile pyproject.toml --quiet --universal --python-version $(file <.python-version) --generate-hashes \
   --no-emit-index-url --no-emit-find-links --custom-compile-command 'make lock' --output-file
 
 # Lists the files of each stage. .ci/run and make nightly do that once, and then pass --old-file stages.
@@ -133,18 +133,18 @@ stages: $(READY)
 	  { grep -vE '^tests/.*: [0-9]+$$' <<<"$$said"; exit 1; }
 
 # Made again when the lock or the project's metadata changes; pip leaves alone what is already right.
-$(READY): requirements.lock pyproject.toml
+$(READY): requirements.lock pyproject.toml .python-version
 	@$(call install,what the tests need: a minute or two)
 
 $(DEMO_READY): $(DEMO) pyproject.toml
-	@$(call install,what the demo needs: about ten seconds)
+	@$(call install,what the demo needs: about ten seconds,--or-newer)
 
 $(DOCS_READY): $(DOCS) pyproject.toml
 	@$(call install,the tools that build the manual)
 
 # Python compiles what is imported, and no more: that is a small part of what is installed.
 define install
-python=$$(.ci/find-python) && { [ -x $(BIN)/pip ] || "$$python" -m venv --clear .venv; }
+python=$$(.ci/find-python $(2)) && { [ -x $(BIN)/pip ] && [ "$$($(BIN)/python -V)" = "$$($$python -V)" ] || $$python -m venv --clear .venv; }
 echo "== installing into .venv $(1)"
 $(BIN)/python -m pip install --quiet --no-compile --require-hashes -r $<
 $(BIN)/python -m pip install --quiet --no-deps --no-build-isolation --editable .

@@ -45,7 +45,7 @@ inputs:
     description: If `true`, `lint` treats warnings as errors.
     default: "false"
   python:
-    description: The Python 3.11 or newer that runs bluegreen.
+    description: The Python 3.14 or newer that runs bluegreen.
     default: python3
   extras:
     description: More extras of bluegreen to install, such as `aws`, separated by spaces.

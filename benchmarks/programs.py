@@ -8,7 +8,7 @@ import sys
 from collections.abc import AsyncGenerator, Callable, Generator, Sequence
 from contextlib import AbstractAsyncContextManager, asynccontextmanager, contextmanager
 from pathlib import Path
-from typing import Final, TypeAlias
+from typing import Final
 
 from attrs import frozen
 
@@ -48,7 +48,7 @@ class Program:
         return sum("socket" in os.readlink(descriptor) for descriptor in Path(f"/proc/{self.pid}/fd").iterdir())
 
 
-Start: TypeAlias = Callable[[ControlPlane], AbstractAsyncContextManager[Program]]
+type Start = Callable[[ControlPlane], AbstractAsyncContextManager[Program]]
 
 
 @contextmanager

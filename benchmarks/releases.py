@@ -18,7 +18,7 @@ import time
 from collections import Counter, defaultdict
 from collections.abc import Collection, Mapping
 from datetime import UTC, datetime
-from typing import Final, TypeAlias
+from typing import Final
 
 from benchmarks.bulk import run_limited
 from benchmarks.deployment_objects import create_deployments, update_deployments
@@ -39,9 +39,9 @@ QUIET_S: Final = 10.0
 """Seconds without requests after which a controller counts as done. Old replicas always drain for a few seconds."""
 CLUSTER_PROCESSES: Final = ("kube-apiserver", "etcd", "kube-controller-manager", "kube-proxy", "node")
 BASELINE: Final = "Deployments"
-_Names: TypeAlias = Mapping[str, Collection[str]]
+type _Names = Mapping[str, Collection[str]]
 """The names of the workloads in each namespace."""
-_Figures: TypeAlias = dict[str, float]
+type _Figures = dict[str, float]
 """The results of one run, by their labels. CPU times and numbers of requests are per release."""
 
 

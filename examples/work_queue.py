@@ -36,7 +36,7 @@ async def main() -> None:
             try:
                 await engine.apply(rollout_for(name))
                 step = await engine.step()
-            except (BackendError, RecordConflict):
+            except BackendError, RecordConflict:
                 queue.done(name, failed=True)  # Retry with backoff.
                 continue
             queue.done(name, step.due_s(engine.clock.now()))

@@ -178,6 +178,6 @@ def _serving(command: Sequence[str], folder: Path, connect: Callable[[], Any], s
 def _accepts(connect: Callable[[], Any]) -> bool:
     try:
         connect().close()
-    except (psycopg.OperationalError, pymysql.OperationalError):
+    except psycopg.OperationalError, pymysql.OperationalError:
         return False
     return True

@@ -28,7 +28,7 @@ def cycle_in(package: str, ignored: Iterable[str] = ()) -> set[str]:
 
 def test_the_modules_have_no_import_cycle() -> None:
     (contract,) = (contract for contract in SETTINGS["contracts"] if contract["type"] == "acyclic_siblings")
-    assert cycle_in("bluegreen", contract.get("ignore_imports", ())) == set()
+    assert cycle_in("bluegreen", contract.get("ignored_imports", ())) == set()
 
 
 @pytest.mark.parametrize("place", ["def function():", "if TYPE_CHECKING:"])

@@ -1,4 +1,4 @@
-"""Checks that no linter makes: the purity of the core, possessive repeats, the lock, and documented make commands."""
+"""Checks that no linter makes: the purity of the core, tests of paths, the lock, and documented make commands."""
 
 import ast
 import re
@@ -53,14 +53,14 @@ def impurities(source: str) -> Iterator[str]:
                 pass
 
 
-def possessive_groups(source: str) -> Iterator[str]:
-    """Debian 12's Python 3.11.2 keeps the part of a repetition that failed, unless the group is atomic."""
-    for repeat in re.finditer(r"\)[*+?]\+", source):
-        start = repeat.start()
-        while source.count("(", start, repeat.end()) < source.count(")", start, repeat.end()):
-            start = source.rindex("(", 0, start)
-        if source.startswith("(?:", start):
-            yield f"{source[start : repeat.end()]} must begin with (?>"
+def silent_path_tests(source: str) -> Iterator[str]:
+    """Complain of each method of `Path` that takes an unreadable path for a missing one."""
+    nodes = list(ast.walk(ast.parse(source)))
+    awaited = {node.value for node in nodes if isinstance(node, ast.Await)}
+    for node in nodes:
+        match node:
+            case ast.Call(ast.Attribute(attr="exists" | "is_dir" | "is_file" as name), [], []) if node not in awaited:
+                yield f"{node.lineno}: use {name} from bluegreen.io.paths"
 
 
 def unknown_make_targets(text: str, makefile: str) -> Iterator[str]:
@@ -103,9 +103,9 @@ def test_the_core_has_no_clock_no_chance_and_no_io() -> None:
     assert complaints(core, impurities) == []
 
 
-def test_a_possessive_repeat_has_an_atomic_group() -> None:
-    assert complaints(package_files(), possessive_groups) == []
-    assert len(list(possessive_groups("(?:a(?>b)*+c)++ (?:d)*"))) == 1
+def test_an_unreadable_path_never_counts_as_missing() -> None:
+    assert complaints(package_files(), silent_path_tests) == []
+    assert len(list(silent_path_tests("path.exists() or await handle.exists()"))) == 1
 
 
 @pytest.mark.parametrize("page", ["README.md", "CONTRIBUTING.md", "CHANGELOG.md", "docs/README.md"])

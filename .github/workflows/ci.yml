@@ -26,7 +26,7 @@ jobs:
     # .ci/debian installs Debian's packages, and the test cluster needs root to create namespaces.
     # The runners have cgroup v2, so the tests on real pods are left out.
     container:
-      image: python:3.11-slim-bookworm # Debian 12
+      image: python:3.14-slim-bookworm # Debian 12
       options: --privileged --init
     env:
       NIGHTLY: ${{ github.event_name == 'schedule' || github.event_name == 'workflow_dispatch' }}

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable
-from typing import Final, TypeAlias
+from typing import Final
 
 from attrs import evolve
 
@@ -13,7 +13,7 @@ from bluegreen.core.snapshot import DependencyState
 from bluegreen.core.spec import Rollout
 from bluegreen.errors import BluegreenError, error_text
 
-ReadDependency: TypeAlias = Callable[[str, str], Awaitable[DependencyState]]
+type ReadDependency = Callable[[str, str], Awaitable[DependencyState]]
 """Returns the state of the rollout with a name and a namespace, without writing anything."""
 
 POLL_S: Final = 3.0

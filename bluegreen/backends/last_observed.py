@@ -2,12 +2,8 @@
 
 from __future__ import annotations
 
-from typing import Generic, TypeVar
 
-T = TypeVar("T")
-
-
-class LastObserved(Generic[T]):
+class LastObserved[T]:
     """Stores the state that the engine last read from an adapter, as the baseline for detecting changes.
 
     The engine alternates between reading the state and calling the adapter's `changed()`, which waits until the state

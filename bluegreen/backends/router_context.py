@@ -10,7 +10,6 @@ paths of those problems are relative to the options. If the router has a `close`
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import TypeAlias
 
 from attrs import field, frozen
 
@@ -31,4 +30,4 @@ class RouterContext:
     secrets: Secrets | None = None
 
 
-RouterFactory: TypeAlias = Callable[[RouterContext], Router]
+type RouterFactory = Callable[[RouterContext], Router]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 from contextlib import suppress
-from typing import Final, TypeVar
+from typing import Final
 
 from attrs import evolve
 
@@ -16,13 +16,11 @@ from bluegreen.plugins import ROUTERS, NoSuchPlugin, find, installed
 from bluegreen.ports import Router, Secrets
 from bluegreen.ports.abilities import Closable, has_ability
 
-T = TypeVar("T")
-
 EXPERIMENTAL: Final = frozenset({"alb", "googleCloud", "kong"})
 """The routers that have been tested only against a fake of their system."""
 
 
-def make_all(
+def make_all[T](
     rollout: Rollout, make: Callable[[str, RouterContext], T], secrets: Secrets | None
 ) -> tuple[list[T], list[Problem]]:
     """Call `make` with the type and the context of each router, and return the results and the problems.

@@ -228,7 +228,7 @@ def run_to_exit_code(main: Callable[[], Coroutine[Any, Any, Exit | None]], *, de
     clean_log_messages()
     try:
         return asyncio.run(main()) or Exit.OK
-    except (KeyboardInterrupt, click.Abort):
+    except KeyboardInterrupt, click.Abort:
         return Exit.INTERRUPTED
     except BrokenPipeError:
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())  # The reader has gone, so discard all output.

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterable, Mapping
-from typing import Final, TypeAlias
+from typing import Final
 
 from attrs import field, frozen
 
@@ -140,8 +140,8 @@ class Cancel:
     key: Key
 
 
-Task: TypeAlias = Measure | RunHook
-Action: TypeAlias = Ensure | Retire | Forget | Prepare | Point | Measure | RunHook | Cancel
+Task = Measure | RunHook
+Action = Ensure | Retire | Forget | Prepare | Point | Measure | RunHook | Cancel
 
 # `decide` finds the failures that concern an object by searching `ActionFailure.what` for the labels below. Programs
 # that call `decide` build the same text, so the words must not change.

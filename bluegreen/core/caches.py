@@ -10,14 +10,10 @@ from __future__ import annotations
 from collections import OrderedDict
 from collections.abc import Callable, Hashable
 from functools import wraps
-from typing import ClassVar, Generic, ParamSpec, TypeVar
-
-K = TypeVar("K")
-V = TypeVar("V")
-P = ParamSpec("P")
+from typing import ClassVar
 
 
-class LruDict(OrderedDict[K, V], Generic[K, V]):
+class LruDict[K, V](OrderedDict[K, V]):
     """A dict that holds only the entries that were most recently set with `keep`.
 
     It has room for `size` entries, and for `per_rollout` more for each rollout.
@@ -40,7 +36,7 @@ class LruDict(OrderedDict[K, V], Generic[K, V]):
         return value
 
 
-def memoized(size: int, per_rollout: int) -> Callable[[Callable[P, V]], Callable[P, V]]:
+def memoized[**P, V](size: int, per_rollout: int) -> Callable[[Callable[P, V]], Callable[P, V]]:
     """Return a decorator like `functools.lru_cache` that stores results in an `LruDict`. None is not cached."""
 
     def decorate(function: Callable[P, V]) -> Callable[P, V]:

@@ -13,14 +13,14 @@ import re
 from bisect import bisect_right
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
-from typing import Final, TypeAlias
+from typing import Final
 
 from attrs import frozen
 
 from bluegreen.core.spec import JSON
 
-Escape: TypeAlias = Callable[[str], str]
-Syntax: TypeAlias = Callable[[str], Iterator[tuple[int, int, Escape]]]
+type Escape = Callable[[str], str]
+type Syntax = Callable[[str], Iterator[tuple[int, int, Escape]]]
 """Scans a query for places that need escaping, such as quoted strings. Yields `(start, end, escape)` in order."""
 
 _ESCAPE_SEQUENCE: Final = re.compile(r"\\(.)", re.DOTALL)

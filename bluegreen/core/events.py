@@ -21,7 +21,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from datetime import datetime
 from operator import attrgetter
-from typing import Final, TypeAlias
+from typing import Final
 
 from attrs import evolve, frozen
 
@@ -151,7 +151,7 @@ class DependencyUnmet:
     need: UnmetNeed
 
 
-RecordEvent: TypeAlias = (
+RecordEvent = (
     AnalysisChanged
     | GateDecided
     | EntryAdded

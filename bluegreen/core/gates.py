@@ -15,7 +15,7 @@ import posixpath
 from collections.abc import Mapping
 from datetime import datetime, timedelta
 from enum import StrEnum
-from typing import Final, Protocol, TypeAlias
+from typing import Final, Protocol
 
 from attrs import evolve, field, frozen
 
@@ -105,7 +105,7 @@ class CannotSay:
     run: AnalysisRun | None = None
 
 
-Answer: TypeAlias = Yes | No | WaitUntil | CannotSay
+Answer = Yes | No | WaitUntil | CannotSay
 """The result of evaluating a gate."""
 HOOK_SUCCEEDED: Final = Yes("hook succeeded")
 """The answer for a hook that finished without an error. An approved hook, or an ignored failure, has another."""

@@ -10,7 +10,7 @@ from collections.abc import Awaitable, Callable, Iterable
 from datetime import datetime, timedelta
 from functools import partial
 from itertools import count
-from typing import ClassVar, Final, TypeAlias, cast
+from typing import ClassVar, Final, cast
 
 from attrs import evolve, field, frozen
 
@@ -31,7 +31,7 @@ from bluegreen.core.snapshot import Key
 from bluegreen.core.spec import OnDeadline, Rollout
 from bluegreen.core.units import backoff_s
 
-GateFunction: TypeAlias = Callable[[Release], bool | Awaitable[bool]] | Callable[[], bool | Awaitable[bool]]
+type GateFunction = Callable[[Release], bool | Awaitable[bool]] | Callable[[], bool | Awaitable[bool]]
 """A plain or coroutine function that returns True to pass a release, and False to abort it."""
 
 CALLS_MAX: Final = 5

@@ -3,13 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import TypeVar
-
-T = TypeVar("T")
-R = TypeVar("R")
 
 
-def map_repeats(convert: Callable[[T], R], items: Sequence[T]) -> list[R]:
+def map_repeats[T, R](convert: Callable[[T], R], items: Sequence[T]) -> list[R]:
     """Convert each item. An item that is the same object as the previous one shares the previous result."""
     results = list[R]()
     for index, item in enumerate(items):

@@ -235,7 +235,7 @@ class Permissions:
         try:
             async with asyncio.timeout(_REVIEW_TIMEOUT_S):
                 review = await self._api.create(_REVIEW, "", {"spec": {"resourceAttributes": fields}})
-        except (BackendError, TimeoutError):
+        except BackendError, TimeoutError:
             review = {}
         is_denied = (review.get("status") or {}).get("allowed") is False
         self._denials[request] = (time.monotonic() + _REVIEW_CACHE_S, is_denied)

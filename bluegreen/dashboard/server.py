@@ -184,7 +184,7 @@ class _DashboardServer:
         try:
             form = {field: value for field, value in (await request.post()).items() if isinstance(value, str)}
             target = (form["button"], RevisionId(form["revision"]), int(form["attempt"]))
-        except (LookupError, ValueError):
+        except LookupError, ValueError:
             return refusal(400, "Nothing was changed", "the request needs a button, a revision and an attempt")
         reason = one_line(form.get("reason", "")).strip()[:REASON_MAX]
         if target[0].startswith(UNDO_PREFIX):

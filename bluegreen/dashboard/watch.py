@@ -8,7 +8,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 from contextlib import aclosing
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import Forbidden, Gone, NotFound
@@ -20,10 +20,8 @@ REFUSED_RETRY_S: Final = 30.0
 """Seconds before the next attempt if the kind is forbidden or not installed."""
 _WATCH_PAUSE_S: Final = 0.2
 
-T = TypeVar("T")
 
-
-class KindWatch(Generic[T]):
+class KindWatch[T]:
     """Keeps `convert(object)` for each object of a kind, by namespace and object name.
 
     It watches `namespace`, or all namespaces if that is empty. If that is forbidden, it watches `fallback` instead.

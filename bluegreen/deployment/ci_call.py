@@ -9,7 +9,7 @@ import os
 from collections.abc import Awaitable, Callable, Mapping
 from contextlib import AsyncExitStack, suppress
 from pathlib import Path
-from typing import Final, Literal, TypeAlias, TypeVar
+from typing import Final, Literal
 
 from attrs import evolve, frozen
 
@@ -25,14 +25,14 @@ from bluegreen.engine.job.job import JobOptions
 from bluegreen.engine.job.report import ReleaseReport
 from bluegreen.engine.job.signals import StopSignal, library_signals, remember_signal
 from bluegreen.errors import CommandError
+from bluegreen.io.paths import is_dir
 from bluegreen.ports import Backend
 from bluegreen.ports.functions import MetricSource
 
 log = logging.getLogger("bluegreen")
 
-T = TypeVar("T")
-PathName: TypeAlias = str | os.PathLike[str]
-UntilName: TypeAlias = Literal["paused", "promoted", "healthy", "retired"]
+type PathName = str | os.PathLike[str]
+type UntilName = Literal["paused", "promoted", "healthy", "retired"]
 
 _IGNORED_OPTIONS: Final = {LOCAL: ("context", "namespace"), KUBERNETES: ("state_dir",)}
 
@@ -58,7 +58,7 @@ class BackendOptions:
             raise CommandError(f"unknown backend {backend!r}: use 'local', 'kubernetes', or a Backend object")
         self._refuse(f"the {backend} backend", *_IGNORED_OPTIONS[backend])
         state, secrets = (Path(path).absolute() if path else None for path in (self.state_dir, self.secrets_dir))
-        if secrets is not None and not secrets.is_dir():
+        if secrets is not None and not is_dir(secrets):
             raise CommandError(f"secrets_dir {secrets} is not a directory")
         store = open_store(
             backend, closing, state_dir=state, context=self.context, namespace=self.namespace, secrets=secrets
@@ -103,7 +103,7 @@ def _check_limit(option: str, limit: object) -> None:
         raise CommandError(f"{option} must be a number of seconds or None, got {limit!r}")
 
 
-def run_blocking(call: Callable[[], Awaitable[T]], name: str, instead: str = "") -> T:
+def run_blocking[T](call: Callable[[], Awaitable[T]], name: str, instead: str = "") -> T:
     """Run the function `name` in an event loop of its own. `instead` is the code for a caller that has a loop."""
     with suppress(RuntimeError):
         asyncio.get_running_loop()

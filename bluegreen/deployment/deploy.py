@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Awaitable, Callable, Mapping, Sequence
-from typing import Literal, TypeAlias
+from typing import Literal
 
 from attrs import evolve
 
@@ -41,8 +41,8 @@ from bluegreen.manifests import Loaded
 from bluegreen.ports import Backend
 from bluegreen.ports.functions import MetricSource
 
-Manifest: TypeAlias = PathName | Sequence[PathName] | Rollout | Sequence[Rollout]
-PreviewCheck: TypeAlias = Callable[[RevisionId, str], bool | Awaitable[bool]]
+type Manifest = PathName | Sequence[PathName] | Rollout | Sequence[Rollout]
+type PreviewCheck = Callable[[RevisionId, str], bool | Awaitable[bool]]
 
 
 def deploy(

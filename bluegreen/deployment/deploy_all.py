@@ -6,7 +6,7 @@ import logging
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime
-from typing import Literal, TypeVar
+from typing import Literal
 
 from attrs import evolve
 
@@ -41,8 +41,6 @@ from bluegreen.ports import Backend
 from bluegreen.ports.functions import MetricSource
 
 log = logging.getLogger("bluegreen")
-
-T = TypeVar("T")
 
 
 def deploy_all(
@@ -110,7 +108,7 @@ def _names_of(rollouts: Sequence[Rollout]) -> list[str]:
     ]
 
 
-def _by_position(rollouts: Sequence[Rollout], by_name: Mapping[str, T] | None, option: str) -> dict[int, T]:
+def _by_position[T](rollouts: Sequence[Rollout], by_name: Mapping[str, T] | None, option: str) -> dict[int, T]:
     """Return an option's values by the position of their rollouts. Raises `CommandError` for an unknown name."""
     given: object = by_name
     if not isinstance(given, Mapping | None):

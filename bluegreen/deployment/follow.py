@@ -6,7 +6,6 @@ import asyncio
 import os
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
-from typing import TypeAlias
 
 from attrs import define, evolve, field
 
@@ -37,7 +36,7 @@ from bluegreen.notifications.policy.notifier import shared_notify_queue
 
 _UNCONFIRMED_ROLLBACK = "live traffic may still be on the aborted revision"
 
-SaveCommand: TypeAlias = Callable[[Engine], Awaitable[EndCondition]]
+type SaveCommand = Callable[[Engine], Awaitable[EndCondition]]
 """A function that saves a command and returns the goal to wait for."""
 
 

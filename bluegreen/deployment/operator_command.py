@@ -5,7 +5,7 @@ from __future__ import annotations
 import getpass
 import os
 from datetime import datetime
-from typing import Literal, TypeAlias
+from typing import Literal
 
 from attrs import frozen
 
@@ -15,7 +15,7 @@ from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.engine.validation import must_be_in_attempt, must_have_gate
 from bluegreen.errors import IllegalCommand
 
-CommandName: TypeAlias = Literal["promote", "promote-full", "abort", "retry", "approve", "reject"]
+type CommandName = Literal["promote", "promote-full", "abort", "retry", "approve", "reject"]
 
 
 @frozen
@@ -60,5 +60,5 @@ def user() -> str:
     """Return the name of the user who runs this program."""
     try:
         return getpass.getuser()
-    except (OSError, KeyError):
+    except OSError, KeyError:
         return f"user {os.getuid()}"

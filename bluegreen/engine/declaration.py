@@ -5,7 +5,6 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable, Collection
 from datetime import datetime
-from typing import TypeAlias
 
 from attrs import evolve, frozen
 
@@ -21,7 +20,7 @@ from bluegreen.ports.abilities import DeclaringWorkloads, RevisionDeclarer, has_
 
 log = logging.getLogger("bluegreen")
 
-Amendment: TypeAlias = Callable[[Record, Rollout, WorkloadsState], Record]
+type Amendment = Callable[[Record, Rollout, WorkloadsState], Record]
 """Returns the record to save with a rollout, given the stored record, that rollout and its workloads."""
 
 

@@ -9,16 +9,13 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
-from typing import TYPE_CHECKING, Final, Generic, Protocol, TypeVar, overload
+from typing import TYPE_CHECKING, Final, Protocol, overload
 
 from attrs import define, field
 
 if TYPE_CHECKING:  # commands that only read do not load the engine
     from bluegreen.engine.driver import Driver
 
-R = TypeVar("R")
-V = TypeVar("V")
-V_co = TypeVar("V_co", covariant=True)
 
 FOLLOW_S: Final = 0.5
 """Seconds between two reads by a command that follows another process or a controller."""
@@ -26,10 +23,10 @@ POLL_INTERVAL_S: Final = 0.2
 """Seconds between two reads by an engine that is not running."""
 
 
-class ViewSource(Protocol[V_co]):
+class ViewSource[V](Protocol):
     """A stream of views of one rollout. Both methods may be cancelled, so they must not write."""
 
-    async def read(self) -> V_co:
+    async def read(self) -> V:
         """Return the latest view."""
 
     async def changed(self) -> None:
@@ -43,17 +40,17 @@ class Stop(Protocol):
     def received(self) -> object:
         """None until the wait must stop."""
 
-    async def or_(self, other: asyncio.Future[V]) -> object:
+    async def or_[V](self, other: asyncio.Future[V]) -> object:
         """Wait until `other` is done or the wait must stop."""
 
 
 @overload
-async def follow(source: ViewSource[V], judge: Callable[[V], Awaitable[R | None]]) -> R: ...
+async def follow[V, R](source: ViewSource[V], judge: Callable[[V], Awaitable[R | None]]) -> R: ...
 @overload
-async def follow(source: ViewSource[V], judge: Callable[[V], Awaitable[R | None]], stop: Stop) -> R | None: ...
+async def follow[V, R](source: ViewSource[V], judge: Callable[[V], Awaitable[R | None]], stop: Stop) -> R | None: ...
 
 
-async def follow(
+async def follow[V, R](
     source: ViewSource[V], judge: Callable[[V], Awaitable[R | None]], stop: Stop | None = None
 ) -> R | None:
     """Pass each view to `judge`, and return its first result that is not None. Return None if `stop` comes first.
@@ -87,7 +84,7 @@ async def follow(
 
 
 @define
-class PolledSource(Generic[V]):
+class PolledSource[V]:
     """Calls `fetch` every `interval_s` seconds. `last` is the latest view, and is also the first if it is given."""
 
     fetch: Callable[[], Awaitable[V]]
@@ -107,7 +104,7 @@ class PolledSource(Generic[V]):
 
 
 @define
-class EngineSource(Generic[V]):
+class EngineSource[V]:
     """Calls `fetch` after each step of a running engine, and at least every `recheck_s` seconds if that is given.
 
     While the engine is not running, it polls. It raises `RecordError` if the engine finds the record unusable.

@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Awaitable, Callable, Iterable
 from datetime import datetime
 from functools import partial
-from typing import Any, TypeAlias, TypeVar, cast
+from typing import Any, cast
 
 from attrs import evolve, frozen
 
@@ -30,9 +30,8 @@ from bluegreen.errors import error_text, is_permanent, is_unexpected
 from bluegreen.ports import Backend, Router, Stored
 from bluegreen.ports.abilities import ProbingRouter, SlowAdapter, has_ability
 
-T = TypeVar("T")
-_Reader: TypeAlias = Callable[[Rollout], Awaitable[tuple[object, ...]]]
-_Reads: TypeAlias = dict[str, asyncio.Task[object]]
+type _Reader = Callable[[Rollout], Awaitable[tuple[object, ...]]]
+type _Reads = dict[str, asyncio.Task[object]]
 """Running reads, by the name of the `Snapshot` field that each is for."""
 
 LOOK_TIMEOUT_S = 5.0
@@ -181,7 +180,7 @@ class WorldReader:
             await asyncio.wait(pending, timeout=limit_s)
         return {name: read.result() if read.done() else late for name, read in reads.items()}
 
-    async def _read_part(
+    async def _read_part[T](
         self, what: str, adapter: object, read: Callable[[], Awaitable[T]], expected_type: type[T]
     ) -> Observed[T] | Unobserved:
         started_at: datetime = self._clock.now()

@@ -138,7 +138,7 @@ class _Backlog:
             _, call = self._calls.popleft()
             try:
                 await call
-            except (Exception, asyncio.CancelledError):
+            except Exception, asyncio.CancelledError:
                 if task.cancelling():
                     raise
                 log.exception(_RAISED)

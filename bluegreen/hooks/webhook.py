@@ -267,7 +267,7 @@ def _parse_call(hook: Mapping[str, JSON]) -> _Call:
         images = {name: release[name] for name in _IMAGE_FIELDS if name in release}
         payload = {**{name: release.get(name) for name in _RELEASE_FIELDS}, **images, **custom_fields}
         text = json.dumps(payload, allow_nan=False)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         raise PermanentBackendError(
             "the webhook's body is not valid JSON", remedy="remove NaN and infinite numbers from the body"
         ) from None

@@ -52,7 +52,7 @@ class ServerResponse:
         """Return the body parsed as JSON, or None if it is not valid JSON."""
         try:
             return json.loads(self.body)
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             return None
 
 

@@ -19,6 +19,6 @@ def retry_after_s(value: str) -> float | None:
         when = parsedate_to_datetime(value)
         when = when if when.tzinfo else when.replace(tzinfo=UTC)
         after_s = (when - datetime.now(UTC)).total_seconds()
-    except (ValueError, TypeError, OverflowError):
+    except ValueError, TypeError, OverflowError:
         return None
     return min(max(0.0, after_s), RETRY_AFTER_MAX_S)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
-from typing import TypeAlias
 
 from attrs import field, frozen
 
@@ -24,7 +23,7 @@ class Hit:
     values: Mapping[str, object] = field(factory=dict[str, object])
 
 
-Check: TypeAlias = Callable[[Surroundings], Iterator[Hit]]
+type Check = Callable[[Surroundings], Iterator[Hit]]
 
 
 @frozen

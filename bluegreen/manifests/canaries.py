@@ -7,7 +7,7 @@ nodes, before anything is validated.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from typing import Final, TypeAlias
+from typing import Final
 
 from attrs import frozen
 
@@ -23,7 +23,7 @@ _SERVICE_FIELDS: Final = frozenset(
     f"{role}Service" for role in ("active", "preview", "stable", "canary", "ping", "pong", "root")
 )
 
-_Key: TypeAlias = tuple[str, str, str]
+type _Key = tuple[str, str, str]
 """The kind, namespace and name by which an object is referred to. A RolloutPolicy has the name of its Rollout."""
 
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from graphlib import CycleError, TopologicalSorter
 from itertools import pairwise
-from typing import TypeAlias
 
 from attrs import frozen
 
@@ -15,7 +14,7 @@ from bluegreen.errors import nearest
 from bluegreen.lint import Part, Surroundings
 from bluegreen.manifests.schema.fields import Field
 
-RolloutKey: TypeAlias = tuple[str, str]
+type RolloutKey = tuple[str, str]
 """A rollout's namespace and name."""
 
 

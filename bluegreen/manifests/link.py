@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Container, Iterator, Mapping, Sequence
 from functools import partial
-from typing import TypeAlias
 
 from attrs import evolve, frozen
 
@@ -30,12 +29,12 @@ from bluegreen.manifests.schema.fields import TOGETHER, Field
 from bluegreen.manifests.syntax.problems import Path, shortened
 from bluegreen.plugins import gates_of_policy
 
-Check: TypeAlias = Callable[[Rollout], tuple[Sequence[Problem], Sequence[Problem]]]
+type Check = Callable[[Rollout], tuple[Sequence[Problem], Sequence[Problem]]]
 """A backend's validation of a rollout, which returns errors and warnings.
 
 Each problem's path starts with `spec` or `metadata`. For a Service, it starts with `Service` and the Service's name.
 """
-CheckAround: TypeAlias = Callable[[Rollout, Sequence[JSON]], tuple[Sequence[Finding], Sequence[Finding]]]
+type CheckAround = Callable[[Rollout, Sequence[JSON]], tuple[Sequence[Finding], Sequence[Finding]]]
 """A backend's validation of a rollout together with its related objects, which returns errors and warnings."""
 
 

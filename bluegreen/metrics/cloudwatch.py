@@ -95,7 +95,7 @@ class CloudWatch:
             raise _api_error(str(details.get("Code", "")), metadata.get("HTTPStatusCode", 0), headers) from None
         except BotoCoreError as error:
             raise _botocore_error(type(error).__name__) from None
-        except (KeyError, ResponseParserError):
+        except KeyError, ResponseParserError:
             raise BackendError("the CloudWatch endpoint returned a response that is not valid for CloudWatch") from None
         except (ValueError, TypeError) as error:
             raise BackendError(f"the request to CloudWatch failed: {type(error).__name__}") from None

@@ -185,7 +185,7 @@ async def _start(command: _CommandQuery, folder: str, output: FileIO, errors: Fi
         # With asyncio's own pipes, waiting for the program would also wait for any child that holds a pipe open.
         env = {**base_environment(), **command.env}
         return await start_child(command.argv, env, folder, stdout=output, stderr=errors)
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         message = "the program, the interpreter in its #! line, or its working directory was not found"
         remedy = "check the paths in the command metric's `argv` and `cwd`"
         raise PermanentBackendError(message, remedy=remedy) from None
@@ -218,7 +218,7 @@ def _parse_output(text: str) -> JSON:
     try:
         value: JSON = json.loads(text)
         return value if _depth(value) <= _DEPTH_MAX else text
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return text
 
 

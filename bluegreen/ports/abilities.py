@@ -14,21 +14,19 @@ from datetime import datetime
 from functools import cache
 from inspect import getattr_static, isfunction
 from types import MethodType
-from typing import Protocol, TypeGuard, TypeVar
+from typing import Protocol, TypeGuard
 
 from bluegreen.core.snapshot import RouterState
 from bluegreen.core.spec import JSON, Rollout, SecretKeyRef
 from bluegreen.errors import Problem
 from bluegreen.ports import Watched
 
-A = TypeVar("A")
 
-
-def has_ability(adapter: object, ability: Callable[..., A]) -> TypeGuard[A]:
+def has_ability[A](adapter: object, ability: Callable[..., A]) -> TypeGuard[A]:
     """Return True if the adapter has every member of the Protocol `ability`. None, False or zero counts as missing.
 
-    Do not use `isinstance` for this. It is slow on Python 3.11, and from 3.12 it does not see the members that a
-    wrapper forwards with `__getattr__`. `ability` is not annotated as `type[A]`, because mypy rejects a Protocol there.
+    Do not use `isinstance` for this. It does not see the members that a wrapper forwards with `__getattr__`.
+    `ability` is not annotated as `type[A]`, because mypy rejects a Protocol there.
     """
     return all(getattr(adapter, name, None) for name in _members(ability))
 

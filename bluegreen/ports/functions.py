@@ -5,9 +5,10 @@ from __future__ import annotations
 import asyncio
 import inspect
 import traceback
+from annotationlib import Format
 from collections.abc import Callable, Mapping
 from pathlib import Path
-from typing import TypeAlias, cast
+from typing import cast
 
 from attrs import field, frozen
 
@@ -15,7 +16,7 @@ from bluegreen.core.spec import JSON
 from bluegreen.errors import BackendError
 from bluegreen.ports.metrics import MetricProvider
 
-MetricSource: TypeAlias = "MetricProvider | Callable[[Mapping[str, JSON]], object] | Callable[[], object]"
+type MetricSource = MetricProvider | Callable[[Mapping[str, JSON]], object] | Callable[[], object]
 """A metric provider, or a plain or coroutine function that takes the metric's query and returns the measurement."""
 
 
@@ -55,9 +56,14 @@ def is_callable_with_one_argument_or_none(function: Callable[..., object]) -> bo
     return _accepts(function, None) or _accepts(function)
 
 
+def signature_of(function: Callable[..., object]) -> inspect.Signature:
+    """Return the signature of a user's function, whose annotations may name what only a type checker imports."""
+    return inspect.signature(function, annotation_format=Format.FORWARDREF)
+
+
 def _accepts(function: Callable[..., object], *arguments: object) -> bool:
     try:
-        inspect.signature(function).bind(*arguments)
+        signature_of(function).bind(*arguments)
     except TypeError:
         return False
     except ValueError:  # some built-in functions have no signature

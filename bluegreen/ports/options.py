@@ -187,7 +187,7 @@ def _parse_ref(value: JSON) -> SecretKeyRef | None:
     try:
         name = value["valueFrom"]["secretKeyRef"]["name"]
         key = value["valueFrom"]["secretKeyRef"]["key"]
-    except (KeyError, TypeError):
+    except KeyError, TypeError:
         return None
     exact = value == {"valueFrom": {"secretKeyRef": {"name": name, "key": key}}}
     return SecretKeyRef(name, key) if exact and TEXT.accepts(name) and TEXT.accepts(key) else None

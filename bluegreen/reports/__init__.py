@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from bluegreen.errors import CommandError
+from bluegreen.io.paths import is_file
 
 if TYPE_CHECKING:
     from bluegreen.reports.outline import Outline as Outline
@@ -65,7 +66,7 @@ def write(content: ReportContent | Outline, path: str | os.PathLike[str], format
     target = Path(path)
     target.parent.mkdir(parents=True, exist_ok=True)
     append = format == "markdown" and not target.suffix
-    if append and target.is_file() and target.stat().st_size:
+    if append and is_file(target) and target.stat().st_size:
         text = "\n\n" + text  # the existing text may end in the middle of a line, a table or a list
     with target.open("a" if append else "w", encoding="utf-8", newline="\n") as file:
         file.write(text)

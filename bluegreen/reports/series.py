@@ -14,7 +14,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from itertools import islice
-from typing import Final, TypeAlias
+from typing import Final
 
 from attrs import frozen
 
@@ -35,7 +35,7 @@ _NEGATED: Final = {"<": ">=", "<=": ">", ">": "<=", ">=": "<", "==": "!=", "!=":
 _MIRRORED: Final = {"<": ">", "<=": ">=", ">": "<", ">=": "<=", "==": "==", "!=": "!="}
 _CONVERSIONS: Final = ("asFloat", "float", "double", "asInt")
 
-ValuePath: TypeAlias = tuple[str | int, ...]
+type ValuePath = tuple[str | int, ...]
 """The keys and indexes that lead from `result` to a number or to a list of numbers."""
 
 
@@ -172,6 +172,6 @@ def _number(value: JSON) -> float | None:
         return None
     try:
         number = float(value)
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         return None
     return number if abs(number) <= LARGEST else None

@@ -7,7 +7,7 @@ drawn twice as often.
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from bluegreen.core.gate_order import gates_of
 from bluegreen.core.gates import Stage
@@ -33,7 +33,7 @@ from bluegreen.testing.simulator.faults import (
     Twin,
 )
 
-Choices: TypeAlias = Mapping[str, tuple[Any, ...]]
+type Choices = Mapping[str, tuple[Any, ...]]
 """The possible values of each field, by field name."""
 
 # Rollouts.
@@ -138,7 +138,7 @@ RESTORE: Final[Choices] = {
 }
 """The fields of a `LoseRecord` in which every object vanishes, and is restored from a backup."""
 
-Fault: TypeAlias = tuple[type[Any], Choices]
+type Fault = tuple[type[Any], Choices]
 """A fault class from `simulator.faults`, and the choices for each of its fields except `at_s`."""
 
 

@@ -10,11 +10,11 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable, Coroutine, Generator, Iterator
-from typing import Any, TypeAlias
+from typing import Any
 
 import pytest
 
-RunInVirtualTime: TypeAlias = Callable[[Coroutine[Any, Any, Any]], Any]
+type RunInVirtualTime = Callable[[Coroutine[Any, Any, Any]], Any]
 """The type of the `virtual_time` fixture: a function that runs a coroutine to completion and returns its result."""
 _NO_FAULTY_BUILD = "no build is faulty, so"
 """The start of the warning that a `Trace` logs for a level that may have been meant as a real value."""

@@ -6,11 +6,7 @@ import asyncio
 import selectors
 from collections.abc import Callable, Coroutine
 from datetime import UTC, datetime, timedelta
-from typing import Any, TypeVar, TypeVarTuple
-
-Ts = TypeVarTuple("Ts")
-T = TypeVar("T")
-"""The result type of the coroutine that `run` runs."""
+from typing import Any
 
 
 class Deadlock(RuntimeError):
@@ -53,7 +49,7 @@ class VirtualTimeLoop(asyncio.SelectorEventLoop):
         """Return the real time at which the loop was created, plus the virtual time since. `Clock` starts from it."""
         return self._created_at + timedelta(seconds=self.time())
 
-    def run_in_executor(self, executor: Any, func: Callable[[*Ts], T], *args: *Ts) -> asyncio.Future[T]:
+    def run_in_executor[*Ts, T](self, executor: Any, func: Callable[[*Ts], T], *args: *Ts) -> asyncio.Future[T]:
         """Call the function at once instead of in a thread. Virtual time would run ahead while a thread works."""
         future: asyncio.Future[T] = self.create_future()
         try:
@@ -63,7 +59,7 @@ class VirtualTimeLoop(asyncio.SelectorEventLoop):
         return future
 
 
-def run(main: Coroutine[Any, Any, T]) -> T:
+def run[T](main: Coroutine[Any, Any, T]) -> T:
     """Run a coroutine to completion in virtual time and return its result."""
     with asyncio.Runner(loop_factory=VirtualTimeLoop) as runner:
         return runner.run(main)

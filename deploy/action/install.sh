@@ -3,8 +3,8 @@
 # Every package except the user's plugins is pinned by hash in requirements.lock.
 set -euo pipefail
 
-if ! "$INPUT_PYTHON" -I -c 'import sys; sys.exit(sys.version_info < (3, 11))'; then
-  echo "::error::bluegreen needs Python 3.11 or newer. Add actions/setup-python before this step, or set the input python."
+if ! "$INPUT_PYTHON" -I -c 'import sys; sys.exit(sys.version_info < (3, 14))'; then
+  echo "::error::bluegreen needs Python 3.14 or newer. Add actions/setup-python before this step, or set the input python."
   exit 1
 fi
 

@@ -1,7 +1,7 @@
 """Runs the conformance suites on the three adapters."""
 
 import asyncio
-from contextlib import asynccontextmanager
+from contextlib import ExitStack, asynccontextmanager, closing
 from pathlib import Path
 
 import pytest
@@ -19,8 +19,9 @@ TARGETS = (Target(RevisionId("a")), Target(RevisionId("b")), Target(RevisionId("
 
 @pytest.fixture
 def connect(tmp_path: Path):
-    """Return a function that opens a connection to this test's own database."""
-    return lambda: open_database(str(tmp_path / "shop.db"))
+    """Yield a function that opens a connection to this test's own database."""
+    with ExitStack() as opened:
+        yield lambda: opened.enter_context(closing(open_database(str(tmp_path / "shop.db"))))
 
 
 @pytest.mark.parametrize("rule", workloads.RULES)

@@ -48,7 +48,7 @@ async def send_request(session: aiohttp.ClientSession, url: str, number: int, ta
     try:
         async with session.request("POST" if number % 2 else "GET", url) as reply:
             tally.add((await reply.text()).strip() or NO_RESPONSE, ok=reply.status == 200)
-    except (aiohttp.ClientError, TimeoutError):
+    except aiohttp.ClientError, TimeoutError:
         tally.add(NO_RESPONSE, ok=False)
 
 

@@ -16,6 +16,8 @@ jobs:
     steps:
       - uses: actions/checkout@v4
         with: {submodules: true, persist-credentials: false}
+      - uses: actions/setup-python@v5
+        with: {python-version: "3.14"}
       - uses: ./vendor/bluegreen
         with:
           command: lint
@@ -33,6 +35,8 @@ jobs:
     steps:
       - uses: actions/checkout@v4
         with: {submodules: true, persist-credentials: false}
+      - uses: actions/setup-python@v5
+        with: {python-version: "3.14"}
       - name: Log in to the cluster
         env:
           CONTENT: ${{ secrets.KUBECONFIG }}

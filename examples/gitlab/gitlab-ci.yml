@@ -5,7 +5,7 @@
 stages: [test, deploy]
 
 .bluegreen:
-  image: python:3.13
+  image: python:3.14
   before_script:
     - pip install "bluegreen[cli,kubernetes] @ $BLUEGREEN_SOURCE"
 

@@ -7,7 +7,7 @@ from collections.abc import AsyncGenerator, Coroutine, Generator
 from contextlib import asynccontextmanager, contextmanager
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 from unittest.mock import patch
 
 import click
@@ -29,7 +29,6 @@ from bluegreen.errors import BluegreenError, DriverBusy
 from bluegreen.ports import Backend, Stored
 from bluegreen.testing import virtual_time
 
-T = TypeVar("T")
 BEGAN = datetime(2026, 1, 1, tzinfo=UTC)
 COMMON = ("state_dir", "output", "debug", "backend", "context", "namespace", "secrets")
 
@@ -45,7 +44,7 @@ class Said:
 class MemoryRollout(RolloutHandle):
     """One rollout of the machine. Its replicas are started and probed only while somebody drives."""
 
-    def __init__(self, machine: "Machine", name: str) -> None:
+    def __init__(self, machine: Machine, name: str) -> None:
         self.plain, self.namespace = name, "default"
         self._machine = machine
 
@@ -201,7 +200,7 @@ class Machine(RolloutStore):
         return world.state(world.revisions[shown]) if isinstance(shown, str) and shown in world.revisions else None
 
 
-def play(main: Coroutine[Any, Any, T], machine: Machine) -> T:
+def play[T](main: Coroutine[Any, Any, T], machine: Machine) -> T:
     """Runs a scenario in virtual time, on this machine."""
     with _instead_of_the_real(machine):
         return virtual_time.run(main)

@@ -3,6 +3,7 @@
 import os
 import subprocess
 import sys
+import urllib.error
 import urllib.request
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -137,5 +138,8 @@ def ask(port: int) -> str:
     try:
         with urllib.request.urlopen(f"http://127.0.0.1:{port}/", timeout=5) as reply:
             return str(reply.read().decode().strip())
+    except urllib.error.HTTPError as response:
+        with response:
+            return f"HTTPError: {response}"
     except OSError as error:
         return f"{type(error).__name__}: {error}"

@@ -228,7 +228,7 @@ def test_the_action_installs_its_own_checkout_without_the_uv_settings_of_the_rep
     for file in ("pyproject.toml", "requirements.lock", "README.md", "LICENSE"):
         shutil.copy(ROOT / file, runner.checkout)
     (runner.workspace / "pyproject.toml").write_text(UV_SETTINGS)
-    assert "needs Python 3.11" in runner.run("install", python="false").log
+    assert "needs Python 3.14" in runner.run("install", python="false").log
     result = runner.run("install", python=sys.executable, plugins="editables")
     assert result.code == 0, result.log
     installed = Runner(runner.workspace, runner.cli, Path(result.outputs["bin"]))

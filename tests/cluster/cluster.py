@@ -122,6 +122,7 @@ class Cluster:
         """
         headers = {"Authorization": f"Bearer {token('admin')}", "Content-Type": content}
         trusted = ssl.create_default_context(cafile=self.certificate)
+        trusted.verify_flags &= ~ssl.VERIFY_X509_STRICT  # some tests give the server a CA without key identifiers
         connection = HTTPSConnection("127.0.0.1", PORT, context=trusted, timeout=30)
         with self.network.entered(), closing(connection):
             connection.request(method, path, body.encode(), headers)

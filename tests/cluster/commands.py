@@ -6,13 +6,13 @@ import os
 import sys
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Final, TypeAlias
+from typing import Final
 
 from tests.cluster.cluster import PORT, Cluster
 from tests.cluster.network import NODE, PODS, SERVICES
 from tests.cluster.programs import find, on_path
 
-Command: TypeAlias = Sequence[str | Path]
+type Command = Sequence[str | Path]
 
 NODE_NAME: Final = "node-0"
 PROXY_HEALTH: Final = "http://127.0.0.1:10256/healthz"

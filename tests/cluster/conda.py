@@ -35,7 +35,7 @@ PACKAGES: Final[Mapping[str, tuple[str, str]]] = {
     "kubectl": (f"kubernetes-client={KUBERNETES}", "bin/kubectl"),
     "kubelet": (f"kubernetes-server={KUBERNETES}", "bin/kubelet"),
     "nginx": ("nginx=1.31.1", "sbin/nginx"),  # bin/nginx is a wrapper script that adds options
-    "python3.13": ("python=3.13.16", "bin/python3.13"),  # the base of the controller's image on the real node
+    "python3.14": ("python=3.14.8", "bin/python3.14"),  # the base of the controller's image on the real node
     "traefik": ("traefik=3.7.1", "bin/traefik"),
 }
 """Each program's package, and the path of its executable in the environment."""

@@ -6,7 +6,7 @@ import asyncio
 import copy
 import random
 from collections.abc import AsyncGenerator, Callable
-from typing import Any, Final, TypeVar, cast
+from typing import Any, Final, cast
 
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import AlreadyExists, NotFound
@@ -15,8 +15,6 @@ from bluegreen.backends.kubernetes.client.transport import TIMEOUT_S
 from bluegreen.errors import BackendError, Conflict
 
 NAMESPACE: Final = "bluegreen"
-
-_T = TypeVar("_T")
 
 
 class Server:
@@ -152,13 +150,13 @@ class Line:
                 raise BackendError("the server went away")
             await self._server.news.wait()
 
-    async def _call(self, do: Callable[[], _T]) -> _T:
+    async def _call[T](self, do: Callable[[], T]) -> T:
         """What is on its way arrives, whether the caller still waits for it or not."""
         if self.cut or self._server.away:
             await asyncio.sleep(0.01)
             raise BackendError("the server cannot be reached")
 
-        async def carried() -> _T | BackendError:
+        async def carried() -> T | BackendError:
             await asyncio.sleep(self._chance.uniform(0, self.slow_s))
             try:
                 return copy.deepcopy(do())

@@ -7,7 +7,7 @@ from collections.abc import Callable, Coroutine, Iterable, Mapping
 from contextlib import suppress
 from functools import cache
 from types import SimpleNamespace
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from attrs import evolve
 
@@ -37,7 +37,7 @@ from bluegreen.ports import NoData
 from bluegreen.testing import virtual_time
 from tests.support.worlds import Says, rollout
 
-Play: TypeAlias = Callable[[Engine, World], Coroutine[Any, Any, None]]
+type Play = Callable[[Engine, World], Coroutine[Any, Any, None]]
 
 
 class Heard:

@@ -5,14 +5,14 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable, Mapping
 from contextlib import aclosing
-from typing import Any, TypeAlias
+from typing import Any
 
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.kinds import Kind
 from bluegreen.errors import BackendError
 from tests.support.waiting import WITHIN_S
 
-There: TypeAlias = Mapping[str, Any]
+type There = Mapping[str, Any]
 """The objects of a kind, by their names."""
 
 

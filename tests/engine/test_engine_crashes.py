@@ -89,7 +89,7 @@ def calls_of_a_release() -> int:
     return counted
 
 
-async def ended_at(number: int, end: Callable[["asyncio.Task[None]"], Callable[[], None]]) -> None:
+async def ended_at(number: int, end: Callable[[asyncio.Task[None]], Callable[[], None]]) -> None:
     """The release is ended in this way at this port call, and finished by another engine."""
     world = World(DECLARED, ready_after_s=1)
     releasing = asyncio.ensure_future(release(world))
@@ -104,12 +104,12 @@ async def ended_at(number: int, end: Callable[["asyncio.Task[None]"], Callable[[
     assert watch.outages + after.outages == []
 
 
-def cancelling(releasing: "asyncio.Task[None]") -> Callable[[], None]:
+def cancelling(releasing: asyncio.Task[None]) -> Callable[[], None]:
     """Somebody cancels whoever uses the engine."""
     return lambda: void(releasing.cancel())
 
 
-def killing(_releasing: "asyncio.Task[None]") -> Callable[[], None]:
+def killing(_releasing: asyncio.Task[None]) -> Callable[[], None]:
     """The process dies in this very call."""
 
     def die() -> None:
@@ -125,7 +125,7 @@ def void(_value: object) -> None:
 @pytest.mark.search
 @pytest.mark.parametrize("end", [cancelling, killing])
 def test_ended_at_any_await_it_leaves_a_world_that_another_engine_finishes_from(
-    end: Callable[["asyncio.Task[None]"], Callable[[], None]],
+    end: Callable[[asyncio.Task[None]], Callable[[], None]],
 ) -> None:
     total = calls_of_a_release()
     assert total > 50

@@ -132,7 +132,7 @@ def test_no_shape_of_an_object_makes_a_rule_fail():
         *COPIES,
         binding(""),
         "{kind: Namespace, metadata: {name: default, labels: {istio.io/dataplane-mode: ambient}}}",
-        *map(workload, ("CronJob", "Deployment"), "ab"),
+        *map(workload, ("CronJob", "Deployment"), "ab", strict=True),
         scaler("name: shop"),
         "{kind: RolloutPolicy, spec: {rolloutRef: {name: shop}, after: [{name: api}]}}",
     ]

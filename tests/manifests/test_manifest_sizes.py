@@ -81,6 +81,7 @@ def test_each_further_rollout_takes_the_same_work(layout: str, tmp_path: Path, m
         (tmp_path / "all.yaml").write_text("".join(map(LAYOUTS[layout], range(10, 10 + count))))
         return lines_run(lambda: read(tmp_path, check_around=check_around, elsewhere=("Service", "AnalysisTemplate")))
 
+    re.purge()  # a full cache would evict patterns between the runs
     work(8)  # fills caches
     few, more, most = map(work, (2, 5, 8))
     # One line for each pair of rollouts would add 18.

@@ -38,7 +38,7 @@ CONSTANTS = {
     "Length of a custom SQL delimiter": "migrations.syntax.tokens.DELIMITER_MAX",
     "Length of an SQL name, beyond which its statement is reported as `unknown`": "migrations.syntax.cursor.NAME_MAX",
     "Part of an SQL allowance's reason that is reported": "migrations.allowances.REASON_SHOWN_MAX",
-    "Nesting depth of a manifest": "manifests.syntax.nodes.DEPTH_MAX",
+    "Nesting depth of a manifest": "manifests.syntax.syntax_errors.DEPTH_MAX",
     "Length of an object's name": "manifests.schema.readers._NAME_MAX",
     "Length of a Service or namespace name": "manifests.schema.readers._HOST_PART_MAX",
     "Routers in one policy": "manifests.kinds.policy.ROUTERS_MAX",

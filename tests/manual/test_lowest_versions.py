@@ -25,7 +25,6 @@ pytestmark = [
     pytest.mark.manual,
     pytest.mark.nightly,
     pytest.mark.timeout(900),
-    pytest.mark.skipif(sys.version_info >= (3, 12), reason="needs Python 3.11, for which all old versions have wheels"),
 ]
 
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]

@@ -43,7 +43,7 @@ def gone(file: Path) -> Callable[[], Awaitable[bool]]:
     async def check() -> bool:
         try:
             return "State:\tZ" in status.read_text()
-        except (FileNotFoundError, ProcessLookupError):  # also while it is read
+        except FileNotFoundError, ProcessLookupError:  # also while it is read
             return True
 
     return check

@@ -13,6 +13,7 @@ from urllib.parse import parse_qs
 import pytest
 import pytest_asyncio
 from aiohttp import web
+from aiohttp.test_utils import RawTestServer
 from attrs import frozen
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
@@ -22,6 +23,7 @@ from cryptography.x509.oid import NameOID
 from bluegreen.metrics import Context
 from bluegreen.metrics.prometheus import Prometheus
 from bluegreen.ports import Reading
+from tests.backends.kubernetes.authority import Authority
 from tests.metrics.servers.measuring import Measuring
 from tests.metrics.servers.prometheus import prometheus_server
 from tests.metrics.servers.shop import serving
@@ -109,6 +111,17 @@ async def test_ca_cert_is_trusted_beside_the_system_s_and_ca_instead(
     )
     assert await measuring.value("prometheus", {**query, "caCert": another}) == [1.0]
     assert "untrusted TLS certificate" in (await measuring.outcome("prometheus", {**query, "ca": another})).error
+
+
+async def test_a_private_ca_needs_no_key_identifiers(measuring: Measuring, tmp_path: Path) -> None:
+    async def answer(_request: web.Request) -> web.Response:
+        return web.json_response({"status": "success", "data": {"resultType": "scalar", "result": [0, "1"]}})
+
+    authority, server = Authority(), RawTestServer(answer)
+    await server.start_server(ssl=authority.server_context(tmp_path))
+    async with server:
+        query = {"address": f"https://localhost:{server.port}", "query": "1", "ca": authority.certificate}
+        assert await measuring.value("prometheus", query) == 1.0
 
 
 async def test_so_does_a_password_in_the_address(guarded: Guarded, measuring: Measuring) -> None:
@@ -345,7 +358,7 @@ async def closing_kept_connections() -> AsyncGenerator[tuple[str, list[bytes]]]:
                 if number == 0:
                     writer.write(answer)
                     await writer.drain()
-        except (OSError, asyncio.IncompleteReadError):
+        except OSError, asyncio.IncompleteReadError:
             pass
         finally:
             writer.close()

@@ -339,7 +339,7 @@ async def prometheus(program: str, target: str, folder: Path) -> AsyncGenerator[
         async def ready() -> bool:
             try:
                 return bool(await ask("h_bucket"))
-            except (ClientError, KeyError, ValueError):
+            except ClientError, KeyError, ValueError:
                 return False
 
         try:

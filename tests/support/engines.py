@@ -6,7 +6,7 @@ import functools
 from collections.abc import AsyncGenerator, Callable, Coroutine
 from contextlib import asynccontextmanager
 from datetime import timedelta
-from typing import Any, TypeVar
+from typing import Any
 
 from bluegreen import Engine, Healthy, Rollout
 from bluegreen.backends.memory import World, backend_for
@@ -15,8 +15,6 @@ from bluegreen.engine.events import Event
 from bluegreen.ports import Backend
 from bluegreen.testing.virtual_time import run
 from tests.support.worlds import START, rollout
-
-E = TypeVar("E")
 
 
 def virtual(test: Callable[[], Coroutine[Any, Any, None]]) -> Callable[[], None]:
@@ -50,7 +48,7 @@ class Told:
     def __call__(self, event: Event) -> None:
         self.events.append(event)
 
-    def of(self, kind: type[E]) -> list[E]:
+    def of[E](self, kind: type[E]) -> list[E]:
         """The events of one kind, in order."""
         return [event for event in self.events if isinstance(event, kind)]
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Coroutine, Iterable, Mapping
 from datetime import datetime, timedelta
-from typing import Any, TypeVar
+from typing import Any
 
 import attrs
 from attrs import evolve, field, frozen
@@ -22,10 +22,6 @@ from bluegreen.core.undo import choose_undo, undone_revisions
 from bluegreen.errors import BackendError, Conflict
 from bluegreen.ports import Backend
 from bluegreen.testing.simulator.engine_process import START as START
-
-T = TypeVar("T")
-P = TypeVar("P", bound=Phase)
-A = TypeVar("A", bound=Action)
 
 _STRATEGY = {one.name for one in attrs.fields(BlueGreen)}
 _POLICY = {one.name for one in attrs.fields(RolloutPolicy)}
@@ -112,7 +108,7 @@ def hooking(release: Release) -> tuple[Task, ...]:
     return (RunHook(Key(release.revision, release.attempt, "migrate"), {"command": ["migrate"]}),)
 
 
-def at_once(coroutine: Coroutine[Any, Any, T]) -> T:
+def at_once[T](coroutine: Coroutine[Any, Any, T]) -> T:
     """Runs a coroutine that waits for nothing (each port of an unscripted memory world), without a loop."""
     try:
         coroutine.send(None)
@@ -164,7 +160,7 @@ class Play:
             Snapshot(workloads, layers, self.born, outcomes=tuple(self.outcomes), running=frozenset(self.running))
         )
 
-    def _see(self, what: str, reading: Coroutine[Any, Any, T]) -> Observed[T] | Unobserved:
+    def _see[T](self, what: str, reading: Coroutine[Any, Any, T]) -> Observed[T] | Unobserved:
         try:
             value = at_once(reading)
         except BackendError as error:
@@ -229,7 +225,7 @@ class Play:
                 return decision
         raise AssertionError(f"it never comes to rest: {self.decide().actions} {self.memory.phase}")
 
-    def stall(self, kind: type[A], within: float = 0.0) -> list[A]:
+    def stall[A: Action](self, kind: type[A], within: float = 0.0) -> list[A]:
         """Goes on until actions of this kind are saved, and does not carry these out: they may still come, late."""
         end = self.seconds + within
         while True:
@@ -296,7 +292,7 @@ class Play:
         """How many replicas each revision that has any was asked for."""
         return {one.id: one.wanted for one in self.world.revisions.values() if one.wanted}
 
-    def phase(self, kind: type[P]) -> P:
+    def phase[P: Phase](self, kind: type[P]) -> P:
         """The phase, which is of this kind."""
         phase = self.memory.phase
         assert isinstance(phase, kind), phase

@@ -153,7 +153,7 @@ def _status_error(response: ServerResponse, secret: str) -> BackendError:
     message = f"{response.place} returned HTTP {response.status}"
     try:
         detail = _one_line(response.json_or_none()["error"])
-    except (ValueError, KeyError, TypeError):
+    except ValueError, KeyError, TypeError:
         detail = ""
     if detail and secret not in detail:
         message += f": {detail}"

@@ -203,7 +203,7 @@ class ConfigMapRecords:
         body = {"metadata": {"resourceVersion": version, "annotations": new_write(), **adoption}, "data": data}
         try:
             return await self._api.patch(CONFIG_MAP, self._namespace, self._name, body)
-        except (Forbidden, Refused):
+        except Forbidden, Refused:
             if not adoption:
                 raise
         self._may_adopt = False  # some clusters let only an account that may delete an object change its owners

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import json
 from contextlib import suppress
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from bluegreen.backends.kubernetes.cache.entry import LAST_APPLIED
 from bluegreen.backends.kubernetes.cache.managed_fields import ARGO
@@ -17,7 +17,7 @@ from bluegreen.backends.kubernetes.client.kinds import MANAGER, Kind, Object
 from bluegreen.core.spec import JSON
 from bluegreen.errors import Conflict
 
-Fields: TypeAlias = dict[str, Any]
+type Fields = dict[str, Any]
 """A tree in the format `FieldsV1`. A key is `f:NAME`, `k:KEYS` or `v:VALUE` for a list item, or `.` for the parent."""
 
 _PATCHER: Final = f"{MANAGER}-apply"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from attrs import evolve
 
@@ -24,7 +24,7 @@ from bluegreen.core.spec import JSON, Rollout
 from bluegreen.errors import Problem
 from bluegreen.lint import Finding, Part, Surroundings, allowed_rules, name_of, warnings_of
 
-_Named: TypeAlias = Mapping[tuple[str | None, str], Object]
+type _Named = Mapping[tuple[str | None, str], Object]
 _ROUTE_KINDS: Final = (
     *(VIRTUAL_SERVICE.name, DESTINATION_RULE.name, HTTP_ROUTE.name, GRPC_ROUTE.name, SERVICE_PROFILE.name),
     *ingress_weights.KINDS,

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 import yaml
 
@@ -40,7 +40,7 @@ from bluegreen.core.placeholders import secret_refs
 from bluegreen.core.spec import Analysis, Rollout
 from bluegreen.core.spec.notify import notify_secrets
 
-Rights: TypeAlias = Mapping[Kind, str]
+type Rights = Mapping[Kind, str]
 """For each kind, a string with the required verbs, a colon, and their purpose."""
 POD_LOG: Final = Kind("v1", "Pod", "pods/log")
 POD_TEMPLATE: Final = Kind("v1", "PodTemplate", "podtemplates")

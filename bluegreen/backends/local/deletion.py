@@ -20,6 +20,7 @@ from bluegreen.backends.local.state.members import members_of
 from bluegreen.backends.local.state.state_dir import Place
 from bluegreen.backends.local.state.store import StateStore
 from bluegreen.errors import BluegreenError
+from bluegreen.io.paths import exists, is_dir
 from bluegreen.io.processes import Process
 
 _HOOK_GRACE_S = 5.0
@@ -28,10 +29,10 @@ _PROXY_GRACE_S = 10.0
 
 async def delete(location: Place, hooks: Path, patience_s: float) -> None:
     """Delete the rollout. `hooks` is the folder in which its command hooks keep their state."""
-    if not location.folder.is_dir() and not is_lost(location):
+    if not is_dir(location.folder) and not is_lost(location):
         return
     require_own(location)
-    if not location.folder.is_dir():
+    if not is_dir(location.folder):
         location.create()  # for the lock
     with ExitStack() as cleanup:
         lock = DriverLock(location, deletes=True)
@@ -55,7 +56,7 @@ async def _stop_proxy_and_replicas(location: Place) -> None:
         try:
             await proxy.stop(_PROXY_GRACE_S)
             with suppress(ExceptionGroup):
-                if location.database.exists():
+                if exists(location.database):
                     with closing(StateStore(location)) as store:
                         await Supervisor(location, store, proxy).stop_all()
         finally:
@@ -72,7 +73,7 @@ async def _stop_hooks(folder: Path) -> None:
     for path in folder.glob("*/begun"):
         with suppress(OSError, ValueError, LookupError, TypeError):  # a damaged file must not prevent the deletion
             mark = json.loads(path.read_text())
-            if mark["pid"] and not path.with_name("ended").exists():  # otherwise the pid may have been reused
+            if mark["pid"] and not exists(path.with_name("ended")):  # otherwise the pid may have been reused
                 hook_processes.append(Process(int(mark["pid"]), str(mark["started"])))
     await asyncio.gather(*(stop(hook_process, _HOOK_GRACE_S) for hook_process in hook_processes))
 
@@ -80,7 +81,7 @@ async def _stop_hooks(folder: Path) -> None:
 def _remove(folder: Path) -> None:
     """Remove the folder. The deletion marker goes last, so that an interrupted removal is not taken for damage."""
     for entry in sorted(folder.iterdir(), key=lambda path: (path.name == "deleted", path.name == "driver.lock")):
-        if entry.is_dir() and not entry.is_symlink():
+        if is_dir(entry) and not entry.is_symlink():
             shutil.rmtree(entry)
         else:
             entry.unlink(missing_ok=True)

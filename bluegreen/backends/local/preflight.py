@@ -103,7 +103,7 @@ def first_free_port() -> int:
         if int(capabilities.split()[1], 16) >> _CAP_NET_BIND_SERVICE & 1:
             return 1
         return int(Path("/proc/sys/net/ipv4/ip_unprivileged_port_start").read_text())
-    except (OSError, ValueError, StopIteration):
+    except OSError, ValueError, StopIteration:
         return 1 if os.geteuid() == 0 else 1024
 
 

@@ -13,6 +13,7 @@ from typing import Final
 from bluegreen.backends.local.env_file import parse_env_file
 from bluegreen.backends.local.runtime.env_sources import ObjectReference
 from bluegreen.errors import BackendError, PermanentBackendError
+from bluegreen.io.paths import is_dir, is_file
 from bluegreen.ports import Secrets
 
 LIMIT_BYTES: Final = 1024 * 1024
@@ -61,11 +62,11 @@ class DirectorySecrets:
             if not os.path.isfile(env_file):
                 keys = keys or sorted(path.name for path in folder.iterdir() if _is_key_file(path))
                 return {one: _text(self._content(folder / one, trusted), f"{name}/{one}") for one in keys}
-            if folder.is_dir():
+            if is_dir(folder):
                 raise PermanentBackendError(f"secret {name} is both {folder} and {env_file}", remedy="remove one")
             values = parse_env_file(self._content(env_file, trusted), env_file)
             return {key: values[key]} if key else values
-        except (FileNotFoundError, NotADirectoryError, IsADirectoryError, KeyError):
+        except FileNotFoundError, NotADirectoryError, IsADirectoryError, KeyError:
             raise self._not_found(name, key) from None
         except OSError as error:
             raise BackendError(f"cannot read secret {name}{key and '/'}{key}: {error.strerror}") from None
@@ -122,7 +123,7 @@ async def read_reference(source: Secrets, reference: ObjectReference) -> Mapping
 
 
 def _is_key_file(path: Path) -> bool:
-    return bool(_VALID_NAME.fullmatch(path.name)) and path.is_file()
+    return bool(_VALID_NAME.fullmatch(path.name)) and is_file(path)
 
 
 def _text(content: bytes, name: str) -> str:

@@ -7,7 +7,6 @@ with `World.before`, `fail`, `point_elsewhere`, `blind` and `refuse`.
 from __future__ import annotations
 
 import asyncio
-import itertools
 from collections import Counter
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 
@@ -49,7 +48,7 @@ class World:
         self.stops_after_s = stops_after_s
         self.stops_at: dict[RevisionId, float] = {}
         """The time at which each revision's last terminating replica is gone."""
-        self._tokens = itertools.count(1)
+        self._last_number = 0
         self._clock = clock
         self.ready_after_s = ready_after_s
         self.revisions: dict[RevisionId, MemoryRevision] = {}
@@ -86,7 +85,11 @@ class World:
 
     def token(self) -> str:
         """Return a new, unique concurrency token (like resourceVersion) for a simulated object."""
-        return f"v{next(self._tokens)}"
+        return f"v{self._next_number()}"
+
+    def _next_number(self) -> int:
+        self._last_number += 1
+        return self._last_number
 
     def touch(self, what: str) -> None:
         """Notify the watchers of `what` that it changed. `what` is `"workloads"`, `"records"` or a router's name."""
@@ -159,7 +162,7 @@ class World:
 
     def new_replica(self, revision: MemoryRevision) -> Replica:
         """Create a replica that starts now and has a unique address."""
-        number = next(self._tokens)
+        number = self._next_number()
         address = f"10.{number >> 16 & 255}.{number >> 8 & 255}.{number & 255}:80"
         ready_at = self.time() + revision.ready_after_s
         gated = bool(self._gated and setting_for(revision.template, self._gated, False))

@@ -132,7 +132,7 @@ async def _reject_rollout_name(common: CommonOptions, argument: str) -> None:
     store = store_of(common)
     try:
         is_rollout = bool(await store.controlled(argument) or await find_all(store, [argument]))
-    except (NoSuchRollout, PermanentBackendError):  # an image is no valid name, or seems to name a forbidden namespace
+    except NoSuchRollout, PermanentBackendError:  # an image is no valid name, or seems to name a forbidden namespace
         return
     if is_rollout:
         message = f"{argument} is the name of a rollout, and no image was given"

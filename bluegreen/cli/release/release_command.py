@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
-from typing import TypeAlias
 
 import click
 from attrs import evolve
@@ -22,7 +21,7 @@ from bluegreen.engine.job.end_condition import Goal, Until
 from bluegreen.engine.job.signals import StopSignal
 from bluegreen.errors import driver_words
 
-Save: TypeAlias = Callable[[Engine], Awaitable[RevisionId]]
+type Save = Callable[[Engine], Awaitable[RevisionId]]
 """A function that saves a command and returns the revision that the command applies to."""
 
 

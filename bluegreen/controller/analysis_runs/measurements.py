@@ -66,5 +66,5 @@ def _value(entry: Mapping[str, Any]) -> JSON:
     """Return the measured value. The object stores a string as it is, and any other value as JSON."""
     try:
         return json.loads(entry["value"], parse_constant=str) if entry.get("value") else None
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return entry["value"]

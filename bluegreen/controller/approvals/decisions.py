@@ -104,7 +104,7 @@ class RolloutApprovals:
         metadata = self.owner["metadata"]
         try:
             latest = record_in(await self.api.get(kind, metadata["namespace"], metadata["name"]))
-        except (NotFound, RecordError):
+        except NotFound, RecordError:
             return False
         return latest is not None and (latest.current, latest.attempt) == (record.current, record.attempt)
 
@@ -126,7 +126,7 @@ class RolloutApprovals:
         try:
             listed, _ = await api.list(ROLLOUT_APPROVAL, rollout.namespace, labels=labels)
             since = await enforced_since(api)  # after the list, so that it covers the creation of every listed object
-        except (Forbidden, NotInstalled):
+        except Forbidden, NotInstalled:
             raise PermanentBackendError("approvals are not installed for this controller", remedy=INSTALL) from None
         for kind in _WATCHED:
             self.informers.of(kind)

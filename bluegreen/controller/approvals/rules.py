@@ -93,7 +93,7 @@ def remembered_rules(body: Object, record: Record | None) -> AttemptRules:
         content = json.loads(text) if text else None
         if record and content and content["attempt"] == record.attempt:
             return AttemptRules(remembered=_from_json(content["approvals"]), attempt=record.attempt)
-    except (ValueError, TypeError, LookupError):
+    except ValueError, TypeError, LookupError:
         pass  # the policies still apply, and the next write replaces the condition
     return AttemptRules()
 
@@ -129,7 +129,7 @@ def _from_json(items: Any) -> _Rules:
     """Return the rules in an unvalidated `approvals` field, or `UNKNOWN` if it is invalid."""
     try:
         rules = tuple(_rule({key: value for key, value in item.items() if value is not None}) for item in items)
-    except (ValueError, TypeError, LookupError, AttributeError):
+    except ValueError, TypeError, LookupError, AttributeError:
         return (UNKNOWN,)
     return (UNKNOWN,) if approval_problems(rules, ()) else rules
 

@@ -229,7 +229,7 @@ class ArgoPresence:
         body = {"metadata": {"resourceVersion": metadata["resourceVersion"]}, "status": status}
         try:
             await self._api.patch(ROLLOUT, metadata["namespace"], metadata["name"], body, part="status")
-        except (Conflict, NotFound):
+        except Conflict, NotFound:
             return False
         state.unanswered[metadata["name"]] = metadata["resourceVersion"]
         return True

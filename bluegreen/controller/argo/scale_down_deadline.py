@@ -74,5 +74,5 @@ def _edited(revision: ReplicaSetRevision) -> datetime | None:
     try:
         deadline = datetime.fromisoformat(text)
         return deadline.astimezone(UTC) if deadline.tzinfo else None
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         return None

@@ -219,7 +219,7 @@ def remembered_defaults(declared: Object, record: Record) -> Defaults:
         ]
         if all(policy["spec"]["defaultFor"] in set(DefaultFor) for policy in policies):
             return Defaults(tuple(policies), str(content.get("unreadable", "")))
-    except (ValueError, AttributeError, TypeError, LookupError):
+    except ValueError, AttributeError, TypeError, LookupError:
         pass
     return Defaults(unreadable=f"the Rollout's status condition {DEFAULTS} is corrupt")
 

@@ -16,7 +16,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import asynccontextmanager
 from datetime import UTC, datetime
 from functools import partial
-from typing import Final, TypeAlias, TypeVar
+from typing import Final
 
 from attrs import define, field, frozen
 
@@ -54,8 +54,7 @@ WRITE_DELAYS_S: Final = (0.5, 2.0, 5.0)
 """The delay before each retry of a write of the annotation, in seconds."""
 log = logging.getLogger("bluegreen")
 
-T = TypeVar("T")
-OnSent: TypeAlias = Callable[[tuple[str, str], RolloutEvent | None, DeliveryResult], None]
+type OnSent = Callable[[tuple[str, str], RolloutEvent | None, DeliveryResult], None]
 """Called with a Rollout's namespace and name, the Event that caused a message, and the message's result."""
 
 
@@ -300,7 +299,7 @@ class ArgoNotifications:
             )
         )
 
-    async def _in_thread(self, function: Callable[..., T], *arguments: object) -> T:
+    async def _in_thread[T](self, function: Callable[..., T], *arguments: object) -> T:
         return await asyncio.get_running_loop().run_in_executor(self._executor, function, *arguments)
 
     def _warn(self, key: ObjectKey, text: str) -> bool:

@@ -6,7 +6,7 @@ These are the same gauges that Argo Rollouts exports, and counters for reconcile
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from attrs import define, field
 
@@ -21,9 +21,9 @@ from bluegreen.core.runs import AnalysisPhase
 from bluegreen.core.snapshot import Outcome
 from bluegreen.core.spec import JSON
 
-Name: TypeAlias = tuple[str, str]
+type Name = tuple[str, str]
 """An object's namespace and name."""
-Row: TypeAlias = tuple[str, ...]
+type Row = tuple[str, ...]
 """One object's samples for several metrics, in the form that `MetricsPage.write` takes. An empty string means none."""
 
 PHASES: Final = {

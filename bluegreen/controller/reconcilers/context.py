@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TypeAlias
 
 from attrs import field, frozen
 
@@ -20,7 +19,7 @@ from bluegreen.controller.status.writer import StatusWriter
 from bluegreen.engine.clock import Clock
 from bluegreen.engine.events import Event
 
-OnEvent: TypeAlias = Callable[[Object, Event], None]
+type OnEvent = Callable[[Object, Event], None]
 
 
 @frozen(cache_hash=True)

@@ -72,7 +72,7 @@ class DeploymentCleanup(CleanupReconciler):
             return wait_s
         try:
             await resume(self._api, deployment)
-        except (Conflict, NotFound):
+        except Conflict, NotFound:
             return SOON_S
         log.info("Deployment %s was resumed, because Rollout %s no longer uses it", self._key, owner)
         return None

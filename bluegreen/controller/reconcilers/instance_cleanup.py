@@ -7,7 +7,6 @@ controller, or whose label has just been changed. An uncached read of the Rollou
 from __future__ import annotations
 
 from contextlib import suppress
-from typing import TypeAlias
 
 from bluegreen.backends.kubernetes.cache.entry import CachedObject
 from bluegreen.backends.kubernetes.client.errors import NotFound
@@ -35,7 +34,7 @@ from bluegreen.controller.reconcilers.deployment_cleanup import DeploymentCleanu
 from bluegreen.controller.reconcilers.route_cleanup import RouteCleanup
 from bluegreen.controller.reconcilers.service_cleanup import ServiceCleanup
 
-AnyCleanup: TypeAlias = ServiceCleanup | RouteCleanup | DeploymentCleanup
+AnyCleanup = ServiceCleanup | RouteCleanup | DeploymentCleanup
 
 
 def owners_of(kind: Kind, body: Object) -> set[str]:

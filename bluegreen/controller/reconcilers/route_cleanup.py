@@ -76,7 +76,7 @@ class RouteCleanup(CleanupReconciler):
             return None
         try:
             return await self._clean_up()
-        except (Conflict, NotFound):
+        except Conflict, NotFound:
             return SOON_S
 
     def _uses(self, rollout: Object, policies: Collection[Object]) -> bool:

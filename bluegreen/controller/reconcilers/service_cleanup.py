@@ -124,7 +124,7 @@ class ServiceCleanup(CleanupReconciler):
             await self._replace_mark(service, *former_user)
         try:
             return await self._clean_up(is_needed=is_needed)
-        except (Conflict, NotFound):
+        except Conflict, NotFound:
             return SOON_S
 
     async def _replace_mark(self, service: Object, kind: Kind, declared: Object) -> bool:

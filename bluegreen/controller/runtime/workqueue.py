@@ -8,15 +8,12 @@ from collections.abc import AsyncGenerator, Hashable
 from contextlib import asynccontextmanager
 from itertools import filterfalse, islice
 from math import inf
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 from attrs import frozen
 
 from bluegreen.core.units import backoff_s
 from bluegreen.engine.act import TIMER_S
-
-K = TypeVar("K", bound=Hashable)
-"""The type of the keys in a `WorkQueue`."""
 
 RATE_LIMIT: Final = 20
 """The maximum number of times per second that one key is handed out, so that it cannot starve other keys.
@@ -52,7 +49,7 @@ class WorkTiming:
     again_s: float | None
 
 
-class WorkQueue(Generic[K]):
+class WorkQueue[K: Hashable]:
     """A queue in which each key has a due time. The key that has been due the longest is taken first.
 
     Urgent keys go before all others. A key is never handed out twice at the same time. After `take` has returned a key,

@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping
 from datetime import datetime
 from functools import partial
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from attrs import frozen
 
@@ -51,7 +51,7 @@ _PAUSES: Final = {
 }
 """Argo's reason for each pause that an operator can end. Other pauses are not shown, as a client cannot end them."""
 
-_Command: TypeAlias = Callable[[Record, RevisionId, str, datetime], Record]
+type _Command = Callable[[Record, RevisionId, str, datetime], Record]
 
 
 @frozen

@@ -143,7 +143,7 @@ def _parse(request_id: str, message: Any) -> CommandRequest:
         undone = tuple(RevisionId(_text(revision, _NAME_MAX)) for revision in listed)
         attempt = int(fields.get("attempt", 0))
         return CommandRequest(request_id, attempt=attempt, by=" ".join(by.split()), undone=undone, **texts)
-    except (ValueError, TypeError, AttributeError, KeyError, OverflowError, RecursionError):
+    except ValueError, TypeError, AttributeError, KeyError, OverflowError, RecursionError:
         return CommandRequest(request_id, "")
 
 

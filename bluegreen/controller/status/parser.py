@@ -77,5 +77,5 @@ def parse_time(text: object, now: datetime) -> datetime:
     """Parse a Kubernetes timestamp. Return `now` if it is missing, invalid or in the future."""
     try:
         return min(datetime.fromisoformat(str(text)).astimezone(UTC), now)
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         return now

@@ -122,7 +122,7 @@ def _selector(declared: Object, rollout: Rollout, active: str, live: RevisionSta
             terms = [term for term, requirement in zip(terms, requirements, strict=True) if requirement.holds(labels)]
         terms += [(HASH_LABEL, f"{HASH_LABEL}={active}")] if active else []
         return ",".join(term for _, term in sorted(terms))
-    except (AttributeError, KeyError, TypeError, ValueError):
+    except AttributeError, KeyError, TypeError, ValueError:
         return ""
 
 

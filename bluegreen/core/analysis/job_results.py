@@ -17,7 +17,7 @@ result of the new revision, `result.preview`.
 
 from __future__ import annotations
 
-from typing import Final, TypeAlias
+from typing import Final
 
 from attrs import evolve
 
@@ -35,7 +35,7 @@ _JOB_DEFAULTS: Final = ("result.succeeded", "result.failed")
 """The success and failure conditions that a Job metric without conditions gets when its manifest is loaded."""
 _WHY_MAX: Final = 300
 """Maximum number of characters of the reason why a Job did not succeed, in a message."""
-_Verdict: TypeAlias = tuple[AnalysisPhase, str]
+type _Verdict = tuple[AnalysisPhase, str]
 
 
 def without_ignored_conditions(metric: Metric, outcome: Outcome) -> Metric:

@@ -65,7 +65,7 @@ def advance(
     known = resolve_args(analysis.args, about)
     results = tuple(_take_outcomes(metric, run, by_key, known) for metric in analysis.metrics)
     if about.stable is None:
-        results = tuple(map(_without_baseline, analysis.metrics, results))
+        results = tuple(map(_without_baseline, analysis.metrics, results, strict=True))
     phase = verdict(results)
     if phase.is_terminal:
         results = tuple(result.stopped(phase) for result in results)

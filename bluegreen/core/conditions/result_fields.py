@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import TypeAlias
-
 from attrs import evolve, frozen
 
 from bluegreen.core.caches import memoized
@@ -14,7 +12,7 @@ from bluegreen.core.conditions.ports import ConditionError
 from bluegreen.core.conditions.syntax_tree import Node, to_cel, walk
 from bluegreen.core.conditions.type_check import check
 
-FieldPath: TypeAlias = tuple[str, ...]
+type FieldPath = tuple[str, ...]
 """The keys that lead to a field: `("a", "b")` for `result.a.b`. The path of `result` itself is empty."""
 
 

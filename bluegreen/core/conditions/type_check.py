@@ -115,7 +115,7 @@ def _part_of(result: JSON, node: Node) -> JSON:
         return None
     try:
         return _part_of(result, node.args[0])[node.value if node.op == "field" else node.args[1].value]
-    except (LookupError, TypeError):
+    except LookupError, TypeError:
         return None
 
 

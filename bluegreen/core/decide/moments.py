@@ -6,12 +6,12 @@ from collections.abc import Callable, Hashable
 from datetime import datetime
 from functools import cache
 from operator import attrgetter, gt, is_
-from typing import Any, TypeAlias, get_args, get_origin
+from typing import Any, get_args, get_origin
 
 import attrs
 from attrs import evolve
 
-_FutureCheck: TypeAlias = Callable[[Any, datetime], bool]
+type _FutureCheck = Callable[[Any, datetime], bool]
 """A function that returns True if a value contains a timestamp later than the given time."""
 
 
@@ -25,7 +25,7 @@ def clamped(value: Any, now: datetime) -> Any:
         return min(value, now)
     if isinstance(value, tuple):
         inner = tuple([clamped(item, now) for item in value])
-        return value if all(map(is_, inner, value)) else inner
+        return value if all(map(is_, inner, value, strict=True)) else inner
     if not _has_future_time(value, now):  # the usual case, and this runs in every decision
         return value
     changes = dict[str, Any]()

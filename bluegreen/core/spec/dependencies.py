@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
-from typing import Final, TypeAlias
+from typing import Final
 
 from attrs import frozen
 
@@ -17,7 +17,7 @@ DEPENDENCIES_MAX: Final = 20
 _NAME: Final = re.compile(r"[a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?")
 _VERSION: Final = re.compile(r"(?=.{1,63}$)[vV]?([0-9]+(?:\.[0-9]+)*)(?:-([0-9A-Za-z.-]+))?(?:[+_][0-9A-Za-z._-]+)?")
 """At most 63 characters, like a label. Helm writes the `+` of build metadata as `_`."""
-_VersionKey: TypeAlias = tuple[tuple[int, ...], bool, tuple[tuple[bool, int, str], ...]]
+type _VersionKey = tuple[tuple[int, ...], bool, tuple[tuple[bool, int, str], ...]]
 
 
 @frozen

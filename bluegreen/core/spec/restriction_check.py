@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime
-from typing import Final, TypeAlias
+from typing import Final
 
 from bluegreen.core.spec.policy import ApprovalRule, OnDeadline
 from bluegreen.core.spec.windows import Window, WindowKind
@@ -21,7 +21,7 @@ DURATION_MAX_S: Final = 366 * 86400
 """Maximum for the duration of a recurring window, and for the deadline of an approval."""
 _SCHEDULE_MAX: Final = 500
 
-_Fault: TypeAlias = tuple[str, str, str]
+type _Fault = tuple[str, str, str]
 """A field's name in the manifest, the message and the remedy."""
 
 
@@ -84,7 +84,7 @@ def is_time_zone(name: str) -> bool:
 
     try:
         ZoneInfo(name)
-    except (KeyError, ValueError, TypeError, OSError):
+    except KeyError, ValueError, TypeError, OSError:
         return False
     return name != "localtime"
 

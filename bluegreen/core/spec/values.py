@@ -6,14 +6,14 @@ import sys
 from collections.abc import Mapping
 from datetime import date
 from enum import EnumType
-from typing import Any, NewType, TypeAlias
+from typing import Any, NewType
 
 from attrs import Attribute
 
 RevisionId = NewType("RevisionId", str)
 """The ID that the workloads adapter assigns to a revision. On Kubernetes, it is the pod template hash."""
 
-JSON: TypeAlias = Any
+JSON = Any
 """A JSON value. Values inside a frozen object are never changed in place."""
 
 

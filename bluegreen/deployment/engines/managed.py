@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Callable, Coroutine, Sequence
 from contextlib import suppress
 from copy import deepcopy
 from itertools import count
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from attrs import evolve, frozen
 
@@ -25,7 +25,6 @@ from bluegreen.engine.unexpected_errors import UnexpectedErrors
 from bluegreen.engine.validation import validate
 from bluegreen.errors import BluegreenError, CommandError, DriverBusy, SpecError
 
-T = TypeVar("T")
 RETRY_MAX_S: Final = 15.0
 """The longest pause, in seconds, before a failed `apply` is repeated or an engine is started again."""
 log = logging.getLogger("bluegreen")
@@ -232,7 +231,7 @@ class ManagedRollout:
             await asyncio.wait([self._predecessor])
             self._predecessor = None
 
-    def _spawn(self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
+    def _spawn[T](self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
         task = asyncio.create_task(work, name=f"apply {self._name}")
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)

@@ -2,21 +2,21 @@
 
 from __future__ import annotations
 
-import inspect
 import logging
 from collections.abc import Awaitable, Callable
 from contextlib import AbstractAsyncContextManager, AsyncExitStack, suppress
 from functools import partial
 from pathlib import Path
-from typing import Any, TypeAlias
+from typing import Any
 
 from bluegreen.core.spec import BlueGreen, Rollout
 from bluegreen.errors import CommandError, SpecError
 from bluegreen.ports import Backend
+from bluegreen.ports.functions import signature_of
 
 log = logging.getLogger("bluegreen")
 
-Connect: TypeAlias = Callable[..., AbstractAsyncContextManager[Backend]]
+type Connect = Callable[..., AbstractAsyncContextManager[Backend]]
 
 
 class BackendOpener:
@@ -34,7 +34,7 @@ class BackendOpener:
         """Tells by name and namespace whether anything is stored, for a backend that creates state when it opens."""
         self._connect = connect
         self._takes_owner = _accepts(connect, "owner")
-        self._read_only = {"drive": False} if "drive" in inspect.signature(connect).parameters else {}
+        self._read_only = {"drive": False} if "drive" in signature_of(connect).parameters else {}
 
     def open(self, rollout: Rollout, owner: object, **options: object) -> AbstractAsyncContextManager[Backend]:
         """Return the context manager of the rollout's backend."""
@@ -56,7 +56,7 @@ class BackendOpener:
 
 
 def _accepts(connect: Connect, name: str) -> bool:
-    parameters = inspect.signature(connect).parameters.values()
+    parameters = signature_of(connect).parameters.values()
     return any(parameter.name == name or parameter.kind is parameter.VAR_KEYWORD for parameter in parameters)
 
 

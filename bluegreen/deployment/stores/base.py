@@ -7,7 +7,7 @@ from collections.abc import AsyncIterator, Callable, Collection, Iterable, Mappi
 from contextlib import AbstractAsyncContextManager
 from datetime import datetime
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Protocol, TypeAlias
+from typing import TYPE_CHECKING, Any, Protocol
 
 from attrs import frozen
 
@@ -24,7 +24,7 @@ if TYPE_CHECKING:  # Most commands neither read manifests nor start a release.
     from bluegreen.manifests import Check, CheckAround
     from bluegreen.ports.functions import MetricSource
 
-ManifestObject: TypeAlias = Mapping[str, Any]
+type ManifestObject = Mapping[str, Any]
 """One object of a manifest, exactly as written."""
 
 

@@ -24,6 +24,7 @@ from bluegreen.deployment.stores.base import ManifestObject, PrintedLine, Rollou
 from bluegreen.deployment.stores.calendars import LocalCalendarStore
 from bluegreen.deployment.stores.secrets import secrets_in, warn_about_notify_secrets
 from bluegreen.errors import PermanentBackendError
+from bluegreen.io.paths import exists
 from bluegreen.ports import Backend, Stored
 from bluegreen.ports.functions import MetricSource
 from bluegreen.ports.secret_references import required_secrets
@@ -110,7 +111,7 @@ class LocalRollout(RolloutHandle):
         from bluegreen.backends.local.declare.declarer import check_first_declaration
 
         self._objects = objects
-        if not self._place.database.exists():  # connecting would create the state and start the proxy
+        if not exists(self._place.database):  # connecting would create the state and start the proxy
             await check_first_declaration(self._sources(rollout))
 
     def mark_served(self) -> None:

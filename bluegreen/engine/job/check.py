@@ -10,7 +10,7 @@ import threading
 from collections.abc import Awaitable, Callable
 from concurrent.futures import Executor, Future
 from datetime import datetime
-from typing import Any, TypeAlias, TypeVar
+from typing import Any
 
 from attrs import evolve
 
@@ -19,10 +19,10 @@ from bluegreen.core.check_gate import CheckGate
 from bluegreen.core.python_values import is_boolean, type_name
 from bluegreen.core.record import Degraded, Paused, Progressing, Record, has_ended
 from bluegreen.core.spec import RevisionId
+from bluegreen.ports.functions import signature_of
 
 _NO_LOOP = re.compile("no (running|current) event loop")
-T = TypeVar("T")
-Check: TypeAlias = Callable[[RevisionId], bool | Awaitable[bool]]
+type Check = Callable[[RevisionId], bool | Awaitable[bool]]
 
 
 def require_arguments(check: Callable[..., object], *names: str) -> None:
@@ -31,7 +31,7 @@ def require_arguments(check: Callable[..., object], *names: str) -> None:
     if not callable(check):
         raise TypeError(f"{expected}, got {type(check).__name__}")
     try:
-        signature = inspect.signature(check)
+        signature = signature_of(check)
     except ValueError:  # some built-in functions have no signature
         return
     try:
@@ -93,7 +93,7 @@ def _in_thread(call: Callable[[], bool | Awaitable[bool]]) -> Awaitable[bool | A
 class _DaemonThreads(Executor):
     """Runs each call in a daemon thread. With the default executor, a check that hangs would keep the process alive."""
 
-    def submit(self, fn: Callable[..., T], /, *args: Any, **kwargs: Any) -> Future[T]:
+    def submit[T](self, fn: Callable[..., T], /, *args: Any, **kwargs: Any) -> Future[T]:
         future = Future[T]()
 
         def run() -> None:

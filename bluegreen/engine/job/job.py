@@ -8,7 +8,7 @@ import os
 from collections.abc import Awaitable, Callable, Coroutine
 from contextlib import AbstractAsyncContextManager, suppress
 from datetime import datetime
-from typing import Any, Final, TypeAlias, TypeVar
+from typing import Any, Final
 
 from attrs import evolve, field, frozen
 
@@ -44,7 +44,6 @@ from bluegreen.engine.status import supervisor_of
 from bluegreen.errors import BackendError, CommandError, error_text
 from bluegreen.ports import Stored
 
-T = TypeVar("T")
 RETRY_DELAY_S: Final = 0.5
 """Seconds before retrying a transient backend error that does not specify its own delay."""
 ROLLBACK_TIMEOUT_S: Final = 300.0
@@ -55,7 +54,7 @@ STOP_GRACE_S: Final = 10.0
 LAST_READ_S: Final = 6.0
 """The time limit, in seconds, for the observation that a stopped job makes for its report."""
 
-Wait: TypeAlias = Callable[[StopSignal], Coroutine[Any, Any, Ending]]
+type Wait = Callable[[StopSignal], Coroutine[Any, Any, Ending]]
 """Applies the rollout if needed, then passes observations to `ReleaseJob.ending` until the job ends or is stopped."""
 
 
@@ -438,7 +437,7 @@ async def until_stopped(wait: Wait, stop: StopSignal, grace_s: float, on_stop: C
     return Ending(stop.received) if task.cancelled() else task.result()
 
 
-async def with_retries(call: Callable[[], Awaitable[T]]) -> T:
+async def with_retries[T](call: Callable[[], Awaitable[T]]) -> T:
     """Await `call()` and return its result, trying again after each transient backend error."""
     while True:
         try:

@@ -9,14 +9,13 @@ import signal
 import threading
 from collections.abc import Collection
 from types import TracebackType
-from typing import Any, Final, Self, TypeVar
+from typing import Any, Final, Self
 
 from bluegreen.engine.job.exit_code import Exit
 
 log = logging.getLogger("bluegreen")
 
 _CODES: Final = {signal.SIGINT: Exit.INTERRUPTED, signal.SIGTERM: Exit.TERMINATED}
-T = TypeVar("T")
 
 _listeners: dict[signal.Signals, list[StopSignal]] = {}
 """The open `StopSignal`s for each signal. A process has one handler for a signal, so concurrent releases share it."""
@@ -73,7 +72,7 @@ class StopSignal:
         """The exit code for the signal or timeout, or None if neither has occurred."""
         return self._received.result() if self._received.done() else None
 
-    async def or_(self, other: asyncio.Future[T], timeout_s: float | None = None) -> T | Exit | None:
+    async def or_[T](self, other: asyncio.Future[T], timeout_s: float | None = None) -> T | Exit | None:
         """Wait until the future `other` is done, the command is told to stop, or `timeout_s` seconds have passed.
 
         Returns the result of `other` if it is done. If a signal or the command's own timeout stopped the wait, returns

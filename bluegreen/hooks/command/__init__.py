@@ -15,7 +15,7 @@ from collections.abc import Awaitable, Callable, Mapping
 from contextlib import suppress
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from attrs import asdict
 
@@ -25,12 +25,13 @@ from bluegreen.core.spec import JSON, RevisionId
 from bluegreen.errors import BackendError, PermanentBackendError
 from bluegreen.hooks.command import runner
 from bluegreen.hooks.command.process import last_lines, spawn
+from bluegreen.io.paths import exists
 from bluegreen.io.processes import Process, UnixSession, alive, base_environment, exit_code, session_members
 from bluegreen.ports.hook_secrets import mask_secrets
 from bluegreen.ports.incarnation import INCARNATION, run_digest, shared_prefix
 from bluegreen.ports.task_obstacles import report_obstacle
 
-RevisionEnvironment: TypeAlias = Callable[[RevisionId, bool], Awaitable[Mapping[str, str]]]
+type RevisionEnvironment = Callable[[RevisionId, bool], Awaitable[Mapping[str, str]]]
 """Returns the environment variables that a command hook of a revision inherits. May raise `BackendError`.
 
 The second argument is the hook's `inheritEnv`, which asks for the variables of the revision's container too.
@@ -99,7 +100,7 @@ class CommandHooks:
         run was never started.
         """
         step = self._run_folder(key)
-        if not step.exists():
+        if not exists(step):
             raise BackendError("cannot poll a hook run that was never started")
         try:
             outcome = await self._result(key, step)
@@ -134,8 +135,8 @@ class CommandHooks:
         """
         step = self._run_folder(key)
         # After an interrupted cancellation, the program may have exited while its children still run.
-        has_finished = (step / runner.END).exists() and not (step / runner.CANCELLED).exists()
-        if not step.exists() or has_finished:
+        has_finished = exists(step / runner.END) and not exists(step / runner.CANCELLED)
+        if not exists(step) or has_finished:
             return
         (step / runner.CANCELLED).touch(mode=0o600)
         if runner.take_mark(step, 0):
@@ -160,7 +161,7 @@ class CommandHooks:
 
     def _has_started(self, key: Key) -> bool:
         child = self._children.get(key)
-        return (child is not None and alive(child)) or (self._run_folder(key) / runner.MARK).exists()
+        return (child is not None and alive(child)) or exists(self._run_folder(key) / runner.MARK)
 
     async def _interrupted(self, step: Path, mark: Mapping[str, Any]) -> dict[str, Any]:
         """Stop any remaining processes of an interrupted hook, and record that its result is unknown."""
@@ -195,7 +196,7 @@ class CommandHooks:
 def _started_at(step: Path) -> float:
     """Return when a run started. Its folder changes later too, but its marker is written once."""
     mark = step / runner.MARK
-    return (mark if mark.exists() else step).stat().st_mtime
+    return (mark if exists(mark) else step).stat().st_mtime
 
 
 def _read_json(path: Path) -> dict[str, Any] | None:
@@ -215,7 +216,7 @@ def _process(mark: Mapping[str, Any]) -> Process:
 def _outcome(key: Key, step: Path, mark: Mapping[str, Any], ended: Mapping[str, Any], output: str) -> Outcome:
     times = [datetime.fromtimestamp(float(entry["at"]), UTC) for entry in (mark, ended)]
     code = ended.get("exitCode")
-    cancelled = (step / runner.CANCELLED).exists()  # a cancelled hook has failed, even if it exits with code 0
+    cancelled = exists(step / runner.CANCELLED)  # a cancelled hook has failed, even if it exits with code 0
     if code == 0 and not cancelled:
         return Outcome(key, times[0], times[1], value={"exitCode": 0, "output": output})
     reason = "cancelled" if cancelled else str(ended.get("error", ""))

@@ -115,7 +115,7 @@ def _time_zone(at: Field) -> str:
     name = text(at)
     try:
         ZoneInfo(name)
-    except (LookupError, ValueError, OSError):
+    except LookupError, ValueError, OSError:
         near = _similar_zone(name) if at.problems.may_search() else ""
         remedy = f"did you mean {near}?" if near else "use a region name such as Europe/Berlin, or UTC"
         at.type_error("an IANA time zone", remedy)
@@ -269,6 +269,7 @@ def calendar(at: Field) -> DeclaredCalendar:
     except SpecError as error:
         for problem in error.problems:
             spec.descend(problem.path[2:]).error(problem.message, problem.remedy)
-    warning = next(filter(None, map(_rewritten_end, spec.child("windows").children(), values["windows"])), ())
+    warnings = map(_rewritten_end, spec.child("windows").children(), values["windows"], strict=False)
+    warning = next(filter(None, warnings), ())
     read = Calendar(name, values["windows"], ": ".join(warning))
     return DeclaredCalendar(read, values.get("namespaceSelector", ()), at.value)

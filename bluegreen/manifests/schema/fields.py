@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Container, Iterable, Iterator, Mapping
 from contextlib import suppress
-from typing import Any, NoReturn, TypeVar
+from typing import Any, NoReturn
 
 from attrs import frozen
 
@@ -21,7 +21,6 @@ from bluegreen.manifests.syntax.problems import Path, ProblemList
 from bluegreen.manifests.syntax.scalars import repr_json
 from bluegreen.manifests.syntax.values import Document
 
-T = TypeVar("T")
 TOGETHER = "pass all related files: -f FILE -f FILE"
 """The remedy for a referenced object that is not in any of the manifests."""
 
@@ -176,7 +175,7 @@ def fields(
     return values
 
 
-def items(at: Field, reader: Callable[[Field], T]) -> tuple[T, ...]:
+def items[T](at: Field, reader: Callable[[Field], T]) -> tuple[T, ...]:
     """Read each item of a list, and skip those that cannot be read. Raises `Unreadable` if it is not a list."""
     if not at.is_list:
         at.type_error("a list", "write the value as a list: [first, second]" if isinstance(at.value, str) else "")
@@ -187,7 +186,7 @@ def items(at: Field, reader: Callable[[Field], T]) -> tuple[T, ...]:
     return tuple(values)
 
 
-def indexed_items(at: Field, reader: Callable[[Field], T]) -> tuple[T, ...]:
+def indexed_items[T](at: Field, reader: Callable[[Field], T]) -> tuple[T, ...]:
     """Read a list like `items`, for values that are validated later by their index.
 
     If an item is skipped, later errors in the list are suppressed, because they would have the wrong index.

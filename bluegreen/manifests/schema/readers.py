@@ -10,7 +10,6 @@ from collections.abc import Iterable
 from contextlib import suppress
 from datetime import datetime
 from decimal import Decimal
-from typing import TypeVar
 from urllib.parse import urlsplit
 
 from bluegreen.core.spec import JSON
@@ -38,8 +37,6 @@ _NAME = re.compile(rf"{_PART}(\.{_PART})*")
 _NAME_MAX = 253
 _HOST_PART_MAX = 63
 _PORT_NAME = re.compile("(?=.{0,14}[a-z])[a-z0-9]([a-z0-9-]{0,13}[a-z0-9])?")
-S = TypeVar("S", bound=str)
-N = TypeVar("N", int, float)
 
 
 def unchecked(names: str) -> dict[str, Reader]:
@@ -137,7 +134,7 @@ def boolean(at: Field) -> bool:
     at.type_error("true or false", f"write {lowered}, without quotes" if lowered in ("true", "false") else "")
 
 
-def choice(values: Iterable[S]) -> FieldType[S]:
+def choice[S: str](values: Iterable[S]) -> FieldType[S]:
     """Return the type of a string that is one of `values`, such as the members of a string enum."""
     known = {str(value): value for value in values}
 
@@ -173,7 +170,7 @@ def fractional_seconds(at: Field) -> float:
     return _within_int32(at, at.value)
 
 
-def _within_int32(at: Field, value: N) -> N:
+def _within_int32[N: (int, float)](at: Field, value: N) -> N:
     if abs(value) > _INT32_MAX:
         at.fail(f"{value} is too large", f"the maximum is {_INT32_MAX}")
     return value

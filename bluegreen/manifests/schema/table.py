@@ -18,14 +18,13 @@ types of single values. The type of a mapping is made of rows, in one of three w
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import Any, Final, Generic, TypeAlias, TypeVar
+from typing import Any, Final
 
 from attrs import field, fields_dict, frozen
 
 from bluegreen.manifests.schema.fields import Field, fields, indexed_items, items, mapping, snake_case
 
-T = TypeVar("T")
-Schema: TypeAlias = dict[str, Any]
+type Schema = dict[str, Any]
 
 STRING: Final[Schema] = {"type": ["string"]}
 INTEGER: Final[Schema] = {"type": ["integer"]}
@@ -35,7 +34,7 @@ BOOLEAN: Final[Schema] = {"type": ["boolean"]}
 OBJECT: Final[Schema] = {"type": ["object"]}
 
 
-class FieldType(Generic[T]):
+class FieldType[T]:
     """The type of a field. Calling it reads a value, and `schema` describes the values that it accepts."""
 
     def __init__(self, read: Callable[[Field], T], schema: Schema) -> None:
@@ -47,7 +46,7 @@ class FieldType(Generic[T]):
         return self._read(at)
 
 
-def reads(schema: Schema) -> Callable[[Callable[[Field], T]], FieldType[T]]:
+def reads[T](schema: Schema) -> Callable[[Callable[[Field], T]], FieldType[T]]:
     """Return a decorator that makes a reader function the type of the values that `schema` describes."""
     return lambda read: FieldType(read, schema)
 
@@ -99,13 +98,13 @@ class Table(FieldType[dict[str, Any]]):
         return {self._attributes[name]: value for name, value in values.items()}
 
 
-def instance_of(model: type[T], *rows: FieldRow, description: str = "") -> FieldType[T]:
+def instance_of[T](model: type[T], *rows: FieldRow, description: str = "") -> FieldType[T]:
     """Return the type of a mapping in which each field is an attribute of `model`. Its value is an instance."""
     table = Table(*rows, model=model, description=description)
     return FieldType(lambda at: model(**table.attributes(table(at))), table.schema)
 
 
-def reads_table(
+def reads_table[T](
     *rows: FieldRow, model: type | None = None, description: str = "", others: Schema | bool = False
 ) -> Callable[[Callable[[Field, Table], T]], FieldType[T]]:
     """Return a decorator that makes a function the type of a mapping. The function also gets a `Table` of the rows."""
@@ -113,7 +112,7 @@ def reads_table(
     return lambda read: FieldType(lambda at: read(at, table), table.schema)
 
 
-def list_of(
+def list_of[T](
     item: FieldType[T], *, indexed: bool = False, limit: tuple[int, str, str] | None = None
 ) -> FieldType[tuple[T, ...]]:
     """Return the type of a list. `indexed` reads it with `indexed_items`, and `limit` is passed to `Field.limit`."""
@@ -126,7 +125,7 @@ def list_of(
     return FieldType(read, {"type": ["array"], "items": item.schema})
 
 
-def map_of(value: FieldType[T]) -> FieldType[dict[str, T]]:
+def map_of[T](value: FieldType[T]) -> FieldType[dict[str, T]]:
     """Return the type of a mapping whose keys the user chooses. A null counts as absent."""
     schema = {**OBJECT, "additionalProperties": nullable(value.schema)}
     return FieldType(lambda at: fields(at, dict.fromkeys(mapping(at), value)), schema)

@@ -10,16 +10,16 @@ from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from difflib import get_close_matches
 from pathlib import Path
-from typing import TypeAlias
 
 from attrs import evolve
 
+from bluegreen.io.paths import is_dir, is_file
 from bluegreen.manifests.syntax.json_syntax import SURROGATE, is_json
 from bluegreen.manifests.syntax.other_tools import kustomize_patches
 from bluegreen.manifests.syntax.problems import ProblemList
 from bluegreen.manifests.syntax.source import DEFAULT_NAMESPACE, Mark, Source
 
-StrPath: TypeAlias = str | os.PathLike[str]
+type StrPath = str | os.PathLike[str]
 
 FILE_BYTES_MAX = 64 * 2**20
 FOLDER_BYTES_MAX = 64 * 2**20
@@ -108,7 +108,7 @@ def _files(path: str, problems: ProblemList) -> list[tuple[str, bool]]:
         return []
     location = Path(path)
     try:
-        if not location.is_dir():
+        if not is_dir(location):
             return [(str(location), False)]
         names = sorted(str(entry) for entry in location.iterdir() if _is_manifest(entry))
         patches = {str(location / entry) for entry in kustomize_patches(location)}
@@ -138,13 +138,13 @@ def _folder(name: str) -> str:
     with suppress(OSError, ValueError):
         if name == STDIN:
             return os.getcwd()
-        if (path := Path(name).absolute()).is_file():
+        if is_file(path := Path(name).absolute()):
             return str(path.parent)
     return ""
 
 
 def _is_manifest(path: Path) -> bool:
-    return path.suffix.lower() in SUFFIXES and not path.name.startswith(".") and path.is_file()
+    return path.suffix.lower() in SUFFIXES and not path.name.startswith(".") and is_file(path)
 
 
 def _read_bytes(name: str, problems: ProblemList) -> bytes:

@@ -25,7 +25,7 @@ def is_json(text: str) -> bool:
     """Return True if the text is a JSON object or array, or several JSON values that begin with one."""
     try:
         return sum(1 for _ in json_values(text)) > 0
-    except (json.JSONDecodeError, RecursionError):
+    except json.JSONDecodeError, RecursionError:
         return False
 
 

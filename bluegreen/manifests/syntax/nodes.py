@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from itertools import chain
-from typing import Any, TypeAlias
+from typing import Any
 
 import yaml
 from attrs import define, field
@@ -13,9 +13,8 @@ from bluegreen.core.spec import JSON
 from bluegreen.manifests.syntax.json_syntax import SURROGATE, json_values, tokens
 from bluegreen.manifests.syntax.problems import ProblemList
 from bluegreen.manifests.syntax.source import Mark, Source
-from bluegreen.manifests.syntax.syntax_errors import BAD_ESCAPE, explain_error
+from bluegreen.manifests.syntax.syntax_errors import BAD_ESCAPE, DEPTH_MAX, TOO_DEEP, explain_error
 
-DEPTH_MAX = 100
 NODES_MAX = 100_000
 """Maximum number of nodes in one object, after aliases are expanded."""
 CHARACTERS_MAX = 4 * 2**20
@@ -26,7 +25,6 @@ TOTAL_CHARACTERS_MAX = 64 * 2**20
 """Maximum number of characters in all objects together, after aliases are expanded."""
 
 NULLS = frozenset(("", "~", "null", "Null", "NULL"))
-_TOO_DEEP = (f"the manifest is nested more than {DEPTH_MAX} levels deep", "reduce the nesting")
 _NO_CHARACTER = ("an escape in this file is not a valid character", "check each \\U, and each % in a word after !")
 _Loader = getattr(yaml, "CSafeLoader", yaml.SafeLoader)  # the C parser is ten times faster, if it is available
 
@@ -106,7 +104,7 @@ class MapNode:
         self.size = Size.around(chain.from_iterable(self.pairs))
 
 
-Node: TypeAlias = ScalarNode | ListNode | MapNode
+Node = ScalarNode | ListNode | MapNode
 
 
 def scalar_at(root: MapNode, name: str) -> str:
@@ -140,10 +138,10 @@ def documents(source: Source, problems: ProblemList) -> Iterator[Node]:
         problems.unread(source, *explain_error(error, source))
     except ParseError as error:
         problems.unread(source, error.mark, error.message, error.remedy)
-    except (ValueError, OverflowError):  # PyYAML gives no position for these
+    except ValueError, OverflowError:  # PyYAML gives no position for these
         problems.unread(source, Mark(0, 0), *_NO_CHARACTER)
     except RecursionError:  # `json` had just enough stack to recognize the text, but is now called from deeper down
-        problems.unread(source, Mark(0, 0), *_TOO_DEEP)
+        problems.unread(source, Mark(0, 0), *TOO_DEEP)
 
 
 class _Counter:
@@ -159,7 +157,7 @@ class _Counter:
         self._in_object = 1 if starts_object else self._in_object + 1
         self._in_file += 1
         if depth > DEPTH_MAX:
-            raise ParseError(mark, *_TOO_DEEP)
+            raise ParseError(mark, *TOO_DEEP)
         if self._in_object > NODES_MAX:
             raise ParseError(mark, f"the object is too large: more than {NODES_MAX} values", "make the object smaller")
         if self._in_file > TOTAL_NODES_MAX:
@@ -213,7 +211,7 @@ class _Composer(yaml.composer.Composer, yaml.resolver.BaseResolver):
         self._counter.count(mark, self._depth, isinstance(index, int))
         if isinstance(event, yaml.AliasEvent):
             # The name is not repeated, because it may be an unquoted password that starts with `*`.
-            if not isinstance(self.anchors.get(event.anchor), Node):
+            if not isinstance(self.anchors.get(event.anchor or ""), Node):
                 remedy = "define the anchor first, or quote the value if it is a string that starts with *"
                 raise ParseError(mark, "this alias has no anchor above, or is inside the value of its anchor", remedy)
             return super().compose_node(parent, index)

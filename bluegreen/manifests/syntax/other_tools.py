@@ -9,6 +9,7 @@ from itertools import islice
 from pathlib import Path
 
 from bluegreen.core.spec import JSON
+from bluegreen.io.paths import is_file
 from bluegreen.manifests.syntax.nodes import MapNode, Node, ScalarNode, documents, scalar_at
 from bluegreen.manifests.syntax.problems import ProblemList
 from bluegreen.manifests.syntax.source import Source
@@ -49,7 +50,7 @@ def other_tool(source: Source, roots: Sequence[Node], *, broken: bool) -> tuple[
 def kustomize_patches(folder: Path) -> set[str]:
     """Return the files that a directory's kustomization uses as patches. They are not complete objects."""
     patches = list[JSON]()
-    for path in filter(Path.is_file, (folder / name for name in ("kustomization.yaml", "kustomization.yml"))):
+    for path in filter(is_file, (folder / name for name in ("kustomization.yaml", "kustomization.yml"))):
         with path.open(encoding="utf-8", errors="replace") as file:
             source = Source(str(path), file.read(_KUSTOMIZATION_MAX))
         reader = DocumentReader(source, ProblemList())

@@ -16,6 +16,8 @@ _UNRENDERED = ("this is an unrendered template, not a manifest", "render it firs
 _PLACEHOLDER = re.compile(r"\{\{ *(?:args\.[\w.-]+|revision) *\}\}")
 _BARE = re.compile(rf"(?:^|[:,\[-]) *({_PLACEHOLDER.pattern})")
 
+DEPTH_MAX = 100
+TOO_DEEP = (f"the manifest is nested more than {DEPTH_MAX} levels deep", "reduce the nesting")
 BAD_ESCAPE = ("invalid \\u escape: only JSON has surrogates, and only in pairs", "type the character, not its code")
 
 _COLON = 'check the indentation and look for a missing colon above; quote any string that contains ": "'
@@ -35,6 +37,7 @@ _REMEDIES = (
     ("expected alphabetic or numeric", "an unquoted string cannot start with * or &", "put the string in quotes"),
     ("found unknown escape character", "invalid escape sequence in a double-quoted string", "use single quotes"),
     ("found invalid Unicode character escape", *BAD_ESCAPE),
+    ("exceeded maximum nesting depth", *TOO_DEEP),  # the parser reads ahead, so it can reach its own limit first
     ("tag handle", "an unquoted string cannot start with !", "put the string in quotes"),
 )
 # Errors about an unclosed construct. They are shown at the position where the construct starts.

@@ -8,7 +8,6 @@ from __future__ import annotations
 import math
 import os
 from collections.abc import Callable, Collection, Iterable, Mapping
-from typing import TypeVar
 
 from yarl import URL
 
@@ -25,8 +24,6 @@ from bluegreen.metrics.fields.values import (
     number_of,
 )
 from bluegreen.ports.options import MISSING, OptionReader
-
-T = TypeVar("T")
 
 
 class Fields(OptionReader):
@@ -256,7 +253,7 @@ def problems_of(query: Mapping[str, JSON], read: Callable[[Fields], object]) -> 
     return fields.problems
 
 
-def parse_query(what: str, query: Mapping[str, JSON], read: Callable[[Fields], T]) -> T:
+def parse_query[T](what: str, query: Mapping[str, JSON], read: Callable[[Fields], T]) -> T:
     """Parse a query for the provider named `what` with the function `read`, after placeholders are substituted.
 
     Raises `PermanentBackendError` if the query is invalid.

@@ -161,7 +161,7 @@ def _tls(fields: Fields) -> ssl.SSLContext | bool:
         elif not insecure:
             try:
                 return _tls_context(pem, with_system_cas=key == "caCert")
-            except (ssl.SSLError, ValueError):
+            except ssl.SSLError, ValueError:
                 fields.wrong(f"{key} is not a valid PEM certificate", "include the complete certificate", key)
     return not insecure
 
@@ -170,6 +170,7 @@ def _tls(fields: Fields) -> ssl.SSLContext | bool:
 def _tls_context(pem: str, *, with_system_cas: bool) -> ssl.SSLContext:
     """Return a TLS context that trusts these certificates. It is cached, so that queries can share connections."""
     context = ssl.create_default_context(cadata=pem)
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # many private CAs lack extensions that strict mode requires
     if with_system_cas:
         context.load_default_certs()
     return context

@@ -81,7 +81,7 @@ def excerpt(body: str) -> str:
 def _error_in(body: str) -> str:
     try:
         document = json.loads(body)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return body
     if isinstance(document, dict):
         document = document["error"] if isinstance(document.get("error"), dict) else document

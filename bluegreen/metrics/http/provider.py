@@ -73,7 +73,7 @@ def parsing(reply: Reply, server: str) -> Generator[None]:
     """
     try:
         yield
-    except (AttributeError, IndexError, KeyError, OverflowError, TypeError, ValueError):
+    except AttributeError, IndexError, KeyError, OverflowError, TypeError, ValueError:
         # The original message may contain a secret.
         raise BackendError(f"{reply.place} returned a response that is not valid for {server}") from None
 

@@ -146,7 +146,7 @@ def _body(fields: Fields, headers: dict[str, str]) -> bytes | None:
         return None
     try:
         body = value.encode() if isinstance(value, str) else json.dumps(value, allow_nan=False).encode()
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         fields.wrong("expected a string or a JSON value", "", "body")
         return None
     if len(body) > BODY_MAX:

@@ -184,7 +184,7 @@ def _check_time(fields: Fields, key: str, read: Callable[[JSON], object], messag
     if value is not None and not fields.has_placeholder(key):
         try:
             read(value)
-        except (ValueError, OverflowError):
+        except ValueError, OverflowError:
             fields.wrong(message, remedy, key)
 
 

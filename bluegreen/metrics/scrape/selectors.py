@@ -112,5 +112,5 @@ def _unquoted(literal: str, label: str) -> str:
             f"the string for the label {label} has an unknown escape sequence: "
             r"""double each backslash, as in "5\\d\\d", or use backticks, as in `5\d\d`"""
         ) from None
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         raise ValueError(f"the string for the label {label} has an escape sequence that is not valid Unicode") from None

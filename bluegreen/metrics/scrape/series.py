@@ -5,7 +5,6 @@ from __future__ import annotations
 import math
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from typing import TypeAlias
 
 from attrs import frozen
 from prometheus_client.parser import text_string_to_metric_families
@@ -13,7 +12,7 @@ from prometheus_client.parser import text_string_to_metric_families
 from bluegreen.errors import PermanentBackendError
 from bluegreen.metrics.scrape.selectors import Selector
 
-Labels: TypeAlias = frozenset[tuple[str, str]]
+type Labels = frozenset[tuple[str, str]]
 
 
 @frozen
@@ -107,7 +106,7 @@ class Quantile:
         return None if math.isnan(result) else result
 
 
-Series: TypeAlias = Rate | Increase | Gauge | Quantile
+Series = Rate | Increase | Gauge | Quantile
 
 
 def samples(text: str) -> list[Sample]:

@@ -64,7 +64,7 @@ def _files_of(argument: str) -> Iterator[InputFile]:
 def _remedy_for_missing(path: Path) -> str:
     try:
         names = dict.fromkeys(os.listdir(path.parent))
-    except (OSError, ValueError):
+    except OSError, ValueError:
         names = {}
     return did_you_mean(path.name, names, "pass a file, a directory, or - for standard input")
 

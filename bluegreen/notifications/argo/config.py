@@ -122,7 +122,7 @@ def secret_values(secret: Mapping[str, JSON]) -> dict[str, str]:
         for key, value in secret[part].items() if isinstance(secret.get(part), dict) else ():
             try:
                 values[key] = base64.b64decode(value).decode(errors="replace") if part == "data" else str(value)
-            except (ValueError, TypeError):
+            except ValueError, TypeError:
                 values[key] = str(value)
     return values
 

@@ -6,14 +6,13 @@ import json
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from datetime import datetime
-from typing import TypeAlias
 
 from bluegreen.core.spec import JSON
 from bluegreen.notifications.argo.values import InvalidEntry, map_strings
 from bluegreen.notifications.markup import chat_text, without_markup
 from bluegreen.notifications.templates import Template, TemplateError, parse
 
-FieldPath: TypeAlias = tuple[str | int, ...]
+type FieldPath = tuple[str | int, ...]
 
 
 class MessageTemplate:
@@ -169,6 +168,6 @@ def _texts(value: JSON, path: FieldPath) -> Iterator[tuple[FieldPath, str]]:
 def _is_json(text: str) -> bool:
     try:
         json.loads(text)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return False
     return True

@@ -134,7 +134,7 @@ def parse_notified(annotation: str) -> dict[str, int]:
     """Parse the annotation that lists the sent messages. As in Argo, an invalid one counts as empty."""
     try:
         entries = json.loads(annotation)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return {}
     return entries if isinstance(entries, dict) and all(type(at) is int for at in entries.values()) else {}
 

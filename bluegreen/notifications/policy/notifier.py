@@ -9,7 +9,7 @@ from contextvars import ContextVar
 from datetime import datetime
 from functools import partial
 from math import inf
-from typing import Final, TypeAlias
+from typing import Final
 
 from attrs import define, field
 
@@ -29,7 +29,7 @@ FLUSH_S: Final = 5.0
 OUTAGE_INTERVAL_S: Final = 600.0
 """Minimum time between two notifications about outages of one revision, in seconds. A crash loop has many outages."""
 
-OnResult: TypeAlias = Callable[[tuple[str, str], str, DeliveryResult], None]
+type OnResult = Callable[[tuple[str, str], str, DeliveryResult], None]
 """Called with a rollout's namespace and name, the name of an event, and the result of one of its messages."""
 
 

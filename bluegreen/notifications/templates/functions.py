@@ -129,7 +129,7 @@ def _to_int(value: JSON) -> int:
             number = int(found[1], 8 if re.fullmatch(r"[+-]?0[0-9_]+", found[1]) else 0)
         else:
             number = int(value) if isinstance(value, int | float) else 0
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         return 0
     return number if -INT_MAX - 1 <= number <= INT_MAX else 0
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import TypeAlias
 
 from attrs import frozen
 
@@ -110,6 +109,6 @@ class SyntaxTree:
     definitions: Mapping[str, Body]
 
 
-Operand: TypeAlias = Constant | VariableName | FunctionName | FieldPath | Pipeline
-Statement: TypeAlias = PlainText | Pipeline | Conditional | RangeLoop | LoopJump | TemplateCall
-Body: TypeAlias = tuple[Statement, ...]
+Operand = Constant | VariableName | FunctionName | FieldPath | Pipeline
+Statement = PlainText | Pipeline | Conditional | RangeLoop | LoopJump | TemplateCall
+type Body = tuple[Statement, ...]

@@ -58,7 +58,7 @@ def time_zone(name: str) -> tzinfo:
         return UTC
     try:
         return ZoneInfo(name)
-    except (KeyError, ValueError, OSError):
+    except KeyError, ValueError, OSError:
         return UTC
 
 
@@ -107,7 +107,7 @@ def parse_time(layout: str, text: str) -> datetime:
             offset += len(parts["fraction"])
     try:
         return _assemble(parts) if offset == len(text) else _ZERO_TIME
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         return _ZERO_TIME
 
 

@@ -106,7 +106,7 @@ def literal_value(text: str, token: TemplateToken) -> str | float:
             return _number(token.text)
         string = _unquote(token.text)
         return string if token.kind == "string" else ord(string)
-    except (ValueError, TypeError, OverflowError):
+    except ValueError, TypeError, OverflowError:
         remedy = {
             "number": "write a number that fits in 64 bits, such as 42 or 1.5",
             "string": "double each backslash, or write the string in backquotes",

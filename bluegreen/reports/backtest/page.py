@@ -11,6 +11,7 @@ from xml.etree.ElementTree import Element
 
 from bluegreen.core.units import plural
 from bluegreen.errors import CommandError
+from bluegreen.io.paths import exists
 from bluegreen.reports.backtest import summary
 from bluegreen.reports.backtest.content import AnalysisBacktest, BacktestContent, MetricBacktest
 from bluegreen.reports.backtest.timeline import draw_timeline
@@ -27,10 +28,10 @@ def check_path(path: str | os.PathLike[str]) -> None:
     """Raise `CommandError` unless a report can be written to `path`. Nothing is changed."""
     target = _html_path(path)
     try:
-        if target.exists():
+        if exists(target):
             target.open("a").close()
         else:
-            directory = next(parent for parent in target.absolute().parents if parent.exists())
+            directory = next(parent for parent in target.absolute().parents if exists(parent))
             tempfile.TemporaryFile(dir=directory).close()
     except OSError as error:
         raise CommandError(f"cannot write the report {target}: {error.strerror}; choose another path") from error

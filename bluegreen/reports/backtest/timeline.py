@@ -12,7 +12,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from datetime import UTC, datetime
 from itertools import groupby, pairwise
 from statistics import median_low
-from typing import Final, TypeAlias
+from typing import Final
 from xml.etree.ElementTree import Element
 
 from attrs import define, field, frozen
@@ -33,7 +33,7 @@ _ROW_HEIGHT: Final = 16
 _TICK_STEPS_S: Final = (1, 10, 60, 300, 900, 3600, 3 * 3600, 6 * 3600, 43200, 86400, 2 * 86400, 7 * 86400)
 _TICKS_MAX: Final = 8
 
-Span: TypeAlias = tuple[float, float]
+type Span = tuple[float, float]
 """The start and the end of a period, in seconds since the epoch."""
 
 

@@ -6,7 +6,6 @@ import os
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from datetime import datetime, timedelta, tzinfo
-from typing import TypeAlias
 
 from attrs import evolve, frozen
 
@@ -33,7 +32,7 @@ from bluegreen.testing.backtest.replay import AnalysisReplay
 from bluegreen.testing.backtest.results import Backtest
 from bluegreen.testing.backtest.sources import HistoryReader, NoHistory
 
-_Place: TypeAlias = tuple[str, str]
+type _Place = tuple[str, str]
 """The names of an analysis and of one of its metrics."""
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from datetime import UTC, datetime, timedelta, tzinfo
-from typing import Final, TypeAlias
+from typing import Final
 
 from bluegreen.core.units import UnitError, duration_s
 from bluegreen.errors import Problem, SpecError
@@ -13,7 +13,7 @@ from bluegreen.testing.backtest.recording import microseconds
 from bluegreen.testing.history.csv_rows import CsvProblem
 from bluegreen.testing.history.csv_times import TimeReader, is_date, is_epoch, local_zone
 
-Period: TypeAlias = tuple[int, int]
+type Period = tuple[int, int]
 """A start and an end, both included."""
 
 _MICROSECOND: Final = timedelta(microseconds=1)

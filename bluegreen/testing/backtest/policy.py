@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import os
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Final, TypeAlias
+from typing import Final
 
 from attrs import evolve, frozen
 
@@ -20,7 +20,7 @@ from bluegreen.manifests.syntax.source import DEFAULT_NAMESPACE, Source
 from bluegreen.testing.backtest.periods import invalid
 from bluegreen.testing.simulator.simulated_providers import analyses_of
 
-PolicyInput: TypeAlias = Rollout | Analysis | Loaded | str | os.PathLike[str]
+type PolicyInput = Rollout | Analysis | Loaded | str | os.PathLike[str]
 
 REVISION: Final = "revision"
 """The name under which the user sets `{{revision}}`."""

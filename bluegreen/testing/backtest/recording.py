@@ -7,7 +7,7 @@ from array import array
 from bisect import bisect_right
 from collections.abc import Mapping, Sequence
 from itertools import pairwise
-from typing import Final, TypeAlias
+from typing import Final
 
 from attrs import evolve
 
@@ -16,7 +16,7 @@ from bluegreen.metrics import promql
 from bluegreen.testing.history.series import MetricHistory, TimeSeries
 from bluegreen.testing.simulator.result_shapes import as_result, fields_of
 
-Row: TypeAlias = list[float | None]
+type Row = list[float | None]
 """The newest value of each series at one time, or None for a series without data."""
 
 SECOND: Final = 1_000_000

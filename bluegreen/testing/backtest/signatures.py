@@ -13,7 +13,7 @@ import operator
 import statistics
 from collections.abc import Callable, Hashable, Iterator, Mapping
 from functools import reduce
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from bluegreen.core.analysis.hidden_failures import has_unjudged_load_errors, with_other_series_first
 from bluegreen.core.conditions import VARIABLES, ConditionError, compiled
@@ -21,8 +21,8 @@ from bluegreen.core.conditions.parser import parse
 from bluegreen.core.conditions.syntax_tree import Node, walk
 from bluegreen.core.spec import JSON, Metric
 
-_Scope: TypeAlias = Mapping[str, JSON]
-_Function: TypeAlias = Callable[[_Scope], Any]
+type _Scope = Mapping[str, JSON]
+type _Function = Callable[[_Scope], Any]
 
 _COMPARISONS: Final[Mapping[str, Callable[[JSON, JSON], bool]]] = {
     "<": operator.lt,
@@ -51,7 +51,7 @@ def signature_function(metric: Metric) -> Callable[[JSON], Hashable] | None:
     try:
         parts = [_signature(node) for node in _conditions(metric)]
         first_only = all(compiled(source).first_only for source in _sources(metric))
-    except (NoSignature, ConditionError):
+    except NoSignature, ConditionError:
         return None
     whole = parts[0] if len(parts) == 1 else _together(parts)
 

@@ -7,7 +7,7 @@ import logging
 import traceback
 from collections.abc import Awaitable, Callable, Coroutine, Generator, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager, contextmanager
-from typing import Any, Final, Protocol, TypeAlias, TypeVar
+from typing import Any, Final, Protocol
 
 from attrs import frozen
 
@@ -19,9 +19,7 @@ from bluegreen.ports.abilities import is_watched
 from bluegreen.ports.masking import redacted
 from bluegreen.testing.conformance.untested import note_untested, running
 
-T = TypeVar("T")
-C = TypeVar("C", bound="Case")
-Step: TypeAlias = Callable[[], Awaitable[object]]
+type Step = Callable[[], Awaitable[object]]
 
 POLL_INTERVAL_S: Final = 0.02
 """The interval between checks while waiting for a condition, in seconds."""
@@ -57,7 +55,7 @@ class Case(Protocol):
     def make(self) -> Callable[[], AbstractAsyncContextManager[Any]]: ...
 
 
-def suite(
+def suite[T, C: "Case"](
     rules: Mapping[str, Callable[[T], Awaitable[None]]], harness: Callable[[Any, C], T]
 ) -> tuple[Callable[[str, C], Coroutine[Any, Any, None]], Callable[[C], Coroutine[Any, Any, None]]]:
     """Build the `check` and `check_all` functions that run the tests of a conformance suite.
@@ -89,7 +87,7 @@ class Calls:
 
     limit_s: float
 
-    async def done(self, call: Awaitable[T], what: str) -> T:
+    async def done[T](self, call: Awaitable[T], what: str) -> T:
         """Return the result of a call. Raise `ConformanceError` if it fails or times out."""
         try:
             return await self.in_time(call, f"timed out: {what} did not return")
@@ -119,7 +117,7 @@ class Calls:
             raise ConformanceError(f"{context}: expected a transient error, got the permanent {error!r}") from error
         must_be_descriptive(error, what)
 
-    async def or_failed(self, call: Awaitable[T], what: str) -> T | BackendError:
+    async def or_failed[T](self, call: Awaitable[T], what: str) -> T | BackendError:
         """Return the result of a call. If it raises a `BackendError`, return that error instead of raising it.
 
         Raises `ConformanceError` on a timeout, on any other exception, or if the error's message is too short to be
@@ -167,7 +165,7 @@ class Calls:
 
         await self.in_time(waiting(), f"expected {what}, but that did not happen")
 
-    async def in_time(self, call: Awaitable[T], message: str) -> T:
+    async def in_time[T](self, call: Awaitable[T], message: str) -> T:
         """Await a call and return its result. On timeout, raise a `ConformanceError` that starts with `message`."""
         limit = asyncio.timeout(self.limit_s)
         try:

@@ -7,15 +7,14 @@ import os
 from collections.abc import AsyncGenerator, Awaitable, Callable, Coroutine, Generator
 from contextlib import suppress
 from functools import partial
-from typing import Any, Final, Generic, TypeAlias, TypeVar
+from typing import Any, Final
 
 from attrs import frozen
 
 from bluegreen.errors import Conflict, RecordConflict
 from bluegreen.testing.conformance.calls import Calls, ConformanceError
 
-T = TypeVar("T")
-Begin: TypeAlias = Callable[[], Awaitable[Coroutine[Any, Any, object]]]
+type Begin = Callable[[], Awaitable[Coroutine[Any, Any, object]]]
 """A function that does any necessary setup and returns the coroutine that will be cancelled."""
 
 AWAITS_MAX: Final = 40
@@ -33,7 +32,7 @@ A pool may hold different connections than before, and the server may run in the
 """
 
 
-class CancelledAt(Generic[T]):
+class CancelledAt[T]:
     """An awaitable that runs a coroutine and cancels the current task at its `number`-th await, counting from 1.
 
     Afterwards, `reached` is True if the coroutine got as far as that await.
@@ -94,7 +93,7 @@ async def cancelled_everywhere(calls: Calls, begin: Begin, what: str) -> AsyncGe
     await before.must_hold_again(f"after {what} was cancelled", SLACK, descriptors=False)
 
 
-async def repeated(write: Callable[[], Awaitable[T]]) -> T:
+async def repeated[T](write: Callable[[], Awaitable[T]]) -> T:
     """Call `write` again after an earlier call of it was cancelled. If that raises `Conflict`, try once more.
 
     `write` reads an object's concurrency token (like resourceVersion) and then updates the object with that token. The

@@ -99,7 +99,8 @@ class EnvironmentTransitions:
                 after = _with_replicas(world, number, with_available(replicas, fewer))
                 label = f"pods of {name} fail {available - fewer}"
                 yield self._step(label, world, after, WORKLOADS, cost="fail")
-            if self._scope.pod_failures and placed(replicas) and record and record.stable == name and number:
+            has_replaced_another = record is not None and record.stable == name and number > 0
+            if self._scope.pod_failures and placed(replicas) and has_replaced_another:
                 after = _with_replicas(world, number, crashed(replicas))
                 yield self._step(f"pods of {name} die after 0s", world, after, WORKLOADS, cost="fail")
 
@@ -132,7 +133,7 @@ class EnvironmentTransitions:
         for name in sorted(allowed & set(_COMMANDS)):
             try:
                 after = _COMMANDS[name](record, record.current, "ann", NOW)
-            except (IllegalCommand, StaleCommand):
+            except IllegalCommand, StaleCommand:
                 continue
             changed = world._replace(record_id=self._space.records.intern(after))
             add_phase_change(self._space.decisions.phase_changes, record, after)

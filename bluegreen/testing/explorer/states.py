@@ -8,13 +8,11 @@ is still current, so it stores one bit: whether the object is unchanged since th
 
 from __future__ import annotations
 
-from typing import Generic, NamedTuple, TypeAlias, TypeVar
+from typing import NamedTuple
 
 from bluegreen.core.snapshot import DependencyState
 from bluegreen.testing.invariants.hold import Watch
 from bluegreen.testing.invariants.returns import ReturnLog
-
-T = TypeVar("T")
 
 NO_REVISION = -1
 ALL_REVISIONS = -2
@@ -34,13 +32,13 @@ RUNNING = 0
 CANCELLED = -1
 """Status codes of a measurement or hook. A finished one has the 1-based index of its result in `Scope.answers`."""
 
-ReplicaCounts: TypeAlias = tuple[int, ...] | None
+type ReplicaCounts = tuple[int, ...] | None
 """A revision's desired and available replica counts, or None if the revision does not exist.
 
 A third number follows while some of its replicas are rejected for lack of capacity. A fourth says how often each
 unavailable replica has exited, if it has.
 """
-Workloads: TypeAlias = tuple[ReplicaCounts, ...]
+type Workloads = tuple[ReplicaCounts, ...]
 
 
 class LayerState(NamedTuple):
@@ -205,7 +203,7 @@ class WorldTransition(NamedTuple):
     violation: str = ""
 
 
-class InternTable(Generic[T]):
+class InternTable[T]:
     """Assigns a number to each distinct value. Equal values get the same number."""
 
     def __init__(self) -> None:

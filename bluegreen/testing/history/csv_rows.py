@@ -7,7 +7,7 @@ import io
 import re
 from collections.abc import Iterable, Iterator
 from pathlib import Path
-from typing import Final, TypeAlias
+from typing import Final
 
 from attrs import field, frozen
 
@@ -23,7 +23,7 @@ _COMMENT: Final = re.compile(r" *(?:#++(?![,;\t|])|//)")
 """A first cell with only `#` is a heading, or a time that did not fit into its column in a spreadsheet."""
 _TIME_OF_A_ROW: Final = re.compile(r"[0-9]{9}|[0-9]:[0-9]{2}|[0-9]{4}-[0-9]{2}")
 
-Row: TypeAlias = tuple[int, list[str]]
+type Row = tuple[int, list[str]]
 """The number of a row's first line, and the row's cells without surrounding spaces."""
 
 

@@ -66,7 +66,7 @@ def local_zone(name: str) -> tzinfo | None:
 def _iana_zone(name: str) -> tzinfo | None:
     try:
         return ZoneInfo(name)
-    except (KeyError, ValueError, OSError):
+    except KeyError, ValueError, OSError:
         return None
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from attrs import define, evolve, field
 
@@ -12,9 +12,6 @@ from bluegreen.backends.memory import NEVER
 from bluegreen.core.actions import Action
 from bluegreen.errors import BackendError, BluegreenError
 from bluegreen.ports import Backend
-
-T = TypeVar("T")
-P = TypeVar("P")
 
 _WRITES = (" point", " prepare", " ensure", " retire", " forget")
 
@@ -56,7 +53,7 @@ class FaultProxy:
     on_late_action: Callable[[Action], None] = lambda _: None
     _late: set[asyncio.Task[None]] = field(factory=set[asyncio.Task[None]])
 
-    async def call(self, name: str, operation: Callable[[], Awaitable[T]]) -> T:
+    async def call[T](self, name: str, operation: Callable[[], Awaitable[T]]) -> T:
         """Run the backend call `operation`, applying any faults that match its `name`, and return its result.
 
         Raises the call's own error, or `BackendError` for an injected fault.
@@ -68,7 +65,7 @@ class FaultProxy:
             return scheduled
         return await self._with_faults(name, operation)
 
-    async def _with_faults(self, name: str, operation: Callable[[], Awaitable[T]]) -> T:
+    async def _with_faults[T](self, name: str, operation: Callable[[], Awaitable[T]]) -> T:
         faults = self.kills_before or self.stalls or self.unreachable or self.refused
         if not (faults or self.kills_after or self.lost_replies):
             return await operation()  # the common case
@@ -168,7 +165,7 @@ def _consume_match(countdowns: list[tuple[str, int]], name: str) -> bool:
 def with_faults(backend: Backend, proxy: FaultProxy) -> Backend:
     """Return a copy of the backend in which every call goes through `proxy`, so that faults can be injected."""
 
-    def port(inner: P, name: str) -> P:
+    def port[P](inner: P, name: str) -> P:
         return cast("P", PortProxy(inner, proxy, name))
 
     return evolve(

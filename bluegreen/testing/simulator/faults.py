@@ -6,8 +6,6 @@ fault refers to a router by name, or by its place in the promotion order: `first
 
 from __future__ import annotations
 
-from typing import TypeAlias
-
 from attrs import frozen
 
 from bluegreen.core.snapshot import Slot
@@ -246,7 +244,7 @@ class Ask:
     what: str
 
 
-Happening: TypeAlias = (
+Happening = (
     Crash
     | Twin
     | Stall

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from enum import StrEnum
-from typing import Final, TypeAlias
+from typing import Final
 
 from attrs import field, frozen
 
@@ -20,7 +20,7 @@ class Silence(StrEnum):
     ERROR = "error"
 
 
-Reading: TypeAlias = float | Silence
+Reading = float | Silence
 """A simulated metric level, from 0 (perfect) to 1 (fails every condition), or a `Silence` if there is no value."""
 
 GOOD: Final = 0.0

@@ -10,20 +10,20 @@ from itertools import pairwise
 from os import PathLike
 from random import Random
 from statistics import median
-from typing import Final, Literal, TypeAlias, get_args
+from typing import Final, Literal, get_args
 
 from attrs import field, frozen
 
 from bluegreen.core.python_values import builtin_scalar
 from bluegreen.testing.simulator.metric_series import Silence
 
-Value: TypeAlias = "float | str | Sequence[Value] | Mapping[str, Value] | Noise | Errors | StepChange | Recorded"
+type Value = float | str | Sequence[Value] | Mapping[str, Value] | Noise | Errors | StepChange | Recorded
 """The values of one metric. A number, boolean or string is a constant, and a `Silence` is a missing value.
 
 A list has one value for each time series, and a map has one for each field of the result.
 """
 
-ErrorUnit: TypeAlias = Literal["error ratio", "error percent", "success ratio", "success percent", "errors", "requests"]
+ErrorUnit = Literal["error ratio", "error percent", "success ratio", "success percent", "errors", "requests"]
 
 log = logging.getLogger("bluegreen.testing")
 

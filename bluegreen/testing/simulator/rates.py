@@ -11,7 +11,6 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from datetime import datetime, timedelta
-from typing import TypeAlias
 
 from attrs import define, evolve, field, frozen
 
@@ -32,7 +31,7 @@ from bluegreen.testing.simulator.simulation import simulate_with_providers
 from bluegreen.testing.simulator.world_spec import Build, SimulatedWorld
 from bluegreen.testing.trace import Trace
 
-_Verdicts: TypeAlias = tuple[tuple[AnalysisPhase, bool], ...]
+type _Verdicts = tuple[tuple[AnalysisPhase, bool], ...]
 """The verdict of each analysis that ran, and whether it lacked data, which changes how the release ends."""
 
 

@@ -4,14 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from functools import lru_cache
-from typing import TypeAlias
 
 from bluegreen.core.conditions import VARIABLES, ConditionError
 from bluegreen.core.conditions.parser import parse
 from bluegreen.core.spec import JSON, Metric
 from bluegreen.testing.simulator.result_slots import LENGTH, Slot, slots_of
 
-_Shape: TypeAlias = Mapping[str | int, "_Shape"]
+type _Shape = Mapping[str | int, "_Shape"]
 """The keys or indexes that conditions read in a value, each with its own shape. A plain value has none."""
 
 

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Final, TypeAlias
+from typing import Final
 
 from bluegreen.core.conditions.syntax_tree import Node
 
-Slot: TypeAlias = tuple[str | int, ...]
+type Slot = tuple[str | int, ...]
 """The keys and list indexes that lead to a value in a result. A final `LENGTH` stands for the length of a list."""
 
 LENGTH: Final = -1

@@ -11,7 +11,7 @@ import math
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from datetime import UTC, datetime
-from typing import Final, TypeAlias
+from typing import Final
 
 from bluegreen.core.analysis.job_results import JOB
 from bluegreen.core.analysis.measurement import judge
@@ -25,7 +25,7 @@ from bluegreen.core.snapshot import Key, Outcome
 from bluegreen.core.spec import JSON, Metric, RevisionId
 from bluegreen.testing.simulator.result_slots import ITEMS_MAX, LENGTH, Slot, is_slot, slots_of
 
-_Choice: TypeAlias = Mapping[Slot, JSON]
+type _Choice = Mapping[Slot, JSON]
 
 TRIES_MAX: Final = 4000
 """The maximum number of combinations of values to try for one metric."""

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import math
-from typing import TypeAlias
 
 from attrs import define, evolve, field
 
@@ -229,7 +228,7 @@ class _Simulation:
         return fault.back_after_s if isinstance(fault, Crash) else getattr(fault, "for_s", 0.0)
 
 
-_WaitingGate: TypeAlias = tuple[int, str]
+type _WaitingGate = tuple[int, str]
 """An attempt number, and the name of its gate that is waiting for an operator."""
 
 

@@ -38,7 +38,7 @@ def parse_values(assignments: Iterable[str]) -> dict[str, Value]:
         try:
             is_file = text.lower().endswith(".csv")
             values[name] = Recorded.from_csv(text) if is_file else _value(ast.parse(text, mode="eval").body)
-        except (SyntaxError, RecursionError, MemoryError):
+        except SyntaxError, RecursionError, MemoryError:
             raise ValueError(f"cannot read {assignment!r}; {_FORMS}") from None
         except (TypeError, OverflowError) as error:
             raise ValueError(f"cannot read {assignment!r}: {error}; {_FORMS}") from None

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from itertools import pairwise
-from typing import Any, Final, TypeAlias, TypeVar
+from typing import Any, Final
 
 import attrs
 from hypothesis import strategies as st
@@ -12,9 +12,7 @@ from hypothesis import strategies as st
 from bluegreen.core.spec import BlueGreen, Rollout, RolloutPolicy
 from bluegreen.testing.parameter_space import Choices
 
-T = TypeVar("T")
-
-Pins: TypeAlias = Mapping[str, Any]
+type Pins = Mapping[str, Any]
 """A mapping from field names to the values, or the strategies, that the caller has fixed for them."""
 
 STRATEGY_FIELDS: Final = frozenset(attribute.name for attribute in attrs.fields(BlueGreen))
@@ -25,7 +23,7 @@ ROUND_S: Final = (0.0, 1.0, 2.0, 5.0, 10.0, 20.0, 30.0, 60.0, 90.0, 120.0, 180.0
 """Round durations in seconds. Generated times shrink to one of these, so that failing examples are easy to read."""
 
 
-def first(simplest: T, *others: T) -> st.SearchStrategy[T]:
+def first[T](simplest: T, *others: T) -> st.SearchStrategy[T]:
     """Return a strategy that picks one of the arguments and shrinks to the first."""
     return st.sampled_from((simplest, *others))
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any, Final, Generic, TypeVar
+from typing import Any, Final
 
 from attrs import evolve, frozen
 from hypothesis import strategies as st
@@ -14,12 +14,11 @@ from bluegreen.errors import Problem
 from bluegreen.testing.strategies.analyses import analyses
 from bluegreen.testing.strategies.rollouts import rollouts
 
-T = TypeVar("T")
 Place = tuple[str | int, ...]
 
 
 @frozen
-class NearValid(Generic[T]):
+class NearValid[T]:
     """A generated test input that is valid except for exactly one deliberate error.
 
     `thing` is the input. `place` is the path of the invalid field in the manifest, and `what` describes the error.

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from functools import cached_property
-from typing import TypeAlias
 
 from attrs import frozen
 
@@ -18,7 +17,7 @@ from bluegreen.core.snapshot import Observed, RevisionState, RouterState, Shown
 from bluegreen.core.spec import RevisionId
 from bluegreen.engine.events import Event, SnapshotTaken
 
-TraceEvent: TypeAlias = Event | str
+TraceEvent = Event | str
 """An engine event, or a text note that describes an external action."""
 
 

@@ -28,7 +28,7 @@ def _plain_values(values: Mapping[str, JSON]) -> Mapping[str, JSON]:
     for key, value in values.items():
         try:
             copied[key] = json.loads(json.dumps(value, allow_nan=False))
-        except (TypeError, ValueError, RecursionError):
+        except TypeError, ValueError, RecursionError:
             copied[key] = None
         if copied[key] in (None, {}):
             raise ValueError(f"the value for {key} must be a finite number, a string, a boolean, a list or a map")
@@ -46,7 +46,7 @@ def parse_values(option: str, texts: Iterable[str]) -> dict[str, JSON]:
             raise ValueError(f"{option} {text}: {key} already has a value; give only one")
         try:
             values[key] = json.loads(value)
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             values[key] = _number_or_text(value)
     return values
 
@@ -214,7 +214,7 @@ def moment(text: str) -> datetime:
     try:
         parsed = datetime.fromisoformat(text)
         parsed = parsed.astimezone(UTC) if parsed.tzinfo else parsed.replace(tzinfo=UTC)
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         parsed = None
     if parsed is None or not 2000 <= parsed.year < 3000:
         raise ValueError(f"{text} is not a date and time that can be simulated; use a value like {_EXAMPLES['begins']}")

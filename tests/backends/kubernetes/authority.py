@@ -32,6 +32,7 @@ class Authority:
         (folder / "ca.crt").write_text(self.certificate)
         (folder / "server.pem").write_text("".join(self.sign("server", hosts)))
         context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile=folder / "ca.crt")
+        context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # as lenient as the API server
         context.load_cert_chain(folder / "server.pem")
         return context
 

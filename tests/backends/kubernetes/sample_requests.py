@@ -55,7 +55,7 @@ class SampleRequest:
                     reply.headers.get("X-Received", ""),
                     name == ADMIN,
                 )
-        except (ClientError, TimeoutError):
+        except ClientError, TimeoutError:
             return None, "no response"
 
     def revision_in(self, state: RouterState) -> object:

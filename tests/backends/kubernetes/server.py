@@ -46,7 +46,7 @@ class Server:
                 await writer.drain()
                 if end:
                     return
-        except (asyncio.IncompleteReadError, ConnectionError):
+        except asyncio.IncompleteReadError, ConnectionError:
             pass  # the client has gone
         finally:
             self.connections -= 1

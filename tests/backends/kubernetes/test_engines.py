@@ -69,8 +69,9 @@ async def test_an_idle_rollout_only_renews_its_lease_and_reacts_to_changes(clust
         await lease_lasts(api, namespace, 120)
         before = cluster.asked("engine", namespace)
         await engines.apply(declared(namespace))
-        asked = await until(lambda: cluster.asked("engine", namespace) - before, holds=lambda new: new.total() > 3)
-        assert {request for request in asked if request[0] != "watch"} == {("patch", "leases")}
+        renewal = ("patch", "leases")
+        asked = await until(lambda: cluster.asked("engine", namespace) - before, holds=lambda new: new[renewal] > 3)
+        assert {request for request in asked if request[0] != "watch"} == {renewal}
 
         monkeypatch.setattr(lease, "IDLE_RENEW_S", 600)
         steps = driver_of(engine).done

@@ -72,6 +72,7 @@ def proxy_pid(place: Place) -> int:
 
 
 @pytest.mark.nightly
+@pytest.mark.skipif(not hasattr(os, "pidfd_open"), reason="without pidfd, as in conda's Python, exits are polled")
 def test_an_idle_serve_reads_no_file_but_reacts_to_every_event(cli: Cli, manifest: Manifest) -> None:
     place = local.place(cli.state_dir, "shop")
     cli.state_dir.mkdir(mode=0o700)

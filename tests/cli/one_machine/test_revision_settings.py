@@ -8,6 +8,7 @@ import signal
 import sqlite3
 import sys
 import tempfile
+import urllib.error
 import urllib.request
 from contextlib import closing
 from pathlib import Path
@@ -30,6 +31,9 @@ def get(manifest, path):
     try:
         with urllib.request.urlopen(f"http://127.0.0.1:{manifest.port}{path}", timeout=30) as reply:
             return json.load(reply)
+    except urllib.error.HTTPError as response:
+        response.close()
+        return {}
     except OSError:
         return {}
 

@@ -9,13 +9,13 @@ import ssl
 from collections.abc import AsyncGenerator, Mapping
 from contextlib import asynccontextmanager
 from pathlib import Path
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 import yaml
 from aiohttp import ClientError, ClientSession, ClientTimeout, TCPConnector
 from attrs import frozen
 
-Object: TypeAlias = Mapping[str, Any]
+type Object = Mapping[str, Any]
 
 JSON: Final = "application/json"
 PATCH: Final = "application/strategic-merge-patch+json"
@@ -56,7 +56,7 @@ class Client:
                     return found
                 if reply.status < 500 and reply.status != 429:
                     raise Refusal(reply.status, f"{method} {path}: {text[:500]}")
-            except (ClientError, OSError, TimeoutError):
+            except ClientError, OSError, TimeoutError:
                 pass
             await asyncio.sleep(delay_s)
             delay_s = min(delay_s * 2, 2)
@@ -104,7 +104,7 @@ class Client:
                         version = event["object"]["metadata"]["resourceVersion"]
                         if event["type"] != "BOOKMARK":
                             yield event["type"], event["object"]
-            except (ClientError, OSError, TimeoutError, ValueError):  # ValueError: a line that was cut
+            except ClientError, OSError, TimeoutError, ValueError:  # ValueError: a line that was cut
                 pass
             await asyncio.sleep(0.1)
 

@@ -36,7 +36,7 @@ class Target:
                     return await self._run(command["command"])
                 await asyncio.sleep(action["sleep"]["seconds"])
                 return True
-        except (ClientError, OSError, TimeoutError):
+        except ClientError, OSError, TimeoutError:
             return False
 
     async def _get(self, get: Object) -> bool:

@@ -23,7 +23,7 @@ from tests.cluster.real_node.images import cached_layer, write_image, write_laye
 from tests.cluster.real_node.subprocesses import run
 
 CONTROLLER: Final = "localhost/bluegreen:checkout"
-PYTHON: Final = "3.13"
+PYTHON: Final = "3.14"
 BUILD_STAGE: Final = f"FROM python:{PYTHON}-slim AS build"
 FINAL_STAGE: Final = f"FROM python:{PYTHON}-slim"
 COPY_SOURCE: Final = "COPY bluegreen bluegreen"

@@ -11,7 +11,7 @@ import re
 import sys
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from pathlib import Path
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 import pytest
 import yaml
@@ -36,8 +36,8 @@ from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.recent, pytest.mark.timeout(600)]
 
-Request: TypeAlias = Callable[[Api], Awaitable[object]]
-Row: TypeAlias = tuple[str, str, Request, str]
+type Request = Callable[[Api], Awaitable[object]]
+type Row = tuple[str, str, Request, str]
 """The user, a description, the request, and a part of the refusal or `ALLOWED`."""
 ALLOWED: Final = "allowed"
 RESERVED: Final = "only the controller may write the record"

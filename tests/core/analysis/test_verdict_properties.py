@@ -5,7 +5,7 @@ from __future__ import annotations
 import importlib
 from collections.abc import Callable, Generator, Sequence
 from contextlib import ExitStack, contextmanager
-from typing import Any, TypeAlias
+from typing import Any
 from unittest.mock import patch
 
 import pytest
@@ -88,7 +88,7 @@ def test_a_restart_makes_no_difference(some: tuple[Sequence[Metric], Sequence[li
 
 # The bugs that these searches find.
 
-Settled: TypeAlias = Callable[[Metric, MetricResult], MetricResult]
+type Settled = Callable[[Metric, MetricResult], MetricResult]
 MODULES = [importlib.import_module(f"bluegreen.core.analysis.{one}") for one in ("measurement", "verdict", "run")]
 
 
@@ -182,7 +182,7 @@ def forgetful(*names: str) -> Callable[[Record], str]:
 def search(*strategies: st.SearchStrategy[Any]) -> Callable[[Callable[..., None]], Callable[..., None]]:
     """A search that is always the same, and long enough for the bugs below."""
     quick = settings(
-        max_examples=3000,
+        max_examples=10_000,
         database=None,
         derandomize=True,
         deadline=None,

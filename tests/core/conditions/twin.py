@@ -187,7 +187,7 @@ class Twin:
         if self.kind(left) != self.kind(right):
             return False
         if isinstance(left, list):
-            return len(left) == len(right) and all(map(self.same, left, right))
+            return len(left) == len(right) and all(map(self.same, left, right, strict=True))
         if isinstance(left, dict):
             return left.keys() == right.keys() and all(self.same(left[key], right[key]) for key in left)
         return bool(left == right)

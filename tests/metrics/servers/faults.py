@@ -45,7 +45,7 @@ class FaultProxy:
             request = await _request(reader)
             self.asked.append(request)
             await self._answer(request, writer)
-        except (OSError, asyncio.IncompleteReadError, asyncio.CancelledError):
+        except OSError, asyncio.IncompleteReadError, asyncio.CancelledError:
             pass
         finally:
             self._busy.discard(task)

@@ -91,7 +91,8 @@ async def _send(port: int, values: dict[str, list[float]]) -> None:
 
 async def _has(session: ClientSession, url: str, number: int) -> bool:
     async with session.get(url) as answer:
-        return len(await answer.json(content_type=None)) == number
+        # graphite-web fails on a file that carbon is still creating.
+        return answer.ok and len(await answer.json(content_type=None)) == number
 
 
 async def _connected(port: int) -> asyncio.StreamWriter:

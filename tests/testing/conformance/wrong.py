@@ -3,11 +3,9 @@
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping, Set
 from contextlib import suppress
-from typing import Any, TypeVar
+from typing import Any
 
 from attrs import frozen
-
-T = TypeVar("T")
 
 
 @frozen
@@ -34,7 +32,7 @@ class Lock:
     def __init__(self) -> None:
         self._lock = asyncio.Lock()
 
-    async def held(self, work: Callable[[], Awaitable[T]]) -> T:
+    async def held[T](self, work: Callable[[], Awaitable[T]]) -> T:
         """Works under the lock."""
         await self._lock.acquire()
         try:
@@ -46,7 +44,7 @@ class Lock:
         return done
 
 
-async def detached(work: Callable[[], Awaitable[T]]) -> T:
+async def detached[T](work: Callable[[], Awaitable[T]]) -> T:
     """Works in a task that nobody stops, and that dawdles when nobody waits for it."""
     alone: list[bool] = []
 

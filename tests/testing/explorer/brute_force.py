@@ -232,7 +232,6 @@ def _perform(state: State, action: Action) -> None:
 def _copied(state: State) -> State:
     other = copy.copy(state)
     other.world = copy.copy(state.world)
-    other.world._tokens = copy.copy(state.world._tokens)
     other.world.changes = state.world.changes.copy()
     other.world.layers = {name: copy.copy(one) for name, one in state.world.layers.items()}
     other.world.revisions = {

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any, TypeVar
+from typing import Any
 
 import pytest
 from hypothesis import Phase, find, settings
@@ -49,7 +49,6 @@ from tests.testing.strategies.shop_policy import POLICY
 
 pytestmark = [pytest.mark.search, pytest.mark.property]
 
-T = TypeVar("T")
 ENOUGH = settings(max_examples=2000, database=None, phases=[Phase.generate, Phase.shrink], derandomize=True)
 SHOP = load(POLICY)
 BAD = Build("next", metrics=steady(1.0))
@@ -64,7 +63,7 @@ PLAIN: dict[str, Any] = {
 }
 
 
-def plainest(strategy: st.SearchStrategy[T], wanted: Callable[[T], object] = lambda _: True) -> T:
+def plainest[T](strategy: st.SearchStrategy[T], wanted: Callable[[T], object] = lambda _: True) -> T:
     """What it shrinks to, among those that have what is wanted."""
     return find(strategy, lambda one: bool(wanted(one)), settings=ENOUGH)
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from attrs import field, frozen
 
@@ -11,7 +11,7 @@ from bluegreen.backends.gateways.common.options import api_url
 from bluegreen.core.spec import JSON, SecretKeyRef
 from bluegreen.ports.options import MISSING, SETTLE_SECONDS, OptionReader, between, matching
 
-Conditions: TypeAlias = Sequence[Mapping[str, Any]]
+type Conditions = Sequence[Mapping[str, Any]]
 PRIORITIES: Final = 20
 """Number of consecutive rule priorities that one rollout reserves on the listener."""
 HIGHEST: Final = 50_000

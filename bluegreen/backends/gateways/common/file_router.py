@@ -24,7 +24,7 @@ from abc import ABC, abstractmethod
 from collections.abc import AsyncGenerator, Collection, Generator, Mapping, Sequence
 from contextlib import asynccontextmanager, contextmanager, suppress
 from pathlib import Path
-from typing import Final, TypeAlias
+from typing import Final
 
 from attrs import evolve, frozen
 
@@ -51,7 +51,7 @@ LATE_S: Final = 10.0
 """If the proxy has not loaded the file after this many seconds, it may have missed the write. The writer may have
 crashed, or failed to trigger a reload. This also limits the wait for `is_reloading`, which can be wrong."""
 _INITIAL_CONFIGURATION: Final = "the initial configuration for this router in docs/reference/routers/proxies.md"
-DirectRoutes: TypeAlias = Mapping[str, Sequence[str]]
+type DirectRoutes = Mapping[str, Sequence[str]]
 """For each upstream that the user's rules name directly, the descriptions of those rules."""
 log = logging.getLogger("bluegreen")
 
@@ -306,7 +306,7 @@ class FileRouter(ABC):
         text = content.decode(errors="surrogateescape")
         try:
             routes = self.parse(text)
-        except (ValueError, LookupError, TypeError, AttributeError, RecursionError):
+        except ValueError, LookupError, TypeError, AttributeError, RecursionError:
             remedy = f"restore the file, or replace its content with {_INITIAL_CONFIGURATION}"
             message = f"the proxy configuration file {self._file} is not in the expected format"
             raise PermanentBackendError(message, remedy=remedy) from None

@@ -64,7 +64,7 @@ def _from_key(key: str) -> Any:
 
     try:
         return Credentials.from_service_account_info(json.loads(key), scopes=_SCOPES)  # type: ignore[no-untyped-call]
-    except (GoogleAuthError, ValueError, TypeError, AttributeError):
+    except GoogleAuthError, ValueError, TypeError, AttributeError:
         remedy = "store the complete JSON key file of a service account in the Secret"
         message = "the Google Cloud credentials are not a valid service account key"
         raise PermanentBackendError(message, remedy=remedy) from None

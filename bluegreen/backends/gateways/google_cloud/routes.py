@@ -5,12 +5,12 @@ from __future__ import annotations
 import random
 import re
 from collections.abc import Collection, Mapping
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 import re2  # type: ignore[import-untyped]
 from attrs import frozen
 
-Fields: TypeAlias = Mapping[str, Any]
+type Fields = Mapping[str, Any]
 _WEIGHT_MAX: Final = 1000
 _ANY_PATHS: Final = ("/nosuchpath", "/q7/no-such.path_9")
 """Paths that no rule is written for. A regular expression that matches them all is assumed to match every path."""

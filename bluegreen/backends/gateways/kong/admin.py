@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
-from typing import Any, Final, NoReturn, TypeAlias
+from typing import Any, Final, NoReturn
 from urllib.parse import quote
 
 from bluegreen.backends.gateways.common.http import JsonApi, safe_excerpt
@@ -14,7 +14,7 @@ from bluegreen.errors import BackendError, Conflict, PermanentBackendError
 from bluegreen.io.http_client import ServerResponse
 from bluegreen.ports import Secrets
 
-Entity: TypeAlias = Mapping[str, Any]
+type Entity = Mapping[str, Any]
 """A Kong object, such as a service or an upstream, as the Admin API returns it."""
 
 ANSWER_S: Final = 4.0

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
-from typing import Final, TypeAlias
+from typing import Final
 
 from attrs import frozen
 
@@ -24,7 +24,7 @@ _TOKEN: Final = re.compile(
 _NO_SERVER: Final = ("server", "127.0.0.1:1", "down")
 """nginx rejects an upstream without servers, so an empty one gets this server."""
 
-_Edit: TypeAlias = tuple[int, int, str]
+type _Edit = tuple[int, int, str]
 """The start and end of a part of the text, and its replacement."""
 
 

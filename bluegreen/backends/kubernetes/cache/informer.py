@@ -18,7 +18,7 @@ import time
 from collections import deque
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from itertools import takewhile
-from typing import Final, TypeAlias
+from typing import Final
 
 from bluegreen.backends.kubernetes.cache.entry import INDEXED_LABELS, CachedObject, is_newer
 from bluegreen.backends.kubernetes.cache.label_index import LabelIndex
@@ -30,7 +30,7 @@ from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, POD, SERVICE, Kind, Object, labels_of
 from bluegreen.errors import BackendError
 
-Mark: TypeAlias = str
+type Mark = str
 SELECTORS: Final = {POD: HASH_LABEL}
 """For these kinds, only objects that have the label are watched."""
 QUIET: Final = frozenset({POD})
@@ -49,9 +49,9 @@ class CacheLags(CacheMiss):
     """The cache holds older data than an API response has already shown. It usually catches up within milliseconds."""
 
 
-Handler: TypeAlias = "Callable[[Informer, CachedObject, Iterable[Mark]], None]"
+type Handler = Callable[[Informer, CachedObject, Iterable[Mark]], None]
 """Called with each changed or deleted object, and the marks of the change."""
-_Waiter: TypeAlias = "asyncio.Future[BackendError | None]"
+type _Waiter = asyncio.Future[BackendError | None]
 
 
 def _ignore(*_: object) -> None:

@@ -6,7 +6,7 @@ import asyncio
 import logging
 import random
 from contextlib import aclosing
-from typing import Final, Generic, Protocol, TypeVar
+from typing import Final, Protocol
 
 from bluegreen.backends.kubernetes.cache.failure_log import FailureLog
 from bluegreen.backends.kubernetes.client.api import Api
@@ -27,11 +27,10 @@ OUTAGE_S: Final = 30.0
 RELIST_S: Final = 1800.0
 """Seconds between full lists, which repair anything that a watch has missed."""
 
-T = TypeVar("T")
 log = logging.getLogger("bluegreen")
 
 
-class ReflectorStore(Protocol[T]):
+class ReflectorStore[T](Protocol):
     """The store that a reflector keeps in sync with the cluster."""
 
     def kept(self, obj: Object, /) -> T:
@@ -58,7 +57,7 @@ class ReflectorStore(Protocol[T]):
         ...
 
 
-async def reflect(
+async def reflect[T](
     api: Api, kind: Kind, namespace: str, store: ReflectorStore[T], *, labels: str = "", fields: str = ""
 ) -> None:
     """List and watch until cancelled. `labels` and `fields` are selectors.
@@ -69,7 +68,7 @@ async def reflect(
     await _Reflector(api, kind, namespace, store, labels, fields).run()
 
 
-class _Reflector(Generic[T]):
+class _Reflector[T]:
     def __init__(
         self, api: Api, kind: Kind, namespace: str, store: ReflectorStore[T], labels: str, fields: str
     ) -> None:

@@ -13,7 +13,7 @@ from collections import defaultdict
 from collections.abc import Collection, Mapping
 from contextlib import suppress
 from contextvars import Context
-from typing import Final, TypeAlias
+from typing import Final
 
 from attrs import define, field, frozen
 
@@ -26,9 +26,9 @@ VALUES_MAX: Final = 50
 """Maximum label values in one selector. At 63 characters each, the URL stays within the 4 KiB that proxies accept."""
 GATHER_S: Final = 0.25
 """Maximum seconds to queue behind a list that is in flight, since that list may hang."""
-Listed: TypeAlias = tuple[list[Object], str]
+type Listed = tuple[list[Object], str]
 """The listed objects, and the resourceVersion of the list."""
-_Result: TypeAlias = "asyncio.Future[Listed | None]"
+type _Result = asyncio.Future[Listed | None]
 """The result is None if the shared request failed."""
 
 

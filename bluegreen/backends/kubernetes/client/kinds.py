@@ -5,11 +5,11 @@ from __future__ import annotations
 import re
 import secrets
 from collections.abc import Mapping
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from attrs import field, frozen
 
-Object: TypeAlias = Mapping[str, Any]
+type Object = Mapping[str, Any]
 """A Kubernetes object, as decoded JSON."""
 
 PLAIN_NAME: Final = re.compile(r"[\w-][\w.-]*(/[\w-][\w.-]*)?", re.ASCII)

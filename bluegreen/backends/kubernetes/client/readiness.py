@@ -43,7 +43,7 @@ class ServerReadiness:
         """Return whether the server is starting, or None if the answer could mean either."""
         try:
             response = await self._transport.call(WireRequest("GET", "/readyz"), PROBE_S)
-        except (ClientError, HttpProcessingError, OSError):
+        except ClientError, HttpProcessingError, OSError:
             return None
         if response.status == 500 and b"[-]" in response.body:  # the list of checks that fail
             return True

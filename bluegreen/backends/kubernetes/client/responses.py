@@ -8,7 +8,7 @@ from collections.abc import AsyncGenerator, Callable, Iterator, Mapping
 from email.utils import mktime_tz, parsedate_tz
 from http.client import responses
 from time import monotonic
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from aiohttp import (
     ClientConnectorCertificateError,
@@ -41,7 +41,6 @@ BUSY_S: Final = 1.0
 RETRY_AFTER_MAX_S: Final = 60.0
 """A longer Retry-After counts as this many seconds, so that one response cannot stop all releases for hours."""
 _DECODER: Final = json.JSONDecoder()
-_Kept = TypeVar("_Kept")
 
 
 @frozen
@@ -66,7 +65,7 @@ def parse_date(header: str) -> float | None:
     try:
         parts = parsedate_tz(header)
         return mktime_tz(parts) if parts else None
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         return None
 
 
@@ -80,13 +79,13 @@ async def read_text(body: bytes) -> str:
     return body.decode(errors="replace")
 
 
-async def read_list(text: str | bytes, keep: Callable[[Object], _Kept]) -> tuple[list[_Kept], Mapping[str, Any]]:
+async def read_list[Kept](text: str | bytes, keep: Callable[[Object], Kept]) -> tuple[list[Kept], Mapping[str, Any]]:
     """Decode a Kubernetes list response, and return its items and its metadata.
 
     The function `keep` converts each item to the form that is returned. Raises `ValueError` if `text` is not a
     Kubernetes list.
     """
-    items: list[_Kept] = []
+    items: list[Kept] = []
     meta: Mapping[str, Any] = {}
     began = monotonic()
     for key, value in _members_at_once(text) if len(text) <= AT_ONCE_BYTES else _members(text):
@@ -165,7 +164,7 @@ async def read_events(request: ApiRequest, response: ClientResponse) -> AsyncGen
                 status = event["object"]
                 raise error_for_status(status.get("code", 500), "watch", request.what, status.get("message", ""))
             yield event["type"], event["object"]
-    except (ClientPayloadError, ConnectionResetError):
+    except ClientPayloadError, ConnectionResetError:
         raise cut from None
     except LineTooLong:  # older versions of aiohttp raise ValueError
         raise InvalidResponse(f"watch {request.what}: an event is too long to read") from None
@@ -195,7 +194,7 @@ def parse_refusal(text: str) -> tuple[str, float | None]:
         budgets = [cause for cause in details.get("causes") or () if cause.get("reason") == "DisruptionBudget"]
         message = " ".join(str(part["message"]) for part in (status, *budgets))
         return message, after_s if isinstance(after_s, int | float) and after_s >= 0 else None
-    except (ValueError, LookupError, TypeError, AttributeError):
+    except ValueError, LookupError, TypeError, AttributeError:
         return " ".join(text.split())[:MESSAGE_LENGTH], None
 
 

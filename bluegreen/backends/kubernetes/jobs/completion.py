@@ -120,7 +120,7 @@ class JobWatcher:
         """
         try:
             return await self._poll(name)
-        except (PermanentBackendError, NotFound):
+        except PermanentBackendError, NotFound:
             raise
         except BackendError:
             await asyncio.sleep(POLL_S)

@@ -7,7 +7,7 @@ import re
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from secrets import token_hex
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from bluegreen.backends.kubernetes.cache.informer import Informers
 from bluegreen.backends.kubernetes.client.api import Api
@@ -34,7 +34,7 @@ _GRACE_S: Final = 60.0
 _RUN: Final = "analysisrun.argoproj.io"
 """Argo's prefix for the labels and annotations that link a Job to its AnalysisRun."""
 _NAMED: Final = re.compile(r'\{"job":"([a-z0-9-]*-measure-[0-9a-f]{12})"')
-FindRun: TypeAlias = Callable[[], Object | None]
+type FindRun = Callable[[], Object | None]
 """Returns the AnalysisRun object of the current measurement, or None if it does not exist yet."""
 
 
@@ -174,6 +174,6 @@ def _json_at_end(log: str) -> dict[str, JSON]:
     """Return the JSON object on a log's last line, or an empty dict."""
     try:
         value = json.loads(log.strip().rpartition("\n")[2])
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return {}
     return value if isinstance(value, dict) else {}

@@ -71,7 +71,7 @@ def _at(value: Any, keys: tuple[str | int, ...]) -> Any:
     try:
         for key in keys:
             value = value[key]
-    except (LookupError, TypeError):
+    except LookupError, TypeError:
         return None
     return value
 

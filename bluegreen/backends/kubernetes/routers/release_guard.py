@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Collection, Iterator, Sequence
 from contextlib import suppress
-from typing import TypeVar
 
 from attrs import evolve
 
@@ -20,8 +19,6 @@ from bluegreen.backends.router_context import RouterContext
 from bluegreen.core.snapshot import Shown, Target
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.errors import PermanentBackendError, Problem, SpecError
-
-_Options = TypeVar("_Options")
 
 
 class ReleaseGuard:
@@ -95,7 +92,7 @@ class ReleaseGuard:
         return frozenset(revision.id for revision in revisions if revision.ordinal <= stable)
 
 
-def options_of_all(rollout: Rollout, kind: str, read: Callable[[RouterContext], _Options]) -> Iterator[_Options]:
+def options_of_all[Options](rollout: Rollout, kind: str, read: Callable[[RouterContext], Options]) -> Iterator[Options]:
     """Yield the options of each of the rollout's routers of this kind."""
     for router in rollout.policy.routers:
         if router.kind == kind:

@@ -74,7 +74,7 @@ async def _is_deleted_rollout(api: Api, namespace: str, reference: Object) -> bo
         if (kind.version, kind.name) == (reference.get("apiVersion"), reference["kind"]):
             try:
                 rollout = await api.get(kind, namespace, reference["name"])
-            except (Forbidden, NotInstalled):
+            except Forbidden, NotInstalled:
                 return False
             except NotFound:
                 return True

@@ -13,7 +13,7 @@ import asyncio
 import json
 from collections.abc import Callable, Collection, Mapping
 from contextlib import suppress
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import NotFound
@@ -45,7 +45,7 @@ SEEN_S: Final = 3.0
 """Seconds to wait for the ReplicaSet controller to observe a change to a ReplicaSet or its pods."""
 _POLL_S: Final = 0.03
 _CONCURRENT_PATCHES: Final = 20
-Metadata: TypeAlias = Mapping[str, Mapping[str, str]]
+type Metadata = Mapping[str, Mapping[str, str]]
 """A mapping with the keys `labels` and `annotations`."""
 _NOTHING: Final[Metadata] = {}
 

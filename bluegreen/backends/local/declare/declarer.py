@@ -25,6 +25,7 @@ from bluegreen.backends.local.state.store import RevisionRow, StateStore
 from bluegreen.codec import load_record
 from bluegreen.core.spec import JSON, RevisionId, Rollout, revision_name
 from bluegreen.errors import BackendError, PermanentBackendError, SpecError
+from bluegreen.io.paths import exists
 from bluegreen.io.processes import as_bytes, base_environment
 
 log = logging.getLogger("bluegreen")
@@ -189,7 +190,7 @@ class Declarer:
 
     def _is_declared(self, revision: RevisionId) -> bool:
         """Return False also if a declaration was interrupted before it had written the copy."""
-        is_complete = self.sources.copies.path(revision).exists() or self.store.revision(revision) is not None
+        is_complete = exists(self.sources.copies.path(revision)) or self.store.revision(revision) is not None
         return is_complete and revision in self.store.declarations()
 
     def _stored_inputs(self, revision: RevisionId) -> RevisionInputs:

@@ -15,6 +15,7 @@ from bluegreen.backends.local.secrets import DirectorySecrets, SecretNotFound, r
 from bluegreen.backends.local.state.declarations import SecretCopies
 from bluegreen.core.spec import JSON, Rollout
 from bluegreen.errors import PermanentBackendError
+from bluegreen.io.paths import is_dir
 from bluegreen.ports import Secrets
 
 DEFAULT_DIRECTORY: Final = "secrets"
@@ -114,7 +115,7 @@ def not_found(reference: ObjectReference, source: Secrets | None) -> PermanentBa
 
 def _directory(path: Path) -> DirectorySecrets | None:
     with suppress(OSError):
-        return DirectorySecrets(path) if path.is_dir() else None
+        return DirectorySecrets(path) if is_dir(path) else None
     return None
 
 

@@ -12,6 +12,7 @@ from bluegreen.backends.local.proxy import ownership
 from bluegreen.backends.local.proxy.caddy import Caddy
 from bluegreen.backends.local.proxy.sockets import listening_sockets, sockets_at
 from bluegreen.errors import PermanentBackendError
+from bluegreen.io.paths import is_dir
 
 _OTHER_ADDRESS = "or set another address in spec.local.listen"
 
@@ -44,7 +45,7 @@ def _held_by_proxy(failure: str, pid: int, rollout_folder: Path) -> PermanentBac
     option = f"--state-dir {shlex.quote(str(state_dir))}"
     holder = f"the proxy (pid {pid}) of rollout {namespace}/{name} in the state directory {state_dir}"
     stop = f"stop it with `bluegreen delete {shlex.quote(name)} -n {shlex.quote(namespace)} {option}`"
-    if not rollout_folder.is_dir():
+    if not is_dir(rollout_folder):
         holder += ", where its files no longer exist; it may still serve live traffic"
     return PermanentBackendError(
         f"{failure}: the address is in use by {holder}",

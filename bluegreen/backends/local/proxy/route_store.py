@@ -32,7 +32,7 @@ class RouteStore:
         """Return the contents of the route's file, or None if it is missing."""
         try:
             return (self._caddy.folder / slot.value).read_text(errors="replace")
-        except (FileNotFoundError, NotADirectoryError):
+        except FileNotFoundError, NotADirectoryError:
             return None
 
     @contextmanager

@@ -170,7 +170,8 @@ def _h2c_fallback() -> JSON:
         "header": {"Content-Length": None, "Transfer-Encoding": None},  # null matches a header that is absent
         "not": [{"protocol": "http/2"}],
     }
-    repeat = _proxy_handler(1, h2c=True) | {"upstreams": [{"dial": "{http.reverse_proxy.upstream.hostport}"}]}
+    repeat = _proxy_handler(1, h2c=True)
+    repeat["upstreams"] = [{"dial": "{http.reverse_proxy.upstream.hostport}"}]
     del repeat["load_balancing"]
     # Some gRPC servers, such as Python's, reset every GET. They do answer a call of an unknown method. The client still
     # gets status 502, but with the marker header, which shows a routing probe that the revision is reachable.

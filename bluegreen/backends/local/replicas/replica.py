@@ -23,6 +23,7 @@ from bluegreen.backends.local.state.store import ReplicaRow, RevisionRow, age_s,
 from bluegreen.codec import load_record
 from bluegreen.core.units import backoff_s
 from bluegreen.errors import BackendError
+from bluegreen.io.paths import exists
 from bluegreen.io.processes import Process, alive, boot, exit_code, exited, spawn
 
 log = logging.getLogger("bluegreen")
@@ -153,7 +154,7 @@ class ReplicaSupervisor:
         previous = row.port if self._gateways is not None and row.crashes <= 1 else 0
         number, reserved = reserve_port(self._place, self._store, previous)
         port.enter_context(reserved)
-        self._log_from = self._log.stat().st_size if self._log.exists() else 0
+        self._log_from = self._log.stat().st_size if exists(self._log) else 0
         self._store.update(
             row,
             port=number,

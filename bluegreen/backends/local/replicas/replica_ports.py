@@ -52,7 +52,7 @@ def reserve_port(place: Place, store: StateStore, previous: int = 0) -> tuple[in
 def _ports_above_ephemeral_range() -> range:
     try:
         last = int(RANGE_FILE.read_text().split()[1])
-    except (OSError, ValueError, IndexError):
+    except OSError, ValueError, IndexError:
         return range(0)
     return range(last + 1, 65536)
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Final, TypeAlias
+from typing import Final
 
 from attrs import field, frozen
 
@@ -18,7 +18,7 @@ _OBJECT_REFERENCES: Final = {"secretRef": SECRET, "configMapRef": CONFIG_MAP}
 _METADATA_FIELD: Final = re.compile(r"metadata\.(labels|annotations)\['(.+)'\]")
 _POD_FIELDS: Final = ("metadata.name", "metadata.namespace")
 
-Inputs: TypeAlias = Mapping[str, Mapping[str, str]]
+type Inputs = Mapping[str, Mapping[str, str]]
 """The keys and values that each reference was resolved to, by `ObjectReference.id`."""
 
 

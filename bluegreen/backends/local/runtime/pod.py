@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import TypeAlias
 
 from attrs import evolve, field, frozen
 
@@ -51,7 +50,7 @@ class Sleep:
     seconds: float
 
 
-Action: TypeAlias = HttpGet | TcpSocket | Exec | Sleep
+Action = HttpGet | TcpSocket | Exec | Sleep
 
 
 @frozen

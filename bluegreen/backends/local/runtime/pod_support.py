@@ -4,14 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from difflib import get_close_matches
-from typing import TypeAlias
 
 from attrs import field, frozen
 
 from bluegreen.core.spec import JSON
 from bluegreen.errors import Problem
 
-FieldPath: TypeAlias = tuple[str | int, ...]
+type FieldPath = tuple[str | int, ...]
 
 USE_A_CLUSTER = "deploy to a cluster with --backend kubernetes"
 """The remedy for a valid manifest field that the local backend does not support."""

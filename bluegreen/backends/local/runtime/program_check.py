@@ -21,6 +21,7 @@ from bluegreen.backends.local.runtime.process import Launch, expand_all, launch
 from bluegreen.core.release_variables import container_images, expand_variables, main_image
 from bluegreen.core.spec import HookPoint, RevisionId, Rollout
 from bluegreen.errors import Problem
+from bluegreen.io.paths import exists, is_dir, is_file
 from bluegreen.io.processes import base_environment
 
 _CONTAINER: FieldPath = (*POD, "containers", 0)
@@ -77,7 +78,7 @@ class CommandLine:
             remedy = f"create the file, or use a path relative to {folder}"
             yield Problem(path, f"program {folder / name} not found", remedy)
         elif program is None:
-            remedy = f"write ./{name}" if (folder / name).is_file() else "install the program, or use its full path"
+            remedy = f"write ./{name}" if is_file(folder / name) else "install the program, or use its full path"
             yield Problem(path, f"program {name} not found in the PATH of {self.owner}", remedy)
         elif not os.access(program, os.X_OK):
             yield Problem(path, f"{program} is not executable", f"run chmod +x {program}")
@@ -85,7 +86,7 @@ class CommandLine:
             yield Problem(path, *problem)
         elif _INTERPRETER.fullmatch(program.name) and len(started.argv) > 1 and _SCRIPT.fullmatch(started.argv[1]):
             script = folder / started.argv[1]
-            if not script.exists():
+            if not exists(script):
                 remedy = f"create the file, or use a path relative to {folder}"
                 yield Problem(self.paths[1], f"file {script} not found", remedy)
 
@@ -94,7 +95,7 @@ def program_warnings(rollout: Rollout, pod: LocalPod) -> Iterator[Problem]:
     """Yield a warning for each replica, probe, preStop, hook or `notify` command that would fail to start now."""
     home = rollout.policy.local.folder or os.getcwd()
     started = launch(pod, RevisionId("revision"), port=8080, marker="", folder=home)
-    if Path(started.folder).is_dir():
+    if is_dir(Path(started.folder)):
         yield from CommandLine(pod.command, _argument_paths(rollout), started).warnings()
         yield from _exec_action_warnings(pod, started)
     else:
@@ -184,7 +185,7 @@ def _script_problem(path: Path, started: Launch, owner: str) -> tuple[str, str] 
         message = f"{path} has Windows line endings, so the carriage return becomes part of its #! line"
         return message, "save the file with Unix line endings (LF)"
     arguments = line.split()
-    if not arguments or not Path(started.folder, arguments[0]).exists():
+    if not arguments or not exists(Path(started.folder, arguments[0])):
         if not arguments:
             return f"{path} has an empty #! line", "fix the #! line"
         return f"{path} needs the interpreter {arguments[0]}, which does not exist", "fix the #! line"

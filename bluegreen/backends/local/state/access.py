@@ -13,6 +13,7 @@ from bluegreen.backends.local.state.faults import disk_error, permission_error, 
 from bluegreen.backends.local.state.members import all_members, home_of, real
 from bluegreen.backends.local.state.state_dir import Place, has_state
 from bluegreen.errors import BluegreenError, PermanentBackendError
+from bluegreen.io.paths import exists, is_dir
 from bluegreen.io.processes import Process, alive
 
 
@@ -23,7 +24,7 @@ class NotTheOriginal(PermanentBackendError):
 def require_writable(place: Place) -> None:
     """Raise `PermanentBackendError` if the state is another user's or is on a read-only file system."""
     with suppress(FileNotFoundError, NotADirectoryError, PermissionError):
-        is_new = not place.folder.exists()
+        is_new = not exists(place.folder)
         directory = place.state_dir if is_new else place.folder
         owner = directory.stat().st_uid
         if owner != os.geteuid() and not (is_new and owner == 0):  # root may provide a directory for all users
@@ -62,7 +63,7 @@ def require_original(place: Place) -> None:
         if_copied = (
             f"move the copy out of the state directory, or remove it with `rm -r {shlex.quote(str(place.folder))}`"
         )
-    if not place.folder.exists():
+    if not exists(place.folder):
         raise NotTheOriginal(f"{place.folder} was moved to {other}", remedy=if_moved)
     raise NotTheOriginal(
         f"{place.folder} is a copy of {other}, whose processes are running; nothing was changed",
@@ -78,7 +79,7 @@ def require_own(place: Place) -> None:
 
 def open_database(place: Place, *, durable: bool) -> database.Database:
     """Open the rollout's database. It is created only if the rollout has never had one."""
-    if place.folder.is_dir() and not has_state(place):
+    if is_dir(place.folder) and not has_state(place):
         require_own(place)
         database.create(place.database)
     return database.Database(place.database, durable=durable, before_write=lambda: require_own(place))

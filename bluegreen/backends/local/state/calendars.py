@@ -11,7 +11,7 @@ import tempfile
 from collections.abc import Generator, Mapping
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, Final, TypeAlias
+from typing import TYPE_CHECKING, Final
 
 from bluegreen.backends.last_observed import LastObserved
 from bluegreen.backends.local.state.access import other_users_error
@@ -20,6 +20,7 @@ from bluegreen.core.spec import JSON, Rollout
 from bluegreen.core.spec.windows import Calendar
 from bluegreen.errors import PermanentBackendError, SpecError
 from bluegreen.io.file_watch import FileWatch
+from bluegreen.io.paths import is_dir
 
 if TYPE_CHECKING:
     from bluegreen.manifests.kinds.windows import DeclaredCalendar
@@ -29,7 +30,7 @@ FOLDER: Final = "calendars"
 POLL_S: Final = 0.25
 """The shortest time between two checks for a change, in seconds."""
 _SUFFIXES: Final = (".yaml", ".yml", ".json")
-_Stamps: TypeAlias = Mapping[Path, tuple[int, ...]]
+type _Stamps = Mapping[Path, tuple[int, ...]]
 
 
 class CalendarFiles:
@@ -80,7 +81,7 @@ class CalendarFiles:
         """Create the folder, and keep other commands from saving a calendar until the block ends."""
         with self._changing():
             self.folder.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-            if not self.folder.is_dir():
+            if not is_dir(self.folder):
                 self.folder.mkdir(exist_ok=True)
                 self.folder.chmod(0o755)  # several users may share a state directory
                 _sync(self.folder.parent)

@@ -29,6 +29,7 @@ from bluegreen.backends.local.state.state_dir import Place
 from bluegreen.backends.local.state.store import StateStore
 from bluegreen.core.spec import JSON, RevisionId
 from bluegreen.errors import BackendError, PermanentBackendError, RecordDamaged
+from bluegreen.io.paths import exists
 
 _APPLIED: Final = "applied"
 
@@ -131,7 +132,7 @@ class SecretCopies:
 
     def write_applied(self, applied: AppliedSecrets) -> None:
         """Replace what `applied` returns."""
-        if applied != AppliedSecrets() or self.path(_APPLIED).exists():
+        if applied != AppliedSecrets() or exists(self.path(_APPLIED)):
             self._write(self.path(_APPLIED), json.dumps(asdict(applied)))
 
     def note_supervisor(self, *, has_secrets: bool) -> None:
@@ -146,14 +147,14 @@ class SecretCopies:
         """Return True if another process supervises the rollout, and is a `serve` with a secrets directory."""
         try:
             pid = int((self._folder / "supervisor").read_text())
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return False
         return pid != os.getpid() and pid == DriverLock(self.place).holder()
 
     def fingerprint(self, value: JSON) -> str:
         """Return an HMAC of the value. Unlike a plain hash, it does not help to guess a weak password."""
         path = self.place.folder / "inputs.key"
-        if not path.exists():
+        if not exists(path):
             self._write(path, secrets.token_hex(32), replace=False)
         return hmac.new(path.read_bytes(), json.dumps(value, sort_keys=True).encode(), hashlib.sha256).hexdigest()
 
@@ -175,7 +176,7 @@ class SecretCopies:
             return None
         except OSError as error:
             raise BackendError(f"cannot read {path}: {error.strerror}") from None
-        except (AttributeError, KeyError, TypeError, ValueError):
+        except AttributeError, KeyError, TypeError, ValueError:
             pass  # the error below is not chained, because this one may quote a secret
         raise PermanentBackendError(f"{path} is damaged", remedy="use bluegreen run to copy the secrets again")
 

@@ -14,6 +14,7 @@ from typing import Final
 from bluegreen.backends.default_backend import local_option
 from bluegreen.backends.local.state.state_dir import Place, default_state_dir, place_named
 from bluegreen.errors import BackendError, PermanentBackendError, RecordDamaged, RecordError
+from bluegreen.io.paths import exists, is_dir
 
 _BUSY: Final = (sqlite3.SQLITE_BUSY, sqlite3.SQLITE_LOCKED, sqlite3.SQLITE_PROTOCOL)
 _CORRUPT: Final = (sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB)
@@ -86,14 +87,14 @@ def permission_error(database: Path, mode: int = os.R_OK) -> PermanentBackendErr
     for path, needed in (*folders, *((Path(f"{database}{suffix}"), mode) for suffix in ("", "-wal", "-shm"))):
         with suppress(OSError):
             owner = path.stat().st_uid
-            if os.access(path, needed, effective_ids=True) or not path.exists():  # SQLite's files come and go
+            if os.access(path, needed, effective_ids=True) or not exists(path):  # SQLite's files come and go
                 continue
             quoted = shlex.quote(str(path))
             if owner == os.geteuid():
                 message = f"cannot use {path}: permission denied; the state is not damaged"
                 return PermanentBackendError(message, remedy=f"run `chmod u+rwX {quoted}`")
             user = user_name(os.geteuid())
-            chown = f"sudo chown -R {shlex.quote(user.removeprefix('#'))} {quoted}{'' if path.is_dir() else '*'}"
+            chown = f"sudo chown -R {shlex.quote(user.removeprefix('#'))} {quoted}{'' if is_dir(path) else '*'}"
             return PermanentBackendError(
                 f"{path} belongs to user {user_name(owner)}, not to {user}; nothing was changed",
                 remedy=f"run this command as that user, or, if that user restored or copied your state, run `{chown}`",
@@ -104,7 +105,7 @@ def permission_error(database: Path, mode: int = os.R_OK) -> PermanentBackendErr
 def disk_error(path: Path) -> BackendError | None:
     """Return an error if the file system that holds `path` is read-only or full."""
     with suppress(OSError):
-        disk = os.statvfs(next(folder for folder in (path, *path.parents) if folder.is_dir()))
+        disk = os.statvfs(next(folder for folder in (path, *path.parents) if is_dir(folder)))
         if disk.f_flag & os.ST_RDONLY:
             message = f"cannot write {path}: the file system is read-only"
             return PermanentBackendError(message, remedy="mount it read-write; the state is not damaged")

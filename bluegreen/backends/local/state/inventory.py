@@ -13,6 +13,7 @@ from bluegreen.backends.local.state.lock import is_half_deleted
 from bluegreen.backends.local.state.members import all_members, members_of, real
 from bluegreen.backends.local.state.state_dir import Place, has_state, place_named
 from bluegreen.errors import PermanentBackendError
+from bluegreen.io.paths import is_dir
 
 log = logging.getLogger("bluegreen")
 
@@ -37,7 +38,7 @@ def require_state(place: Place) -> None:
         if error := permission_error(place.database):  # the state only seems to be missing
             raise error
         require_original(place)
-        what = "the file" if place.folder.is_dir() else "its directory"
+        what = "the file" if is_dir(place.folder) else "its directory"
         raise damaged(place.database, f"{what} is missing, although the rollout's processes are running")
 
 

@@ -42,7 +42,7 @@ def load(store: StateStore) -> Restart:
     try:
         values = json.loads(store.restart_text())
         return Restart(**{**values, "pending": tuple(values["pending"]), "old": tuple(values["old"])})
-    except (KeyError, TypeError, ValueError):
+    except KeyError, TypeError, ValueError:
         return Restart()
 
 

@@ -12,7 +12,7 @@ import sqlite3
 import stat
 import struct
 import time
-from contextlib import closing, suppress
+from contextlib import ExitStack, closing, suppress
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -40,7 +40,7 @@ def stamp(path: Path | str) -> FileStamp | None:
     """Return the stamp of the regular file at `path`, or None if there is none."""
     try:
         status = os.stat(path)
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return None
     except OSError as error:
         raise permission_error(Path(path)) or BackendError(f"cannot read {path}: {error.strerror}") from error
@@ -63,23 +63,24 @@ def read(path: Path) -> sqlite3.Connection:
     failed = None
     for _ in range(_ATTEMPTS):
         before = stamps(path)
-        copy = sqlite3.connect(":memory:", isolation_level=None, check_same_thread=False)
-        try:
-            with translate_errors(path, checks_file=True):
-                is_isolated = _load(path, *before, copy)
-                _check(path, copy)
-            with translate_errors(path):
-                schema.migrate(copy)
-        except BluegreenError:
-            copy.close()
-            if stamps(path) == before == failed:  # one failure may be due to a write within the same clock tick
-                raise
-            failed = before
-        else:
-            if is_isolated or stamps(path) == before:
-                copy.row_factory = sqlite3.Row
-                return copy
-            copy.close()
+        with ExitStack() as unused:
+            copy = sqlite3.connect(":memory:", isolation_level=None, check_same_thread=False)
+            unused.callback(copy.close)
+            try:
+                with translate_errors(path, checks_file=True):
+                    is_isolated = _load(path, *before, copy)
+                    _check(path, copy)
+                with translate_errors(path):
+                    schema.migrate(copy)
+            except BluegreenError:
+                if stamps(path) == before == failed:  # one failure may be due to a write within the same clock tick
+                    raise
+                failed = before
+            else:
+                if is_isolated or stamps(path) == before:
+                    copy.row_factory = sqlite3.Row
+                    unused.pop_all()
+                    return copy
         time.sleep(_RETRY_S)
     raise BackendError(f"{path} is being written by another process")
 
@@ -113,7 +114,7 @@ def _is_log_invalid(path: Path) -> bool:
     try:
         with open(f"{path}-wal", "rb") as log:
             magic, _version, page_size = struct.unpack(">III", log.read(12))
-    except (OSError, struct.error):  # SQLite reports the cause, or a checkpoint has just emptied the log
+    except OSError, struct.error:  # SQLite reports the cause, or a checkpoint has just emptied the log
         return False
     return magic not in _LOG_MAGICS or page_size not in _PAGE_SIZES
 

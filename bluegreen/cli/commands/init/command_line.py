@@ -13,6 +13,7 @@ from typing import Final
 from attrs import define, field
 
 from bluegreen.errors import CommandError
+from bluegreen.io.paths import is_file
 
 PORT: Final = "$(PORT)"
 _SET_BY_BLUEGREEN: Final = r"PORT|BLUEGREEN_IMAGE|BLUEGREEN_REVISION"
@@ -106,7 +107,7 @@ def _words_or_script(words: Sequence[str], folder: Path) -> tuple[Sequence[str],
 
 def _is_file(path: Path) -> bool:
     try:
-        return path.is_file()
+        return is_file(path)
     except OSError:  # a long command is not a valid file name
         return False
 

@@ -8,7 +8,6 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncGenerator, Awaitable, Callable, Iterable, Mapping
 from contextlib import AbstractAsyncContextManager, asynccontextmanager
-from typing import Generic, TypeVar
 
 from bluegreen import hooks, metrics
 from bluegreen.backends import kubernetes
@@ -34,10 +33,8 @@ from bluegreen.engine.events import Observer
 from bluegreen.errors import PermanentBackendError
 from bluegreen.ports import Backend, MetricProvider, Records
 
-T = TypeVar("T")
 
-
-class BackgroundContext(Generic[T]):
+class BackgroundContext[T]:
     """Keeps an async context manager open in its own task, so that any other task can use its value."""
 
     def __init__(self) -> None:

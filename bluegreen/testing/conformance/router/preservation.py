@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Collection, Mapping
-from typing import TypeAlias
 
 from attrs import evolve
 
@@ -16,7 +15,7 @@ from bluegreen.testing.conformance.calls import POLL_INTERVAL_S, ConformanceErro
 from bluegreen.testing.conformance.router.harness import RouterHarness
 from bluegreen.testing.conformance.untested import note_untested
 
-Responses: TypeAlias = Mapping[str, tuple[str | None, object]]
+type Responses = Mapping[str, tuple[str | None, object]]
 
 
 async def configuration_is_preserved(harness: RouterHarness) -> None:

@@ -10,7 +10,8 @@ import time
 from contextlib import aclosing, suppress
 
 import pytest
-from kubernetes_asyncio.config import new_client_from_config
+from kubernetes_asyncio.client import ApiClient, Configuration
+from kubernetes_asyncio.config import load_kube_config
 
 from bluegreen.backends.kubernetes.client import credentials
 from bluegreen.backends.kubernetes.client.api import connect
@@ -161,7 +162,10 @@ async def test_a_watch_fails_when_its_packets_are_dropped(log_in, server, monkey
     assert keep_alive.IDLE_S + keep_alive.INTERVAL_S * keep_alive.PROBES <= 45
     for name in ("IDLE_S", "INTERVAL_S", "PROBES"):
         monkeypatch.setattr(keep_alive, name, 1)
-    async with await new_client_from_config(str(server.cluster.kubeconfig)) as client:
+    settings = Configuration()
+    await load_kube_config(str(server.cluster.kubeconfig), client_configuration=settings)
+    settings.disable_strict_ssl_verification = True  # the server's CA has no key identifiers
+    async with ApiClient(settings) as client:
         connection = connect(client=client) if own_client else log_in({"token": "admin-token"})
         async with connection as api, aclosing(api.watch(CONFIG_MAP, "kube-system", "0")) as events:
             await anext(events)

@@ -59,7 +59,7 @@ async def answers(url: str) -> bool:
     try:
         async with ClientSession(timeout=ClientTimeout(total=0.5)) as session, session.get(url) as reply:
             return reply.ok
-    except (ClientError, TimeoutError):
+    except ClientError, TimeoutError:
         return False
 
 
