@@ -12,16 +12,16 @@ from typing import Final
 from attrs import evolve
 
 from bluegreen.core.record import (
-    Promoting,
     Record,
     Rejection,
-    is_frozen,
     is_given_up,
     is_known_good,
+    is_promoted,
     is_undo_target,
     rejection_of,
 )
 from bluegreen.core.record.stable_order import is_earlier
+from bluegreen.core.retirement import unfit_mark
 from bluegreen.core.snapshot import WorkloadsState
 from bluegreen.core.spec import JSON, RevisionId, Rollout
 
@@ -44,8 +44,8 @@ def with_rejection(record: Record, revision: RevisionId, *, by: str = "", crashe
 
 
 def _has_served(record: Record, revision: RevisionId) -> bool:
-    is_promoted = revision == record.current and (isinstance(record.phase, Promoting) or is_frozen(record))
-    return is_promoted or revision in (*record.stable_order, *record.may_show)
+    is_live = revision == record.current and is_promoted(record)
+    return is_live or revision in (*record.stable_order, *record.may_show)
 
 
 def without_rejection(record: Record, revision: RevisionId | None) -> Record:
@@ -97,7 +97,7 @@ def is_overruled(record: Record, rollout: Rollout, workloads: WorkloadsState) ->
 
 def can_run_beside(record: Record, target: RevisionId) -> bool:
     """Return True if the target of an `undo` needs no check, and so may replace the undone stable revision directly."""
-    is_fit = all(mark.revision != target for mark in record.unfit)
+    is_fit = unfit_mark(record, target) is None
     return is_known_good(record, target) and is_fit and rejection_of(record, record.stable) is not None
 
 

@@ -126,9 +126,11 @@ def has_stable_died(record: Record, workloads: WorkloadsState, earlier: Revision
     """Return True if the stable revision has nothing available and is not just starting, and `earlier` still exists."""
     stable = _state(workloads, record.stable)
     standby = _state(workloads, earlier)
-    if stable is None or standby is None or stable.available or not stable.replicas:
+    if stable is None or standby is None:
         return False
-    return bool(stable.exited or standby.available) or (record.outage is not None and record.outage.is_dead)
+    is_down = stable.replicas > 0 and not stable.available
+    has_lasted = record.outage is not None and record.outage.is_dead
+    return is_down and any((stable.exited, standby.available, has_lasted))
 
 
 def undone_revisions(record: Record, workloads: WorkloadsState, target: RevisionId) -> tuple[RevisionId, ...]:

@@ -295,11 +295,12 @@ class HandOver:
         if not status.seen:
             is_waiting = outcome is None and bool(status.queued) and self._evidence.revision in (None, status.queued)
             return stopped is not None and is_waiting and not _has_request(status)
+        if status.record and is_undo_target(status.record, status.current):
+            return False
         is_open = outcome is None or outcome.reason in (STALLED, "paused")
         wanted = stopped is not None or (self._options.abort_on_stop and status.is_stalled)
         is_unfinished = status.stable != status.current and not status.aborted
-        is_undo = status.record is not None and is_undo_target(status.record, status.current)
-        return wanted and is_open and is_unfinished and not is_undo
+        return wanted and is_open and is_unfinished
 
     def _is_called_off(self, status: RolloutStatus) -> bool:
         """Return True if this job's revision was aborted while it waited.

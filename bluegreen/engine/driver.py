@@ -359,8 +359,7 @@ class Driver:
                 self._stepped.notify_all()
 
     def _wait_s(self, step: Step) -> float:
-        watched = self._all_watched and step.saw_all and not step.contended
-        watched = watched or (step.settled and step.saw_all)
+        watched = step.settled or (self._all_watched and not step.contended)
         idle = step.decision.wake_at is None and not step.decision.actions
         missed_s = self._resync_s if self._resync_s and idle else self.missed_s
         if self.idleness.is_idle and self._all_watched:

@@ -8,12 +8,13 @@ from typing import Any
 
 import pytest
 from attrs import define, field, frozen
-from hypothesis import event, given
+from hypothesis import event, example, given
 from hypothesis import strategies as st
 
 from bluegreen.backends import memory
 from bluegreen.backends.memory.objects import revision_of
 from bluegreen.cli.exit_codes import Exit
+from bluegreen.core.record import is_given_up
 from tests.cli.in_memory import Machine, Said, play
 
 pytestmark = [pytest.mark.property, pytest.mark.timeout(600)]
@@ -110,10 +111,13 @@ class Session:
         event(f"{step.what}: {said.code.name}")
         assert now() - began <= TIMEOUT_S + 15, "it ends in time"
         if all(at < now() - 2 for at in self.happened[before:]):  # else it may not have seen that
-            self.check(step, said)
+            self.check(step, said, has_rival=self.typed[-1:] not in ([], [asyncio.current_task()]))
 
-    def check(self, step: Step, said: Said) -> None:
-        """The rule, for a command that has just ended in a world that was calm for a moment."""
+    def check(self, step: Step, said: Said, *, has_rival: bool = False) -> None:
+        """The rule, for a command that has just ended in a world that was calm for a moment.
+
+        With `has_rival`, a later command was typed. If its release fails, the earlier one has still succeeded.
+        """
         about = f"{step}\n{said.text}"
         live, world = self.machine.live(), self.machine.worlds["shop"]
         rollout, record = world.stored.rollout, world.record
@@ -122,12 +126,13 @@ class Session:
         assert rollout is not None, about
         if live is not None:
             assert live.available >= rollout.replicas, about
+        has_outlasted = has_rival and record is not None and is_given_up(record)
         if said.code is Exit.OK and rollout.replicas and step.what != "abort":
             assert live is not None, about
-            assert live.id == revision_of(rollout.template), about
+            assert live.id == (record.stable if has_outlasted else revision_of(rollout.template)), about
             assert step.what not in ("run", "set image") or step.image in str(live.template), about
         if said.code is Exit.OK and step.until != "promoted" and step.what not in ("abort", "status"):
-            assert "shop: Healthy" in said.text, about
+            assert has_outlasted or "shop: Healthy" in said.text, about
         if said.code is Exit.PAUSED:
             assert record is not None, about
             assert "To continue: bluegreen" in said.text, about
@@ -168,6 +173,7 @@ async def session(machine: Machine, steps: Sequence[Step]) -> None:
 
 @pytest.mark.search
 @given(st.lists(STEPS, max_size=8))
+@example([Step(0, "reboot"), Step(0, "resume"), Step(0, "run", "shop:bad", strategy="by a clock")])
 def test_what_an_exit_code_says_is_so(steps: list[Step]) -> None:
     with tempfile.TemporaryDirectory() as folder:
         machine = Machine(Path(folder))

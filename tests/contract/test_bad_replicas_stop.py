@@ -7,7 +7,8 @@ import pytest
 from bluegreen.engine.job.exit_code import Exit
 from tests.contract.manifest import ERROR_RATE
 from tests.contract.modes import scenario
-from tests.contract.shop import WARM, Shop
+from tests.contract.shop import COLD, WARM, Shop
+from tests.contract.world import Health
 
 STOP_S = 4
 """The switch needs `settleSeconds`, which is 2, to propagate."""
@@ -73,3 +74,20 @@ async def test_a_build_that_never_had_traffic_keeps_its_thirty_seconds(shop: Sho
     await asyncio.sleep(25)
     assert shop.world.replicas("v2") == 2
     await shop.has(0, "v2", within_s=15)
+
+
+@scenario()
+async def test_the_undone_build_stops_while_a_fix_that_overtook_the_undo_awaits_its_verdict(shop: Shop) -> None:
+    await shop.release("v1", "v2", **COLD)
+    await shop.has(0, "v1")
+    await shop.world.make(Health.SLOW, "v1")
+    shop.error_rate = 0.2
+    assert await shop.undo(waits=False) == Exit.OK
+    await shop.has(2, "v1")
+    await shop.sync("v3", postPromotionAnalysis=ERROR_RATE)
+    await shop.serves("v3")
+    await shop.until(lambda: shop.world.ready("v1") == 2, "v1 can replace v3")
+    await shop.has(0, "v2", within_s=STOP_S)
+    assert await shop.phase() != "Healthy"
+    assert await shop.abort() == Exit.OK
+    await shop.serves("v1", within_s=1)

@@ -103,6 +103,24 @@ async def test_an_undo_succeeds_although_a_build_that_cannot_start_is_pushed_mea
     assert (undo.result(), shop.served) == (Exit.OK, UNDONE)
 
 
+@scenario()
+async def test_a_fix_that_fails_during_a_slow_undo_does_not_bring_the_undone_build_back(shop: Shop) -> None:
+    await shop.release("v1", "v2", **COLD)
+    await shop.has(0, "v1")
+    await shop.world.make(Health.UNREADY, "v1")
+    shop.error_rate = 1
+    assert await shop.undo(waits=False) == Exit.OK
+    await shop.has(2, "v1")
+    await shop.sync("v3", postPromotionAnalysis=ERROR_RATE)
+    await shop.until(lambda: shop.measurements, "the analysis has failed")
+    await shop.settle()
+    assert shop.served == ["v1", "v2", "v3"]
+    await shop.world.make(Health.WELL, "v1")
+    await shop.serves("v1")
+    await shop.has(0, "v2", within_s=10)
+    assert shop.served == ["v1", "v2", "v3", "v1"]
+
+
 @pytest.mark.parametrize("fields", [WARM, COLD], ids=["warm", "cold"])
 @scenario()
 async def test_a_loop_that_applies_the_bad_manifest_does_not_reverse_an_undo(shop: Shop, fields: dict) -> None:

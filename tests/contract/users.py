@@ -11,7 +11,7 @@ from contextvars import ContextVar
 from functools import partial
 from itertools import count
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import yaml
 
@@ -34,7 +34,6 @@ from bluegreen.manifests import load_path
 from tests.contract.manifest import NAME
 from tests.support.waiting import until
 
-T = TypeVar("T")
 PROCESS: Final = ContextVar("PROCESS", default="the test")
 """The name under which the running code holds a Lease. Each command stands for a process of its own."""
 _PROCESS_IDS: Final = count(1)
@@ -42,7 +41,7 @@ _COMMON: Final = ("state_dir", "output", "debug", "backend", "context", "namespa
 _KINDS: Final = {kind.name: kind for kind in (ANALYSIS_TEMPLATE, ROLLOUT_POLICY, ROLLOUT)}
 
 
-def spawn(work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
+def spawn[T](work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
     """Run `work` as if it were another process."""
     token = PROCESS.set(f"user@test:{next(_PROCESS_IDS)}")
     try:

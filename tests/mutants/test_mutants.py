@@ -97,7 +97,7 @@ def test_no_planted_bug_uses_an_undefined_name(tmp_path: Path) -> None:
         for number, text in enumerate(bug.changed(ROOT).values()):
             (tmp_path / f"{bug.name}-{number}.py").write_text(text)
     ruff = [sys.executable, "-m", "ruff", "check", "--isolated", "--no-cache", "--select=F821", "--quiet"]
-    found = subprocess.run([*ruff, "--target-version=py311", tmp_path], capture_output=True, text=True, check=False)
+    found = subprocess.run([*ruff, "--target-version=py314", tmp_path], capture_output=True, text=True, check=False)
     assert (found.returncode, found.stdout) == (0, "")
 
 

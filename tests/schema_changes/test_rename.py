@@ -83,7 +83,10 @@ def test_a_column_is_renamed_in_three_releases_with_rollbacks_and_no_request_fai
             cli("undo")
             load.check(old)
             assert shop.columns() == {"name", "full_name"}
-            cli("run", "-f", shop.declare(new, checked=False))  # the same SQL has just passed the check
+            again = shop.declare(new, checked=False)  # the same SQL has just passed the check
+            cli("run", "-f", again, code=Exit.DEGRADED)
+            load.check(old)
+            cli("retry", "--until", "retired")
             load.check(new)
         assert shop.columns() == {"full_name"}
 
@@ -95,5 +98,6 @@ def test_a_column_is_renamed_in_three_releases_with_rollbacks_and_no_request_fai
         # The direct rename is stopped by the check. Without the check, it fails the live revision's requests.
         assert "rename-column" in cli("run", "-f", shop.declare("renamed"), code=Exit.DEGRADED).stdout
         load.check("v3")
-        cli("run", "-f", shop.declare("renamed", checked=False, promotes=False), "--until", "paused")
+        cli("run", "-f", shop.declare("renamed", checked=False, promotes=False), code=Exit.DEGRADED)
+        cli("retry", "--until", "paused")
         until_blocking(lambda: any("full_name" in line and "does not exist" in line for line in load.failed))

@@ -26,7 +26,7 @@ from bluegreen.backends.kubernetes.routers.marks import NO_MARK
 from bluegreen.backends.kubernetes.routers.revision_services import switched_services
 from bluegreen.backends.kubernetes.routers.service_selector import NO_PODS
 from bluegreen.core.preview import must_be_closed
-from bluegreen.core.record import Promoting, Record, has_failed, is_frozen
+from bluegreen.core.record import Record, has_failed, is_promoted
 from bluegreen.core.spec import Rollout, Service
 from bluegreen.errors import BackendError
 
@@ -154,8 +154,7 @@ def revision_selector(rollout: Rollout, name: str, record: Record | None) -> dic
     if name not in switched_services(rollout):
         return {}
     if name in active_services(rollout):
-        is_promoted = isinstance(record.phase, Promoting) or is_frozen(record)
-        revision = record.current if is_promoted and record.may_show == (record.current,) else record.stable
+        revision = record.current if is_promoted(record) and record.may_show == (record.current,) else record.stable
     elif must_be_closed(rollout, record):
         revision = None
     else:

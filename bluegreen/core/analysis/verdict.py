@@ -71,8 +71,7 @@ def add_measurement(metric: Metric, result: MetricResult, outcome: Outcome) -> M
         measurements=(*result.measurements, measurement)[-max(metric.retention, 1) :],
         half=(),
     )
-    result = settled(metric, result)
-    return evolve(result, lacks_data=True) if _lacks_data(metric, result) else result
+    return settled(metric, result)
 
 
 def _with_samples(metric: Metric, result: MetricResult, outcome: Outcome, judged: Judged) -> MetricResult:
@@ -134,10 +133,10 @@ def settled(metric: Metric, result: MetricResult) -> MetricResult:
             )
     if result.consecutive_no_data > metric.consecutive_error_limit:
         times = _ordinal(result.consecutive_no_data)
-        return _finished(result, AnalysisPhase.INCONCLUSIVE, f"metric {metric.name}: no data ({times} time in a row)")
+        return _inconclusive(result, f"metric {metric.name}: no data ({times} time in a row)", lacks_data=True)
     if result.inconclusive > metric.inconclusive_limit:
         tally = f"{_ordinal(result.inconclusive)} inconclusive measurement, limit {metric.inconclusive_limit}"
-        return _finished(result, AnalysisPhase.INCONCLUSIVE, f"{why} ({tally})")
+        return _inconclusive(result, f"{why} ({tally})", lacks_data=_has_gap(result, last=1))
     if 0 <= metric.failure_limit < result.failed:
         failures = f"{plural(result.failed, 'failure')}, limit {metric.failure_limit}"
         return _finished(result, AnalysisPhase.FAILED, f"{why} ({failures})")
@@ -153,21 +152,27 @@ def _final_verdict(metric: Metric, result: MetricResult) -> MetricResult:
     total = f"of {plural(result.count, 'measurement')}"
     if result.samples < metric.samples_wanted:
         samples = f"too few measurements returned data for a verdict ({result.samples} of {metric.samples_wanted})"
-        return _finished(result, AnalysisPhase.INCONCLUSIVE, f"{result.message}; {samples}")
+        return _inconclusive(result, f"{result.message}; {samples}", lacks_data=True)
     if not result.successful:
-        phase = AnalysisPhase.FAILED if result.failed else AnalysisPhase.INCONCLUSIVE
-        return _finished(result, phase, f"{result.message}; none {total} succeeded")
+        why = f"{result.message}; none {total} succeeded"
+        if result.failed:
+            return _finished(result, AnalysisPhase.FAILED, why)
+        return _inconclusive(result, why, lacks_data=not result.samples or _has_gap(result, last=1))
     if not _has_enough_evidence(metric, result):
         why = f"{result.message}; the only measurements that succeeded had no usable data"
-        return _finished(result, AnalysisPhase.INCONCLUSIVE, why)
-    if metric.consecutive_success_limit > result.consecutive_success:
-        phase = AnalysisPhase.INCONCLUSIVE if metric.failure_limit >= 0 else AnalysisPhase.FAILED
-        required = f"needed {metric.consecutive_success_limit} successes in a row"
-        return _finished(result, phase, f"{result.message}; {required}, got {result.consecutive_success}")
+        return _inconclusive(result, why, lacks_data=True)
+    if (streak := metric.consecutive_success_limit) > result.consecutive_success:
+        why = f"{result.message}; needed {streak} successes in a row, got {result.consecutive_success}"
+        if metric.failure_limit < 0:
+            return _finished(result, AnalysisPhase.FAILED, why)
+        # The counters also cover the measurements that are no longer stored.
+        return _inconclusive(result, why, lacks_data=result.passed == result.samples or _has_gap(result, last=streak))
     if ignores_revision(metric):  # only now, so that the metric's conditions can still fail it
-        return _finished(result, AnalysisPhase.INCONCLUSIVE, f"{name}: {SAME_QUERY}")
+        return _inconclusive(result, f"{name}: {SAME_QUERY}", lacks_data=False)
     if metric.comparison is not None:
         compared = compare(result.preview, result.active, metric.comparison)
+        if compared.phase is AnalysisPhase.INCONCLUSIVE:
+            return _inconclusive(result, f"{name}: {compared.why}", lacks_data=True)
         return _finished(result, compared.phase, f"{name}: {compared.why}")
     if metric.sequential_test is not None:
         return _sequential_verdict(metric, metric.sequential_test, result)
@@ -187,28 +192,7 @@ def _sequential_verdict(metric: Metric, test: SequentialTest, result: MetricResu
         f"{totals} are too few to rule out an error rate of {_percent(test.unacceptable_rate)}: "
         f"the sequential test needs {needed} measurements"
     )
-    return _finished(result, AnalysisPhase.INCONCLUSIVE, why)
-
-
-def _lacks_data(metric: Metric, result: MetricResult) -> bool:
-    """Return True if the metric has just become inconclusive because it had no data, too little, or NaN or infinity.
-
-    The other causes are values that the conditions do not decide, and a query that cannot compare the revisions. The
-    cases follow the order of `settled`.
-    """
-    if result.phase is not AnalysisPhase.INCONCLUSIVE:
-        return False
-    gaps = [entry.came in (ResultKind.NO_DATA, ResultKind.NOT_FINITE) for entry in result.measurements]
-    if result.consecutive_no_data or result.inconclusive > metric.inconclusive_limit:
-        return any(gaps[-1:])  # the measurement that exceeded the limit
-    if result.samples < max(metric.samples_wanted, 1):
-        return True
-    if not result.passed:
-        return result.successful > 0 or any(gaps[-1:])
-    if metric.comparison or metric.sequential_test:
-        return not ignores_revision(metric)
-    # Only a series of successes is missing. The counters also cover the measurements that are no longer stored.
-    return result.passed == result.samples or any(gaps[-metric.consecutive_success_limit :])
+    return _inconclusive(result, why, lacks_data=True)
 
 
 def _percent(rate: float) -> str:
@@ -225,6 +209,16 @@ def _has_enough_evidence(metric: Metric, result: MetricResult) -> bool:
 
 def _finished(result: MetricResult, phase: AnalysisPhase, message: str) -> MetricResult:
     return evolve(result, phase=phase, message=message)
+
+
+def _inconclusive(result: MetricResult, message: str, *, lacks_data: bool) -> MetricResult:
+    """End the metric without a verdict. It `lacks_data` if it had none, too little, or NaN or infinity."""
+    return evolve(result, phase=AnalysisPhase.INCONCLUSIVE, message=message, lacks_data=lacks_data)
+
+
+def _has_gap(result: MetricResult, *, last: int) -> bool:
+    """Return True if one of the `last` measurements had no data, or NaN or infinity."""
+    return any(entry.came in (ResultKind.NO_DATA, ResultKind.NOT_FINITE) for entry in result.measurements[-last:])
 
 
 def verdict(results: Iterable[MetricResult]) -> AnalysisPhase:

@@ -171,9 +171,10 @@ def report_outage(plan: Plan) -> None:
 def _undo_advice(plan: Plan) -> str:
     """Advise `undo` if the stable revision has died, and that command would go back to the one before it."""
     earlier = fallback_of(plan.record)
-    if plan.record.outage and plan.workloads and earlier and has_stable_died(plan.record, plan.workloads, earlier):
-        return f"Use undo to roll back to revision {earlier}"
-    return ""
+    if plan.record.outage is None or plan.workloads is None or earlier is None:
+        return ""
+    has_died = has_stable_died(plan.record, plan.workloads, earlier)
+    return f"Use undo to roll back to revision {earlier}" if has_died else ""
 
 
 def report_recreation(plan: Plan) -> None:

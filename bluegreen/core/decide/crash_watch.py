@@ -19,7 +19,7 @@ from bluegreen.core.commands import marked_failed
 from bluegreen.core.decide.decision import Plan
 from bluegreen.core.decide.release_lifecycle import fail, fall_back
 from bluegreen.core.decide.rollback_window import DEAD_AFTER_S, can_take_over, has_died, is_down
-from bluegreen.core.record import Healthy, Outage, Promoting, Reason, elapsed, has_failed, is_frozen
+from bluegreen.core.record import Healthy, Outage, Reason, elapsed, has_failed, is_promoted
 from bluegreen.core.snapshot import RevisionState
 from bluegreen.core.spec import OnFailure, RevisionId
 from bluegreen.core.undo import fallback_of
@@ -35,9 +35,9 @@ def watch_stable(plan: Plan) -> None:
     record = plan.record
     stable = record.stable
     earlier = fallback_of(record)
-    is_leaving = isinstance(record.phase, Promoting) or is_frozen(record)  # live traffic is the attempt's
     is_returning = earlier == record.current and not has_failed(record)
-    if stable is None or earlier is None or is_leaving or is_returning:
+    is_watched = not (is_promoted(record) or is_returning)
+    if stable is None or earlier is None or not is_watched:
         _remember(plan, None)
         return
     outage = _next_outage(plan, stable, earlier)

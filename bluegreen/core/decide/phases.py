@@ -96,9 +96,12 @@ def promoting(plan: Plan) -> None:
     if plan.record.dead_since:
         plan.remember(dead_since=None)
     moved = any(state is not None and state.active == current for _, state in plan.layers)
-    if plan.workloads is not None and plan.available(current) == 0:
+    is_undo = is_rollback(plan.record) and rejection_of(plan.record, stable) is not None
+    # An undo keeps the traffic that it has moved, so it cannot fail before its switch has landed or is cancelled.
+    may_have_moved = is_undo and not moved and plan.pending_layers()
+    if plan.workloads is not None and plan.available(current) == 0 and not may_have_moved:
         why = f"revision {current} has nothing available: its replicas became unavailable during promotion"
-        if moved and is_rollback(plan.record) and rejection_of(plan.record, stable):
+        if moved and is_undo:
             _keep_rolling_back(plan, current, Reason.NOT_AVAILABLE, why)
         else:
             fail(plan, Reason.NOT_AVAILABLE, why, may_freeze=moved)

@@ -184,7 +184,9 @@ def _prepare(plan: Plan, current: RevisionId, stable: RevisionId | None, forced:
     if why := refused_backend(plan, current):
         _degrade(plan, Reason.BACKEND, why)
         return
-    if (plan.available(current) < required or not plan.rollout.replicas) and not gates_asked(plan):
+    # A scale-down that lands during the promotion would fail the attempt, and so reject the target of an `undo`.
+    lacks_replicas = plan.available(current) < required or plan.pending("revision", current)
+    if (lacks_replicas or not plan.rollout.replicas) and not gates_asked(plan):
         _wait_for_replicas(plan, current)
         return
     if checks_due(plan) and (behind := preview_behind(plan, current)):

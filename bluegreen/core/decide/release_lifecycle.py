@@ -159,7 +159,8 @@ def _hasten_revert(plan: Plan) -> None:
     """Give the fast track to a revert that is running its checks, if an `undo` has asked for its revision since."""
     record = plan.record
     undo = record.undo
-    if undo is None or undo.target != record.current or has_ended(record) or record.waived():
+    runs_checks = not (has_ended(record) or record.waived())
+    if undo is None or undo.target != record.current or not runs_checks:
         return
     is_proven = undo.target in record.proven  # not one whose rejection this attempt has lifted
     if is_proven and undo.target != record.stable and (why := fast_track(plan, undo.target)):

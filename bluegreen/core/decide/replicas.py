@@ -31,7 +31,7 @@ from bluegreen.core.record import (
     Reason,
     Record,
     Retained,
-    is_frozen,
+    is_promoted,
 )
 from bluegreen.core.retention import retention
 from bluegreen.core.snapshot import Everything, RevisionState, Target
@@ -68,13 +68,11 @@ def retire_expired(plan: Plan) -> None:
         plan.expired = frozenset(_expired(plan, running))
         _scale_down_or_hold(plan, remaining)
         _keep(plan, [entry for entry in remaining if entry.delay_s is None or entry.since is None])
-    elif is_frozen(plan.record) and plan.workloads is not None:
+    elif plan.workloads is not None:
+        if early := [entry for entry in remaining if _may_go_early(plan, entry)]:
+            plan.expired = frozenset(_expired(plan, running)) & {entry.revision for entry in early}
+            _scale_down_or_hold(plan, early)
         _keep(plan, remaining)
-    elif _awaits_only_replicas(plan):
-        unserved = [entry for entry in remaining if is_unserved(plan, entry.revision)]
-        plan.expired = frozenset(_expired(plan, running)) & {entry.revision for entry in unserved}
-        _scale_down_or_hold(plan, unserved)
-        _keep(plan, unserved)
     if tuple(remaining) != plan.record.retained:
         plan.remember(retained=tuple(remaining))
     previous = plan.record.previous
@@ -110,13 +108,29 @@ def _window_open(plan: Plan) -> bool:
     yet, the result is True once the first release has been aborted.
     """
     record = plan.record
-    if plan.workloads is None or isinstance(record.phase, Promoting) or plan.pending_layers():
+    if plan.workloads is None or is_promoted(record) or plan.pending_layers():
         return False
     if record.stable is None:
         return plan.given_up and all(state is not None for _, state in plan.layers)
-    if is_frozen(record):
-        return False
     return all_followed(plan, record.stable)
+
+
+def _may_go_early(plan: Plan, entry: Retained) -> bool:
+    """Return True if the revision need not wait until traffic has settled on the stable revision."""
+    if plan.workloads is None or plan.pending_layers():
+        return False
+    return _awaits_only_replicas(plan) if is_unserved(plan, entry.revision) else _is_overtaken(plan, entry)
+
+
+def _is_overtaken(plan: Plan, entry: Retained) -> bool:
+    """Return True if a rollback has left the revision, and every router is on the revision of a later attempt.
+
+    That attempt's verdict may take long, and cannot bring this revision back. Its kept connections must not wait.
+    """
+    current = plan.record.current
+    if entry.drains or current is None or current == entry.revision:
+        return False
+    return all_followed(plan, current)
 
 
 def _awaits_only_replicas(plan: Plan) -> bool:
@@ -125,8 +139,7 @@ def _awaits_only_replicas(plan: Plan) -> bool:
     A revision that never served must not wait for that confirmation: it may hold the capacity that those replicas need.
     """
     stable = plan.record.stable
-    is_moving = isinstance(plan.record.phase, Promoting) or plan.pending_layers()
-    if stable is None or plan.workloads is None or is_moving:
+    if stable is None or is_promoted(plan.record):
         return False
     return not plan.available(stable) and all(
         state is not None and state.active == stable and (state.converged or state._reaches_nothing)
@@ -183,12 +196,12 @@ def _update_timer(plan: Plan, entry: Retained, window_open: bool) -> Retained:
     """Start, reset or keep the scale-down timer of one revision.
 
     For a revision that never had live traffic, the timer runs regardless of where the routers point. For other
-    revisions, it starts only if `window_open` is true, which means that every router routes to the stable revision.
-    That revision must also have enough replicas available, or lack the capacity for them.
+    revisions, it starts if `window_open` is true, which means that every router routes to the stable revision, or if
+    they may go early. The stable revision must also have enough replicas available, or lack the capacity for them.
     """
     if _is_last_resort(plan, entry.revision):
         return evolve(entry, since=None)
-    runs = window_open or is_unserved(plan, entry.revision)
+    runs = window_open or is_unserved(plan, entry.revision) or _may_go_early(plan, entry)
     may_start = plan.workloads is not None and (is_spare(plan, entry.revision) or rejected(plan))
     if entry.since is None and runs and may_start:
         return evolve(entry, since=plan.now)
@@ -222,12 +235,12 @@ def _expired(plan: Plan, entries: list[Retained]) -> set[RevisionId]:
         due = plan.passed(entry.since, delay) and plan.passed(left_at(plan, entry.since), drain)
         keep_s = max(delay, drain)
         grace_over = plan.passed(plan.snapshot.running_since, min(keep_s, RESTART_GRACE_S))
-        if due and not grace_over:
-            grace_over = backend_confirms(plan, entry, keep_s)
-        is_in_use = entry.drains and due and grace_over and in_use(plan, entry.revision)
-        if due and grace_over and (not is_in_use or _max_drain_expired(plan, entry.since, keep_s)):
+        if not due or not (grace_over or backend_confirms(plan, entry, keep_s)):
+            continue
+        is_in_use = entry.drains and in_use(plan, entry.revision)
+        if not is_in_use or _max_drain_expired(plan, entry.since, keep_s):
             expired.add(entry.revision)
-        elif due and grace_over and _has_clients(plan, entry.revision):
+        elif _has_clients(plan, entry.revision):
             report_held(plan, entry.revision, "clients are still connected to it")
     return expired
 

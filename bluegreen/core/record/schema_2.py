@@ -17,7 +17,8 @@ def migrated(record: Record) -> Record:
     completions = [entry for entry in record.history if entry.kind is EntryKind.COMPLETED and entry.stable is None]
     if completions and completions[-1].revision == record.stable:
         record = evolve(record, released_at=completions[-1].at)
-    if not has_failed(record) or record.interrupted or record.current is None or record.current not in record.failed:
+    is_rejected = has_failed(record) and record.current in record.failed and not record.interrupted
+    if record.current is None or not is_rejected:
         return record
     aborts = [entry for entry in record.history if entry.kind is EntryKind.ABORTED and entry.at >= record.phase.since]
     promoted = [entry.revision for entry in record.history if entry.kind is EntryKind.PROMOTING]

@@ -5,11 +5,9 @@ A revision is listed at most twice: where it first became stable, and where it l
 
 from __future__ import annotations
 
-from typing import TypeAlias
-
 from bluegreen.core.spec import RevisionId
 
-Order: TypeAlias = tuple[RevisionId, ...]
+Order = tuple[RevisionId, ...]
 
 
 def ending_with(order: Order, stable: RevisionId | None) -> Order:

@@ -121,7 +121,8 @@ class ObjectSource:
         while True:
             edited = await EditedObject.holding_template(await RolloutObject.read(self.handle))
             is_same = edited.template == self.edited.template
-            if (is_same and self.workloads.template == target) or not (is_same or dry_run):
+            needs_patch = self.workloads.template != target if is_same else dry_run
+            if not needs_patch:
                 return edited
             with suppress(Conflict):
                 return await edited.patch(edited.template_field(undone.template), dry_run=dry_run)

@@ -102,9 +102,9 @@ def _routers_not_rolled_back(turn: Turn, stable: RevisionId) -> Iterator[tuple[s
 def _check_degraded_message(turn: Turn, stable: RevisionId) -> Iterator[Broken]:
     record = turn.decision.record
     workloads = turn.look.snapshot.workloads
-    superseded = record.request is not None or (
-        isinstance(workloads, Observed) and workloads.value.template != record.current
-    )
+    declared = workloads.value.template if isinstance(workloads, Observed) else record.current
+    # A stored `undo` starts its target's attempt even if the failed revision is declared again.
+    superseded = bool(record.request or record.undo) or declared != record.current
     message = record.phase.message
     held = [
         name

@@ -51,7 +51,7 @@ def held_after(held_s: float, turn: Turn) -> float:
 
 
 class Watch(NamedTuple):
-    """What the engines have observed of the stable revision. The model checker keeps it in its states.
+    """The engines' observations of the stable revision. The model checker keeps them in its states.
 
     - `held_s`: the seconds of hold that are left.
     - `down_s`: the age of the first outage since which the revision before has been fully available.
@@ -161,7 +161,8 @@ def _needs_rollback(turn: Turn) -> bool:
     record = turn.decision.record
     policy = turn.look.rollout.policy
     previous = record.previous
-    if previous is None or not all_live(turn) or record.outstanding or policy.on_failure is OnFailure.FREEZE:
+    may_switch = all_live(turn) and not record.outstanding
+    if previous is None or not may_switch or policy.on_failure is OnFailure.FREEZE:
         return False
     is_excused = rejection_of(record, previous) or (record.outage and record.outage.is_shared)
     is_live = all(state.active == record.stable for state in turn.layers.values())

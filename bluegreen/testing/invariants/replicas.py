@@ -132,14 +132,17 @@ def _needed_by_layers(turn: Turn, stable: RevisionId | None, revision: RevisionI
     For example, a router may still route to the revision, or have open connections to it.
     """
     is_unserved = is_marked_unserved(turn, revision)
+    current = turn.decision.record.current
+    is_overtaken = revision != current and all(state.active == current for state in turn.layers.values())
+    successor = current if is_overtaken and _was_rolled_back(turn, revision) else stable
     for name, state in turn.layers.items():
         is_confirmed = state.converged or (is_unserved and state._reaches_nothing)
         if stable is None:  # the first deployment was aborted
             reached = isinstance(state.active, Everything) and available(turn, revision)
             if state.active == revision or reached:
                 yield f"while its snapshot showed router {name} routing to {state.active}, and no revision was stable"
-        elif state.active != stable or not is_confirmed:
-            yield f"while its snapshot showed router {name} routing to {state.active}, not fully switched to {stable}"
+        elif state.active != successor or not is_confirmed:
+            yield f"while its snapshot showed router {name} on {state.active}, not fully switched to {successor}"
         may_cut = turn.look.rollout.policy.drain_max_seconds is not None or _was_rolled_back(turn, revision)
         if state.busy(revision) and not may_cut:
             yield f"while router {name} still had open connections to that revision"

@@ -152,7 +152,10 @@ class ReturnLog(NamedTuple):
         kept = {record.stable, record.current if is_frozen(record) else None}
         needed = {*kept, *before.may_show, *(state.active for state in turn.layers.values())}
         for action in turn.decision.actions:
-            if isinstance(action, Ensure) and action.replicas and action.revision in self.rejected - needed:
+            if not isinstance(action, Ensure) or action.revision not in self.rejected - needed:
+                continue
+            state = (turn.revisions or {}).get(action.revision)
+            if action.replicas > (state.replicas if state else 0):  # the same count only fences a scale-down
                 yield f"started the rejected revision {action.revision}"
         for write in traffic_writes(turn):
             source = turn.layers[write.layer].active if write.layer in turn.layers else None
@@ -170,7 +173,8 @@ class ReturnLog(NamedTuple):
         if self.undoing not in (turn.revisions or {}) or before.undo is None:
             return
         is_held = isinstance(phase, Paused) or any(isinstance(action, Measure) for action in turn.decision.actions)
-        is_dropped = record.undo is None and record.stable == before.stable and not isinstance(phase, Promoting)
+        is_left_live = record.stable == before.stable and record.stable in self.rejected
+        is_dropped = record.undo is None and is_left_live and not isinstance(phase, Promoting)
         is_late = elapsed(before.undo.at, turn.look.at).total_seconds() >= turn.look.rollout.progress_deadline_seconds
         if record.current == self.undoing and is_held:
             yield f"held the undo to {self.undoing} for a check or a pause"
@@ -239,4 +243,5 @@ def _may_stop(turn: Turn) -> bool:
     is_written = turn.look.rollout.strategy.abort_scale_down_delay_seconds is not None
     has_switched = all(state.active == record.stable and state.converged for state in turn.layers.values())
     is_idle = not (turn.decision.actions or record.outstanding or isinstance(record.phase, Promoting))
-    return all_live(turn) and has_switched and is_idle and stable_has_enough(turn) and not is_written
+    is_settled = all_live(turn) and has_switched and is_idle
+    return is_settled and stable_has_enough(turn) and not is_written

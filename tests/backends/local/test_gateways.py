@@ -111,6 +111,32 @@ async def test_a_surplus_replica_runs_for_as_long_as_an_old_nginx_worker_has_its
             await replicas_become(state_dir, 1)
 
 
+@pytest.mark.parametrize(("abort_delay_s", "remaining", "status"), [(None, 1, b"502"), (1, 2, b"200")])
+async def test_an_old_nginx_worker_reaches_an_undone_revision_only_with_an_abort_delay(
+    abort_delay_s: int | None, remaining: int, status: bytes, state_dir: Path, make_rollout: MakeRollout, tmp_path: Path
+) -> None:
+    strategy = {"scale_down_delay_seconds": 600, "abort_scale_down_delay_seconds": abort_delay_s}
+    async with NginxProxy(tmp_path / "edge").running() as nginx:
+        router = RouterSpec("nginx", "edge", nginx.options())
+        first, second = (behind(make_rollout(version, strategy=strategy), router) for version in ("v1", "v2"))
+        port = nginx.ports[Slot.ACTIVE]
+        async with local.connect(first, state_dir=state_dir) as backend, Engine(first, backend) as engine:
+            await engine.wait_for(Healthy, timeout_s=60)
+            await engine.apply(second)
+            await engine.wait_for(Healthy, timeout_s=60)
+            await converge(nginx.router())
+            async with idle_connection(port) as post:
+                await engine.undo(by="operator")
+                await engine.wait_for(Healthy, timeout_s=60)
+                await asyncio.sleep(3)  # longer than the delay and the minimum drain
+                await replicas_become(state_dir, remaining)
+                assert await post("/") == status
+            await replicas_become(state_dir, 1)
+            async with load(f"http://127.0.0.1:{port}/", per_s=40) as seen:
+                assert await seen.after() == {"v1"}
+            assert seen.failed == []
+
+
 async def test_a_rollout_moves_from_the_built_in_proxy_to_nginx(
     state_dir: Path, make_rollout: MakeRollout, tmp_path: Path
 ) -> None:

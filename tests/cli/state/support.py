@@ -43,7 +43,7 @@ class Shop:
     def file(self, image: str = "shop:v1", **fields: Any) -> str:
         """Write the manifest. The replicas' last argument identifies them as this test's."""
         fields.setdefault("command", [sys.executable, "-S", str(APP), f"{self.root}/"])
-        fields["strategy"] = {"scaleDownDelaySeconds": 0, "abortScaleDownDelaySeconds": 0, **fields.get("strategy", {})}
+        fields["strategy"] = {"scaleDownDelaySeconds": 0, "abortScaleDownDelaySeconds": 1, **fields.get("strategy", {})}
         return self.manifest.write(image, **fields)
 
     def release(self, image: str = "shop:v1", **fields: Any) -> subprocess.CompletedProcess[str]:

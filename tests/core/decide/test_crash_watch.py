@@ -208,3 +208,15 @@ def test_undo_does_not_pass_over_a_stable_revision_whose_replicas_are_only_being
     play.go(down_s)
     play.undo()
     assert play.memory.undo.target == chosen
+
+
+def test_undo_chooses_a_dead_stable_revision_if_the_one_before_was_deleted():
+    play = released()
+    play.go(1000)
+    play.world.delete_elsewhere(V1)
+    play.world.set_ready_after("v3", NEVER)
+    play.apply("v3")
+    play.world.fail(V2)
+    play.go(30)
+    play.undo()
+    assert play.memory.undo.target == V2

@@ -258,3 +258,13 @@ def test_while_promoting_a_layer_that_shows_it_already_is_written_anew() -> None
     decision = play.step(act=False)
     assert [one for one in decision.actions if isinstance(one, Point)] == [Point("edge", Slot.ACTIVE, V2, version)]
     play.phase(Promoting)
+
+
+def test_a_scale_down_that_lands_just_after_an_undo_does_not_fail_it() -> None:
+    play = released()
+    retires = play.stall(Retire, within=60)
+    play.undo()
+    play.step(act=False)
+    play.perform(retires[0])
+    play.go(30)
+    assert (play.live()["edge"], play.phase(Healthy).revision, play.memory.failed) == (V1, V1, ())

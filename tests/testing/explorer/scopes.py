@@ -90,6 +90,7 @@ def rollbacks(engines: int = 1) -> dict[str, Scope]:
     return {
         "an undo after the scale-down": scope("undo", gates=analysis, fields=stopped, templates=("v2",)),
         "a sync or a push after an undo": scope("undo", "apply", "apply"),
+        "a fix that overtakes an undo": scope("undo", "apply", gates=analysis, fields=stopped),
         "a push between two undos": scope("undo", "undo", "apply", fields=stopped, ticks=1),
         "a sync and an abort": scope("undo", "apply", "abort", "retry", ticks=1),
         "a gated revert": scope("undo", "undo", gates=analysis, fields={**stopped, "rollback_window_revisions": 0}),

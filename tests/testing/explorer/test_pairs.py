@@ -41,6 +41,7 @@ EXPOSED = "new web is live while old api can answer"
 
 
 @pytest.mark.timeout(240)
+@pytest.mark.sampled("web crashes and writes late", "promote --full", "a first deployment")
 @pytest.mark.parametrize("name", pairs())
 def test_new_web_is_never_live_against_old_api_and_is_promoted_in_the_end(name: str) -> None:
     result = PairSearch(pairs()[name]).run()

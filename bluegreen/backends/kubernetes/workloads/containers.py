@@ -115,7 +115,8 @@ class PodContainer:
     def has_crashed(self) -> bool:
         """True if the container is not ready, and its last run ended by itself. Only a setup container may complete."""
         end = self._last_end
-        if not end or self.status.get("ready") or (self.is_setup and not end.get("exitCode")):
+        has_completed_setup = self.is_setup and not end.get("exitCode")
+        if not end or self.status.get("ready") or has_completed_setup:
             return False
         # The kubelet keeps the state of an earlier run if the runtime loses the container, and creates it again.
         is_lost = end.get("reason") in _LOST or self.waiting.get("reason") in CREATING

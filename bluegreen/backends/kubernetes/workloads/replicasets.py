@@ -365,7 +365,8 @@ class ReplicaSets:
 
 def _is_down(state: RevisionState) -> bool:
     """Return True if nothing is available of a revision that has crashed or is stable. One that starts is not down."""
-    return bool(state.replicas and not state.available and (state.exited or state.marked_stable))
+    is_past_start = state.exited > 0 or state.marked_stable
+    return is_past_start and state.replicas > 0 and not state.available
 
 
 def _state(
