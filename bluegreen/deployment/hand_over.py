@@ -28,9 +28,11 @@ from bluegreen.core.record import (
     Promoting,
     Reason,
     active_routes,
+    is_given_up,
     is_undo_target,
     rejection_of,
 )
+from bluegreen.core.snapshot import Observed
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.core.standing import Standing
 from bluegreen.deployment.progress import ProgressOutput
@@ -39,7 +41,14 @@ from bluegreen.engine.job.end_condition import Ending, Until
 from bluegreen.engine.job.evidence import JobEvidence, rollback_incomplete, stop_reason, unapplied_report
 from bluegreen.engine.job.exit_code import SIGNALLED, Exit
 from bluegreen.engine.job.job import ROLLBACK_TIMEOUT_S, JobOptions, with_retries
-from bluegreen.engine.job.outcome import ROLLBACK_INCOMPLETE, STALLED, SUPERSEDED, JobOutcome, outcome_for
+from bluegreen.engine.job.outcome import (
+    ROLLBACK_INCOMPLETE,
+    STALLED,
+    SUPERSEDED,
+    JobOutcome,
+    outcome_for,
+    overruled_outcome,
+)
 from bluegreen.engine.job.report import ReleaseReport, ReleaseResult
 from bluegreen.engine.job.signals import StopSignal
 from bluegreen.engine.job.state import RolloutState
@@ -101,8 +110,10 @@ class HandOver:
             f"{name} is a Rollout object in the cluster, so a controller runs the release. Watching its progress."
         )
         self._declared = await self._client.declare(self._document)
-        was_interrupted = self._declared.record is not None and self._declared.record.interrupted
-        self._is_retry_due = self._options.retry or was_interrupted
+        record = self._declared.record
+        self._is_retry_due = self._options.retry or (record is not None and record.interrupted)
+        if record is not None and is_given_up(record) and not self._is_retry_due:
+            self._evidence.failed_attempt = record.attempt
         return await self._follow(progress, stop)
 
     async def follow_command(
@@ -153,7 +164,7 @@ class HandOver:
             return None
         self._note(progress, status)
         await self._read_dependencies(status)
-        outcome = self._outcome(status, stopped)
+        outcome = self._outcome(status, stopped) or await self._overruled(status, progress)
         if self._must_abort(status, outcome, stopped):
             try:
                 await self._abort(status, stopped)
@@ -269,6 +280,24 @@ class HandOver:
             return None
         why = status.record.phase.message if status.record else ""
         return outcome_for(Standing.WAITING, None, why or status.message)
+
+    async def _overruled(self, status: RolloutStatus, progress: ProgressOutput) -> JobOutcome | None:
+        """Return the refusal if an `undo` in progress keeps this job's template out. Argo's fields do not show that."""
+        is_undoing = status.record is not None and is_undo_target(status.record, status.current)
+        is_waiting = not (status.seen or self._evidence.revision or self._is_retry_due)
+        if self._observe is None or not (is_undoing and is_waiting):
+            return None
+        with suppress(BluegreenError, TimeoutError):
+            async with asyncio.timeout(OBSERVE_S):
+                seen = (await self._observe()).observation
+            workloads = seen.snapshot.workloads
+            if isinstance(workloads, Observed) and seen.stored.record:
+                revision = workloads.value.template
+                if outcome := overruled_outcome(revision, seen.rollout, seen.stored.record, seen.snapshot):
+                    self._evidence.revision = revision
+                    progress.echo(f"{seen.rollout.name}: {outcome.why}")
+                    return outcome
+        return None
 
     def _will_resume(self, status: RolloutStatus) -> bool:
         """Return True if a pause ends without an operator: by a timer, or because a dependency makes progress."""

@@ -93,7 +93,7 @@ async def _release(
         await job.apply(engine)
         if job.retried:
             progress.echo(f"Retrying revision {job.evidence.revision}, because {job.retried}")
-        elif job.stays_failed:
+        elif job.evidence.failed_attempt is not None:
             progress.echo(f"Revision {job.evidence.revision} is not tried again without retry. Its last result follows")
         if several and is_unchanged(job) and not (options.order.has_dependents or _has_work_due(job)):
             job.options = evolve(options, until=Until.HEALTHY)

@@ -31,6 +31,8 @@ class Shop:
         self.error_rate: float | None = 0.0
         """What the analysis measures for all builds: 0 passes, 1 fails, 0.2 is inconclusive, and None is no data."""
         self.measurements = 0
+        self.report = None
+        """The report of the last job."""
         self._files = (folder / f"shop-{number}.yaml" for number in count())
         self._namespace = namespace
         self._is_virtual = is_virtual
@@ -51,7 +53,8 @@ class Shop:
 
     async def job(self, build: str, *, retry: bool = False, timeout_s: float | None = None, **fields: Any) -> int:
         """Release the build in a CI job that waits until it is Healthy. A job that times out aborts its release."""
-        return await self.user.job(self._write(build, fields), until="healthy", retry=retry, timeout_s=timeout_s)
+        self.report = await self.user.job(self._write(build, fields), until="healthy", retry=retry, timeout_s=timeout_s)
+        return self.report.exit_code
 
     def _write(self, build: str, fields: dict[str, Any]) -> Path:
         self._fields |= fields

@@ -4,6 +4,7 @@ import asyncio
 
 import pytest
 
+from bluegreen.engine.job.evidence import NOT_TRIED
 from bluegreen.engine.job.exit_code import Exit
 from tests.contract.manifest import ERROR_RATE
 from tests.contract.modes import scenario
@@ -137,16 +138,28 @@ async def test_a_loop_that_applies_the_bad_manifest_does_not_reverse_an_undo(sho
 
 
 @scenario(needs="a CI job")
-async def test_a_job_that_applies_the_bad_build_during_a_slow_undo_ends_by_its_timeout(shop: Shop) -> None:
+async def test_a_job_that_applies_the_bad_build_during_a_slow_undo_fails_at_once(shop: Shop) -> None:
     await shop.release("v1", "v2", **COLD)
     await shop.has(0, "v1")
     await shop.world.make(Health.UNREADY, "v1")
     assert await shop.undo(waits=False) == Exit.OK
-    job = asyncio.create_task(shop.job("v2", timeout_s=5))
-    await shop.until(job.done, "the job ends", within_s=10)
-    assert job.result() in (Exit.DEGRADED, Exit.TIMED_OUT)
+    job = asyncio.create_task(shop.job("v2"))
+    await shop.until(job.done, "the job ends", within_s=5)
+    assert job.result() == Exit.DEGRADED
     await shop.world.make(Health.WELL, "v1")
     await shop.serves("v1")
+
+
+@scenario(needs="a CI job")
+async def test_the_report_of_a_repeated_job_does_not_claim_a_new_failure(shop: Shop) -> None:
+    await shop.release("v1", prePromotionAnalysis=ERROR_RATE)
+    shop.error_rate = 1
+    claims = []
+    for build, retry in (("v2", False), ("v2", False), ("v2", True), ("v3", False)):
+        measurements = shop.measurements
+        assert await shop.job(build, retry=retry) == Exit.DEGRADED
+        claims.append((shop.measurements > measurements, NOT_TRIED not in shop.report.why))
+    assert claims == [(True, True), (False, False), (True, True), (True, True)]
 
 
 @scenario(needs="a CI job")

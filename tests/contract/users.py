@@ -29,6 +29,7 @@ from bluegreen.core import commands
 from bluegreen.core.record import Degraded, Healthy, Paused, PauseReason, Record
 from bluegreen.engine.engine import Engine
 from bluegreen.engine.job.exit_code import Exit, code_of
+from bluegreen.engine.job.report import ReleaseReport
 from bluegreen.errors import BluegreenError
 from bluegreen.manifests import load_path
 from tests.contract.manifest import NAME
@@ -98,9 +99,9 @@ class CliUser(User):
         code = await spawn(self._cli("run", "-f", str(manifest), "--timeout", "0.1"))
         assert code in (Exit.OK, Exit.DEGRADED, Exit.PAUSED, Exit.TIMED_OUT)
 
-    async def job(self, manifest: Path, **options: Any) -> int:
-        """Run a CI job, and return its exit code."""
-        return (await spawn(deploy_async(manifest, **self._place, **options))).exit_code
+    async def job(self, manifest: Path, **options: Any) -> ReleaseReport:
+        """Run a CI job, and return its report."""
+        return await spawn(deploy_async(manifest, **self._place, **options))
 
     async def command(
         self, name: str, to_revision: int | None = None, *, full: bool = False, waits: bool = True

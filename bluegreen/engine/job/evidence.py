@@ -38,6 +38,7 @@ STOP_TEXTS: Final = {
 """The reasons with which a stopped job aborts."""
 STALE_S: Final = 10.0
 """The age, in seconds, above which an observation is too old for a report. The backend has failed since then."""
+NOT_TRIED: Final = "this job tried nothing, because the revision had already failed or been rejected. Its last result"
 _UNCONFIRMED: Final = (
     "the rollout may have been applied, but that was not confirmed. "
     "If it was applied, the release continues as soon as an engine reconciles the rollout"
@@ -50,6 +51,7 @@ class JobEvidence:
 
     - `revision` is the revision of `rollout`, once it is known. `applied` is True once the rollout is surely stored.
     - `was_stable` is True if the revision was the stable one before the job began.
+    - `failed_attempt` is the attempt that had failed before the job began, if the job requested no new one.
     - `stopped` is the exit code of the signal, cancellation or timeout that stopped the job.
     - `stalled` is True if the job aborted its attempt because that made no progress.
     - `abort_failed` is True if the abort could not be saved. `last_error` then says why.
@@ -63,6 +65,7 @@ class JobEvidence:
     revision: RevisionId | None = None
     applied: bool = False
     was_stable: bool = False
+    failed_attempt: int | None = None
     stopped: Exit | None = None
     timeout_s: float | None = None
     stalled: bool = False
@@ -199,9 +202,17 @@ class JobEvidence:
             outcome = JobOutcome(outcome.result, stop_reason(self.stopped), why, self.stopped)
         return self.report_of(outcome, now)
 
+    def _is_old_failure(self, outcome: JobOutcome) -> bool:
+        """Return True if the outcome is that of an attempt that had failed before the job began."""
+        record = self.record
+        is_failure = outcome.result is ReleaseResult.REFUSED and outcome.reason != SUPERSEDED
+        return is_failure and record is not None and record.attempt == self.failed_attempt
+
     def report_of(self, outcome: JobOutcome, now: datetime, live: RevisionId | None = None) -> ReleaseReport:
         """Return the report with this outcome. `live` is the live revision, if it is known from another source."""
         revision = self.revision if self.applied or self.record else None
+        if self._is_old_failure(outcome):
+            outcome = evolve(outcome, why=f"{NOT_TRIED}: {outcome.why}")
         status = self.state.view() if self.state else None
         content = ReportContent(
             self.rollout.name,

@@ -36,7 +36,7 @@ from bluegreen.engine.job.end_condition import NOT_DONE, Ending, Goal, Until, qu
 from bluegreen.engine.job.evidence import STOP_TEXTS, JobEvidence
 from bluegreen.engine.job.exit_code import Exit
 from bluegreen.engine.job.order import PlaceInOrder
-from bluegreen.engine.job.outcome import STALLED, SUPERSEDED, is_rolling_back, why_overruled
+from bluegreen.engine.job.outcome import STALLED, SUPERSEDED, is_rolling_back, overruled_outcome
 from bluegreen.engine.job.report import ReleaseReport
 from bluegreen.engine.job.signals import StopSignal
 from bluegreen.engine.job.state import RolloutState
@@ -106,8 +106,6 @@ class ReleaseJob:
         """Whether `apply` changed the stored rollout, or the job follows a command."""
         self.retried = ""
         """Why `apply` requested a new attempt of a failed revision, or "" if it did not."""
-        self.stays_failed = False
-        """Whether the revision had failed before, and `apply` requested no new attempt."""
         self.wake: Callable[[], object] = lambda: None
         """Wakes the engine that reconciles in this process. It may not notice a save through its own record store."""
         self._connect = connect
@@ -144,7 +142,8 @@ class ReleaseJob:
             self.retried = "its last attempt was only interrupted"
         elif failed is not None and self.options.retry:
             self.retried = "a retry was requested"
-        self.stays_failed = failed is not None and not self.retried and failed.request is None
+        elif failed is not None and failed.request is None:
+            evidence.failed_attempt = failed.attempt
         if self.retried:
             self._attempt += 1
             await run_command(driver_of(engine), lambda record, now: self._retry(record, revision, now))
@@ -263,11 +262,9 @@ class ReleaseJob:
         if record is None or revision is None:
             return NOT_DONE
         outcome = evidence.outcome()
-        if outcome is not None and why_overruled(
-            revision, state.observation.rollout, record, state.observation.snapshot
-        ):
+        if refusal := overruled_outcome(revision, state.observation.rollout, record, state.observation.snapshot):
             is_needed = state.driver == os.getpid() and evidence.stopped is None  # nothing else carries out the undo
-            return NOT_DONE if is_needed else Ending(outcome.code, outcome.why)
+            return NOT_DONE if is_needed else Ending(refusal.code, refusal.why)
         if evidence.is_superseded and outcome is not None:
             if outcome.code is Exit.OK and evidence.stopped is None and owes_rollback(record):
                 return NOT_DONE

@@ -37,8 +37,8 @@ def outcome_of(revision: RevisionId, rollout: Rollout, record: Record, snapshot:
     """Return how the release of `revision` has ended, or None if it is still in progress or is being rolled back."""
     if not isinstance(snapshot.workloads, Observed):
         return None
-    if why := why_overruled(revision, rollout, record, snapshot):
-        return JobOutcome(ReleaseResult.REFUSED, "aborted", why, Exit.DEGRADED)
+    if refusal := overruled_outcome(revision, rollout, record, snapshot):
+        return refusal
     declared = snapshot.workloads.value.template
     if is_undo_target(record, revision):  # it completes whatever is declared meanwhile
         declared = revision
@@ -66,13 +66,15 @@ def outcome_of(revision: RevisionId, rollout: Rollout, record: Record, snapshot:
     return outcome_for(standing, record, why)
 
 
-def why_overruled(revision: RevisionId, rollout: Rollout, record: Record, snapshot: Snapshot) -> str:
-    """Return why the declared `revision` is not released, if an `undo` in progress has rejected it. Otherwise ""."""
+def overruled_outcome(revision: RevisionId, rollout: Rollout, record: Record, snapshot: Snapshot) -> JobOutcome | None:
+    """Return the refusal of the declared `revision`, if an `undo` in progress has rejected it. Otherwise None."""
     seen = snapshot.workloads
     if not isinstance(seen, Observed) or seen.value.template != revision:
-        return ""
+        return None
     rejection = declared_rejection(record, rollout, seen.value) if is_overruled(record, rollout, seen.value) else None
-    return rejection_text(rejection, revision) if rejection else ""
+    if rejection is None:
+        return None
+    return JobOutcome(ReleaseResult.REFUSED, "aborted", rejection_text(rejection, revision), Exit.DEGRADED)
 
 
 def outcome_for(standing: Standing, record: Record | None, why: str) -> JobOutcome | None:
