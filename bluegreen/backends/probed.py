@@ -236,8 +236,11 @@ class _SlotProbe:
         """Send one request, and return the revision header of the response, or the error."""
         from aiohttp import ClientError, ClientSession, ClientTimeout, TCPConnector
 
+        from bluegreen.io.tls import system_context
+
         timeout = ClientTimeout(total=TIMEOUT_S)
-        async with ClientSession(connector=TCPConnector(force_close=True), timeout=timeout) as session:
+        connector = TCPConnector(force_close=True, ssl=system_context())
+        async with ClientSession(connector=connector, timeout=timeout) as session:
             try:
                 async with session.get(self._url, headers=self._request_headers, allow_redirects=False) as reply:
                     return reply.headers.get(self._header)

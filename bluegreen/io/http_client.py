@@ -24,6 +24,7 @@ from bluegreen.io.aiohttp_fixes import never_resend, raise_on_broken_body
 from bluegreen.io.connect_errors import connect_failure
 from bluegreen.io.proxy_environment import proxy_for
 from bluegreen.io.retry_after import retry_after_s
+from bluegreen.io.tls import system_context
 
 _HEADER_BYTES_MAX: Final = 64 * 1024
 """aiohttp's own limit of 8 KiB for one header is too low for an application's cookies or security policy."""
@@ -123,7 +124,7 @@ class HttpClient:
         """
         if self._session is None:
             self._session = aiohttp.ClientSession(
-                connector=aiohttp.TCPConnector(force_close=not self._keep_alive),
+                connector=aiohttp.TCPConnector(force_close=not self._keep_alive, ssl=system_context()),
                 cookie_jar=aiohttp.DummyCookieJar(),
                 timeout=aiohttp.ClientTimeout(),
             )
@@ -152,6 +153,7 @@ def single_attempt_session(
     It sends each request once, keeps no cookies, and neither requests nor decodes compression.
     """
     return aiohttp.ClientSession(
+        connector=aiohttp.TCPConnector(ssl=system_context()),
         headers={"User-Agent": user_agent},
         skip_auto_headers=("Accept-Encoding", "Content-Type"),
         auto_decompress=False,

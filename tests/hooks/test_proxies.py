@@ -61,7 +61,7 @@ async def test_with_tls_the_proxy_sees_the_host_alone(
     steps: LocalHooks, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     file = certificate(tmp_path, "tickets.example")
-    monkeypatch.setattr("aiohttp.connector._SSL_CONTEXT_VERIFIED", ssl.create_default_context(cafile=file))
+    monkeypatch.setattr("bluegreen.io.http_client.system_context", lambda: ssl.create_default_context(cafile=file))
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     tls.load_cert_chain(file)
     async with serving(always(201), tls) as server, forward_proxy({"tickets.example:443": server.port}) as proxy:

@@ -4,7 +4,7 @@ import errno
 
 import pytest
 
-from bluegreen.io.paths import exists, is_dir, is_file
+from bluegreen.io.paths import exists, is_dir, is_file, matching
 
 
 @pytest.mark.parametrize(
@@ -21,7 +21,13 @@ def test_the_kind_of_a_path(tmp_path, name, expected):
     assert tuple(test(tmp_path / name) for test in (exists, is_dir, is_file)) == expected
 
 
-@pytest.mark.parametrize("test", [exists, is_dir, is_file])
+def test_the_matching_entries_of_a_folder(tmp_path):
+    for name in ("a.json", "a.txt"):
+        (tmp_path / name).touch()
+    assert [matching(tmp_path / name, "*.json") for name in (".", "missing")] == [[tmp_path / "a.json"], []]
+
+
+@pytest.mark.parametrize("test", [exists, is_dir, is_file, lambda path: matching(path, "*")])
 def test_another_error_is_raised(tmp_path, test):
     with pytest.raises(OSError, check=lambda error: error.errno == errno.ENAMETOOLONG):
         test(tmp_path / ("x" * 300))

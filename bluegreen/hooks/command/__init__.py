@@ -25,7 +25,7 @@ from bluegreen.core.spec import JSON, RevisionId
 from bluegreen.errors import BackendError, PermanentBackendError
 from bluegreen.hooks.command import runner
 from bluegreen.hooks.command.process import last_lines, spawn
-from bluegreen.io.paths import exists
+from bluegreen.io.paths import exists, matching
 from bluegreen.io.processes import Process, UnixSession, alive, base_environment, exit_code, session_members
 from bluegreen.ports.hook_secrets import mask_secrets
 from bluegreen.ports.incarnation import INCARNATION, run_digest, shared_prefix
@@ -176,7 +176,7 @@ class CommandHooks:
         """Return the folder of one hook run. The name has a readable prefix, and a digest that makes it unique."""
         run = re.sub(r"[^A-Za-z0-9]+", "-", key.run)[:60]
         name = f"{key.attempt}-{run}-{key.number}-{run_digest(asdict(key))[:20]}"
-        started = self._folder.glob(f"{shared_prefix(name)}*") if INCARNATION.get() is None else ()
+        started = matching(self._folder, f"{shared_prefix(name)}*") if INCARNATION.get() is None else ()
         return max(started, key=_started_at, default=self._folder / name)
 
     def _delete_old_runs(self, attempt: int) -> None:

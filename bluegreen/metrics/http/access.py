@@ -13,6 +13,7 @@ from multidict import CIMultiDict
 from yarl import URL
 
 from bluegreen.core.caches import memoized
+from bluegreen.io.tls import client_context
 from bluegreen.metrics.fields import Fields
 
 HIDDEN: Final = "***"
@@ -169,8 +170,7 @@ def _tls(fields: Fields) -> ssl.SSLContext | bool:
 @memoized(64, per_rollout=1)
 def _tls_context(pem: str, *, with_system_cas: bool) -> ssl.SSLContext:
     """Return a TLS context that trusts these certificates. It is cached, so that queries can share connections."""
-    context = ssl.create_default_context(cadata=pem)
-    context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # many private CAs lack extensions that strict mode requires
+    context = client_context(cadata=pem)
     if with_system_cas:
         context.load_default_certs()
     return context

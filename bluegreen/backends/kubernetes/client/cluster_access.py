@@ -24,6 +24,7 @@ from bluegreen.backends.kubernetes.client.kubeconfig import has_file, uses_tls
 from bluegreen.io.aiohttp_fixes import never_resend
 from bluegreen.io.keep_alive import keep_alive_socket
 from bluegreen.io.proxy_environment import proxy_for
+from bluegreen.io.tls import client_context
 
 if TYPE_CHECKING:
     from kubernetes_asyncio.client import ApiClient, Configuration
@@ -129,8 +130,7 @@ def new_client(access: ClusterAccess) -> ApiClient:
 
 def _tls_context(tls: TlsSettings, authority: str | None) -> ssl.SSLContext:
     """Create a context that accepts the certificates that kubectl accepts. `authority` is the path of the CA file."""
-    context = ssl.create_default_context(cafile=authority)
-    context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # many cluster CAs lack extensions that strict mode requires
+    context = client_context(cafile=authority)
     context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN  # the authority may be an intermediate CA
     context.hostname_checks_common_name = False
     if tls.cluster.get("insecure-skip-tls-verify") is True:

@@ -29,7 +29,7 @@ from bluegreen.backends.local.state.state_dir import Place
 from bluegreen.backends.local.state.store import StateStore
 from bluegreen.core.spec import JSON, RevisionId
 from bluegreen.errors import BackendError, PermanentBackendError, RecordDamaged
-from bluegreen.io.paths import exists
+from bluegreen.io.paths import exists, matching
 
 _APPLIED: Final = "applied"
 
@@ -113,7 +113,7 @@ class SecretCopies:
 
     def revisions(self) -> set[RevisionId]:
         """Return the revisions that have a copy."""
-        return {RevisionId(path.stem) for path in self._folder.glob("*.json") if path.stem != _APPLIED}
+        return {RevisionId(path.stem) for path in matching(self._folder, "*.json") if path.stem != _APPLIED}
 
     def secret_values(self) -> set[str]:
         """Return the values of the Secrets in all copies that can be read."""
