@@ -164,7 +164,9 @@ class HandOver:
             return None
         self._note(progress, status)
         await self._read_dependencies(status)
-        outcome = self._outcome(status, stopped) or await self._overruled(status, progress)
+        outcome = self._outcome(status, stopped)
+        if outcome is None and (refusal := await self._overruled(status, progress)):
+            return refusal
         if self._must_abort(status, outcome, stopped):
             try:
                 await self._abort(status, stopped)

@@ -145,7 +145,7 @@ async def test_a_job_that_applies_the_bad_build_during_a_slow_undo_fails_at_once
     assert await shop.undo(waits=False) == Exit.OK
     job = asyncio.create_task(shop.job("v2"))
     await shop.until(job.done, "the job ends", within_s=5)
-    assert job.result() == Exit.DEGRADED
+    assert (job.result(), shop.report.result, shop.report.reason) == (Exit.DEGRADED, "late", "rollback_incomplete")
     await shop.world.make(Health.WELL, "v1")
     await shop.serves("v1")
 

@@ -409,7 +409,9 @@ def _start_promoting(plan: Plan, current: RevisionId, stable: RevisionId | None)
     unserved = tuple(revision for revision in plan.record.unserved if revision != current)
     plan.remember(layers=(), unserved=unserved, freed=None, findings=Findings())  # the rest was about the old routes
     note_dependencies(plan)
-    plan.note(EntryKind.PROMOTING, stable=stable, why=f"moving traffic from revision {stable}" if stable else "")
+    routes = (state.active for _, state in plan.layers if state and state.active != current)
+    left = next((route for route in routes if isinstance(route, str)), stable)  # a fix may have overtaken an `undo`
+    plan.note(EntryKind.PROMOTING, stable=stable, why=f"moving traffic from revision {left}" if stable else "")
 
 
 def _pause(plan: Plan, reason: PauseReason, message: str, gate: str = "", until: datetime | None = None) -> None:

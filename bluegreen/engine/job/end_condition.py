@@ -308,7 +308,9 @@ def _release_ending(goal: Goal, rollout: Rollout, decision: Decision, snapshot: 
     standing = standing_of(record, serving)
     if standing is Standing.STALLED:  # the engine never stops trying
         return Ending(Exit.DEGRADED)
-    if record.asked or _is_busy(until, decision, snapshot) or owes_rollback(record):
+    if owes_rollback(record):
+        return Ending(None, "a rollback has not finished")
+    if record.asked or _is_busy(until, decision, snapshot):
         return NOT_DONE
     if runs_abort_hooks(record):
         return NOT_DONE

@@ -74,7 +74,11 @@ def overruled_outcome(revision: RevisionId, rollout: Rollout, record: Record, sn
     rejection = declared_rejection(record, rollout, seen.value) if is_overruled(record, rollout, seen.value) else None
     if rejection is None:
         return None
-    return JobOutcome(ReleaseResult.REFUSED, "aborted", rejection_text(rejection, revision), Exit.DEGRADED)
+    why = rejection_text(rejection, revision)
+    if _may_have_traffic(rejection.revision, record, snapshot):
+        why += f"; its rollback has not finished: {traffic_text(snapshot)}"
+        return JobOutcome(ReleaseResult.LATE, ROLLBACK_INCOMPLETE, why, Exit.DEGRADED)
+    return JobOutcome(ReleaseResult.REFUSED, "aborted", why, Exit.DEGRADED)
 
 
 def outcome_for(standing: Standing, record: Record | None, why: str) -> JobOutcome | None:
@@ -110,11 +114,14 @@ def check_gate_passed(revision: RevisionId, record: Record) -> bool:
     return any((gate.gate, gate.revision, gate.attempt, gate.answer) == key for gate in record.gates)
 
 
+def _may_have_traffic(revision: RevisionId, record: Record, snapshot: Snapshot) -> bool:
+    routes = (layer.seen for layer in snapshot.layers)
+    is_routed = any(not isinstance(route, Observed) or route.value.active == revision for route in routes)
+    return is_routed or revision in record.may_show
+
+
 def _superseded(revision: RevisionId, declared: RevisionId, record: Record, snapshot: Snapshot) -> JobOutcome:
     why = f"revision {revision} was superseded by revision {declared}"
-    routed = any(
-        not isinstance(layer.seen, Observed) or layer.seen.value.active == revision for layer in snapshot.layers
-    )
-    if routed or revision in record.may_show:
+    if _may_have_traffic(revision, record, snapshot):
         return JobOutcome(ReleaseResult.LATE, SUPERSEDED, f"{why}; {traffic_text(snapshot)}", Exit.DEGRADED)
     return JobOutcome(ReleaseResult.REFUSED, SUPERSEDED, why, Exit.DEGRADED)

@@ -161,6 +161,19 @@ def test_it_does_not_return_even_if_the_revision_of_the_undo_never_starts():
     assert (play.live(), "undo" in play.memory.phase.message) == ({"edge": V3}, True)
 
 
+def test_the_undone_revision_is_the_last_resort_of_a_fix_that_dies_before_the_target_has_started():
+    play = cold()
+    play.world.revisions[V1].ready_after_s = NEVER
+    play.undo()
+    play.go(5)
+    play.apply("v3", gates=(PENDING,))
+    play.go(60)
+    assert play.live() == {"edge": V3}
+    play.world.fail(V3)
+    play.go(5)
+    assert play.live() == {"edge": V2}
+
+
 def test_a_fix_that_overtakes_an_undo_and_dies_falls_back_to_its_revision():
     play = cold()
     play.undo()
