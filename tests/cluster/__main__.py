@@ -66,6 +66,7 @@ def lend(command: Sequence[str]) -> int:
         with suppress(Missing):
             cluster = stack.enter_context(control_plane(stack.enter_context(new_network()), argo=True))
             env["BLUEGREEN_CLUSTER"] = str(cluster.folder)
+            stack.callback(lambda: print(cluster.processes.crashes(), end="", file=sys.stderr))
         return subprocess.run(command, env=env, check=False).returncode
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import subprocess
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import closing, suppress
@@ -79,6 +80,11 @@ class Processes:
             except AssertionError as error:
                 raise RuntimeError(f"{name} is not ready after {within_s:.0f} s: {self._end(name)}") from error
 
+    def crashes(self) -> str:
+        """Return the end of the log of each program that has ended by itself. A Go crash can take many lines."""
+        ended = (name for name, process in self._running.items() if process.poll() is not None)
+        return "".join(f"== {name} has ended:\n{_from_crash(self.written(name))}\n" for name in ended)
+
     def _fail_if_ended(self, name: str) -> None:
         if (code := self._running[name].poll()) is not None:
             raise RuntimeError(f"{name} has ended with {code}: {self._end(name)}")
@@ -92,6 +98,11 @@ class Processes:
 
     def _end(self, name: str) -> str:
         return self.written(name)[-2000:].strip() or "it has written nothing"
+
+
+def _from_crash(log: str) -> str:
+    crash = re.search(r"^(fatal error|panic): ", log, re.MULTILINE)
+    return log[crash.start() :][:4000] if crash else log[-4000:]
 
 
 def answers(url: str) -> int:

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import asyncio
 import inspect
+import os
 from collections.abc import AsyncGenerator, Awaitable, Callable, Collection
 from contextlib import AsyncExitStack, ExitStack, asynccontextmanager
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any, Final
 from unittest.mock import patch
 
@@ -113,6 +115,9 @@ async def _open(mode: str, folder: Path, namespace: str) -> AsyncGenerator[Shop]
         if mode == "machine":
             world = MachineWorld(folder)
             user = CliUser(backend="local", state_dir=world.state_dir)
+            # A job tells by its pid whether it is the supervisor, and here they share one process.
+            job_process = SimpleNamespace(getpid=lambda: 0 if user.has_supervisor else os.getpid())
+            stack.enter_context(patch("bluegreen.engine.job.job.os", job_process))
         else:
             api = (await stack.enter_async_context(kubernetes.connection())).api
             world = ClusterWorld(api, namespace)

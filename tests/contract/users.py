@@ -56,6 +56,10 @@ class User(ABC):
 
     _supervisor: asyncio.Task[Any] | None = None
 
+    @property
+    def has_supervisor(self) -> bool:
+        return self._supervisor is not None
+
     async def start(self) -> None:
         """Start the supervisor."""
         self._supervisor = spawn(self._supervise())
