@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from attrs import evolve, frozen
 
+from bluegreen.core.attempts import attempts
 from bluegreen.core.record import EntryKind, Healthy, Record, has_ended, has_failed, is_undo_target, rejection_of
 from bluegreen.core.record.stable_order import is_earlier, stable_before
 from bluegreen.core.release_variables import container_images
@@ -63,7 +64,7 @@ def choose_undo(record: Record, workloads: WorkloadsState, to_revision: int | st
     1. A rollback is declared and has not completed: choose its revision again. If it has failed, refuse.
     2. The declared revision is not the stable one: choose the stable one, or that of a rollback still in progress.
        If the stable one is rejected, or has died while the one before it is good, choose the one before it.
-    3. The latest attempt was a rollback: refuse.
+    3. The latest attempt was a rollback: refuse, unless it only withdrew another that had moved no traffic.
     4. Choose the revision that was stable before.
 
     Raises `IllegalCommand` to refuse. It also refuses if the chosen revision is unknown or deleted, or if its last
@@ -76,7 +77,7 @@ def choose_undo(record: Record, workloads: WorkloadsState, to_revision: int | st
         raise refusal("there is no such revision to roll back to", record, workloads)
     if record.undo and rejection_of(record, record.stable):  # whatever was declared since
         return _continued(record, evolve(workloads, template=record.undo.target))
-    if is_return(record, workloads):
+    if is_return(record, workloads) and not _has_withdrawn_rollback(record, workloads):
         return _continued(record, workloads)
     target, why = _target(record, workloads)
     chosen = _state(workloads, target)
@@ -87,6 +88,16 @@ def choose_undo(record: Record, workloads: WorkloadsState, to_revision: int | st
     if target in record.failed or rejection_of(record, target):
         raise refusal(f"cannot undo: the last release of {described(chosen)} failed or was undone", record, workloads)
     return UndoChoice(chosen, why)
+
+
+def _has_withdrawn_rollback(record: Record, workloads: WorkloadsState) -> bool:
+    """Return True if the stable revision was declared again before a rollback from it had moved any traffic."""
+    earlier = list(attempts(record))[:-1]
+    if not (earlier and isinstance(record.phase, Healthy) and workloads.template == record.current):
+        return False
+    last = earlier[-1]
+    goes_back = last.is_undo and last.entries[0].revision == stable_before(record.stable_order)
+    return goes_back and not last.had_live_traffic
 
 
 def _continued(record: Record, workloads: WorkloadsState) -> UndoChoice:

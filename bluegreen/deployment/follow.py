@@ -205,7 +205,7 @@ class CommandSession:
             self._waits_for = ending.reason
             self.screen.note(f"Waiting: {ending.reason}")
         self.ending = ending
-        self.failed = release_failed(state.decision.record, state.observation.snapshot)
+        self.failed = ending.has_failed or release_failed(state.decision.record, state.observation.snapshot)
 
 
 async def _stored_routers(engine: Engine) -> set[str]:

@@ -56,6 +56,10 @@ class Shop:
         self.report = await self.user.job(self._write(build, fields), until="healthy", retry=retry, timeout_s=timeout_s)
         return self.report.exit_code
 
+    async def run(self, build: str, *words: str) -> int:
+        """Release the build with `bluegreen run` and these options."""
+        return await self.user.run(self._write(build, {}), *words)
+
     def _write(self, build: str, fields: dict[str, Any]) -> Path:
         self._fields |= fields
         path = next(self._files)
@@ -94,6 +98,11 @@ class Shop:
 
     async def phase(self) -> str:
         return await self.user.phase()
+
+    async def revision(self, build: str) -> str:
+        """Return the ID of the build's revision, as the status shows it."""
+        revisions = (await self.user.view())["revisions"]
+        return next(revision["id"] for revision in revisions if revision["images"][0].endswith(f":{build}"))
 
     async def until(self, holds: Callable[[], Any], what: str, within_s: float = 60, every_s: float = 0.1) -> None:
         """Wait until `holds` returns a true value. Fail after `within_s` seconds."""

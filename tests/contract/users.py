@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import inspect
+import os
 from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Coroutine
 from contextlib import suppress
@@ -81,13 +82,21 @@ class User(ABC):
 
     @abstractmethod
     async def command(
-        self, name: str, to_revision: int | None = None, *, full: bool = False, waits: bool = True
+        self, name: str, to_revision: int | None = None, *, full: bool = False, waits: bool = True, revision: str = ""
     ) -> int:
         """Run undo, abort, retry, promote or pause, and return the exit code. Without `waits`, only send it."""
 
-    @abstractmethod
     async def phase(self) -> str:
         """Return the phase that the status shows."""
+        return (await self.view())["phase"]
+
+    @abstractmethod
+    async def history(self) -> list[dict[str, Any]]:
+        """Return the history, as `history -o json` prints it."""
+
+    @abstractmethod
+    async def view(self) -> dict[str, Any]:
+        """Return the status, as `get -o json` prints it."""
 
 
 class CliUser(User):
@@ -100,7 +109,7 @@ class CliUser(User):
         return await self._cli("serve")
 
     async def sync(self, manifest: Path) -> None:
-        code = await spawn(self._cli("run", "-f", str(manifest), "--timeout", "0.1"))
+        code = await self.run(manifest, "--timeout", "0.1")
         assert code in (Exit.OK, Exit.DEGRADED, Exit.PAUSED, Exit.TIMED_OUT)
 
     async def job(self, manifest: Path, **options: Any) -> ReleaseReport:
@@ -108,20 +117,36 @@ class CliUser(User):
         return await spawn(deploy_async(manifest, **self._place, **options))
 
     async def command(
-        self, name: str, to_revision: int | None = None, *, full: bool = False, waits: bool = True
+        self, name: str, to_revision: int | None = None, *, full: bool = False, waits: bool = True, revision: str = ""
     ) -> int:
         words = [name, NAME, *(["--to-revision", str(to_revision)] if to_revision else [])]
         words += ["--full"] if full else []
+        words += ["--revision", revision] if revision else []
         words += [] if waits else ["--timeout", "0.1"]
         code = await spawn(self._cli(*words))
-        return Exit.OK if code == Exit.TIMED_OUT and not waits else code
+        timed_out = Exit.DEGRADED if name == "abort" else None  # the release has failed, and the rollback is unfinished
+        return Exit.OK if not waits and code in (Exit.TIMED_OUT, timed_out) else code
 
-    async def phase(self) -> str:
-        views = []
+    async def run(self, manifest: Path, *words: str) -> int:
+        """Run `bluegreen run`, and return its exit code."""
+        return await spawn(self._cli("run", "-f", str(manifest), *words))
+
+    async def view(self) -> dict[str, Any]:
+        return (await self._printed("get", NAME)).data()
+
+    async def history(self) -> list[dict[str, Any]]:
+        return await self._printed("history", NAME)
+
+    async def report(self) -> dict[str, Any]:
+        """Return what `report -o json` prints about the latest attempt."""
+        return await self._printed("report", NAME, "--to", os.devnull, "--format", "markdown")
+
+    async def _printed(self, *words: str) -> Any:
+        printed = []
         screen = Screen(OutputFormat.JSON)
-        screen.result = views.append  # the supervisor prints to the same output
-        assert await spawn(self._cli("get", NAME, screen=screen)) == Exit.OK
-        return views[0].data()["phase"]
+        screen.result = screen.data = printed.append  # the supervisor prints to the same output
+        assert await spawn(self._cli(*words, screen=screen)) == Exit.OK
+        return printed[0]
 
     async def _cli(self, name: str, *words: str, screen: Screen | None = None) -> int:
         """Run a command as the program does, but in this event loop. pytest shows its output if the test fails."""
@@ -196,11 +221,11 @@ class EnginesUser(User):
         await self._engines.apply(load_path(manifest), by="git")
 
     async def command(
-        self, name: str, to_revision: int | None = None, *, full: bool = False, waits: bool = True
+        self, name: str, to_revision: int | None = None, *, full: bool = False, waits: bool = True, revision: str = ""
     ) -> int:
         engine = self._engine
         try:
-            target = await self._send(name, to_revision, full, (await engine.status()).current)
+            target = await self._send(name, to_revision, full, revision or (await engine.status()).current)
             if not waits or name == "pause":
                 return Exit.OK
             if name == "abort":
@@ -217,8 +242,11 @@ class EnginesUser(User):
             return self._engine.change(commands.pause, by="ada")
         return getattr(self._engine, "promote_full" if full else name)(current, by="ada")
 
-    async def phase(self) -> str:
-        return (await self._engine.status()).phase
+    async def view(self) -> dict[str, Any]:
+        return (await self._engine.status()).data()
+
+    async def history(self) -> list[dict[str, Any]]:
+        return await CliUser(backend="kubernetes", namespace=self._namespace).history()
 
     @property
     def _engine(self) -> Engine:

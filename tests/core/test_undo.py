@@ -89,6 +89,34 @@ def test_a_stalled_return_is_continued_and_an_aborted_one_needs_a_retry():
     assert chosen(play) == V1
 
 
+@pytest.mark.parametrize(
+    ("withdrawn", "declared", "target"), [("v2", "v3", V2), ("v1", "v3", None), ("v2", "v1", None), ("v1", "v2", None)]
+)
+def test_undo_repeats_only_a_rollback_that_was_withdrawn_and_that_it_would_choose(withdrawn, declared, target):
+    play = after("v2", "v3")
+    play.world.revisions[rev(withdrawn)].ready_after_s = NEVER
+    for image in (withdrawn, declared):
+        play.apply(image)
+        play.go(100)
+    play.phase(Healthy)
+    if target:
+        assert chosen(play) == target
+    else:
+        refusal(play)
+
+
+def test_undo_does_not_repeat_a_rollback_that_was_withdrawn_after_its_switch():
+    play = after("v2", scale_down_delay_seconds=600)
+    play.world.layers["edge"].converge_after_s = 30
+    play.apply("v1")
+    play.go(5)
+    play.phase(Promoting)
+    play.apply("v2")
+    play.go(100)
+    play.phase(Healthy)
+    refusal(play)
+
+
 @pytest.mark.parametrize("state", ["starting", "aborted", "aborted after the switch"])
 def test_undo_of_a_release_that_is_not_stable_declares_the_stable_revision_and_no_older_one(state):
     play = released(scale_down_delay_seconds=600)

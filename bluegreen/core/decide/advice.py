@@ -192,6 +192,14 @@ def report_fast_track(plan: Plan) -> None:
         plan.add_message(why)
 
 
+def report_undo(plan: Plan) -> None:
+    """Add a note if the undone revision still has traffic, and the message is about another attempt than the undo's."""
+    stable = plan.record.stable
+    target = plan.undo_target
+    if target not in (None, stable) and stable in plan.record.may_show:
+        plan.add_message(f"revision {stable} is undone, and revision {target} replaces it once it has started")
+
+
 def report_mistakes(plan: Plan) -> None:
     """Add the actions that keep failing, and any unexpected exceptions from adapters, to the status message.
 

@@ -411,7 +411,7 @@ def _start_promoting(plan: Plan, current: RevisionId, stable: RevisionId | None)
     note_dependencies(plan)
     routes = (state.active for _, state in plan.layers if state and state.active != current)
     left = next((route for route in routes if isinstance(route, str)), stable)  # a fix may have overtaken an `undo`
-    plan.note(EntryKind.PROMOTING, stable=stable, why=f"moving traffic from revision {left}" if stable else "")
+    plan.note(EntryKind.PROMOTING, stable=stable and left, why=f"moving traffic from revision {left}" if stable else "")
 
 
 def _pause(plan: Plan, reason: PauseReason, message: str, gate: str = "", until: datetime | None = None) -> None:

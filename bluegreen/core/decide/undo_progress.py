@@ -69,4 +69,8 @@ def _runs_beside_attempt(plan: Plan, undo: Undo) -> bool:
 
 
 def _take_over(plan: Plan, undo: Undo) -> None:
-    fall_back(plan, undo.target, Reason.ABORTED, f"revision {plan.record.stable} was undone by {undo.by}")
+    record = plan.record
+    why = f"revision {record.stable} was undone by {undo.by}"
+    if plan.given_up and record.current != record.stable and record.current in record.may_show:
+        why += f"; moving traffic from revision {record.current} to revision {undo.target}"
+    fall_back(plan, undo.target, Reason.ABORTED, why)

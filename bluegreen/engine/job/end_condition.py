@@ -120,6 +120,8 @@ class Ending:
     reason: str = ""
     is_deleted: bool = False
     """Whether the rollout was deleted, so that its last status no longer holds."""
+    has_failed: bool = False
+    """Whether the command has failed although it keeps running, and no attempt shows that."""
 
     def if_final(self) -> Ending | None:
         """Return this ending if the command can exit, and otherwise None, as `follow` expects."""

@@ -264,7 +264,7 @@ class ReleaseJob:
         outcome = evidence.outcome()
         if refusal := overruled_outcome(revision, state.observation.rollout, record, state.observation.snapshot):
             is_needed = state.driver == os.getpid() and evidence.stopped is None  # nothing else carries out the undo
-            return Ending(None if is_needed else refusal.code, refusal.why)
+            return Ending(None if is_needed else refusal.code, refusal.why, has_failed=True)
         if evidence.is_superseded and outcome is not None:
             if outcome.code is Exit.OK and evidence.stopped is None and owes_rollback(record):
                 return NOT_DONE
