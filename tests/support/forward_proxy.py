@@ -54,4 +54,7 @@ async def forward_proxy(hosts: Mapping[str, int], refuses: int = 0) -> AsyncGene
     server = await asyncio.start_server(proxy.handle, "127.0.0.1", 0)
     proxy.port = server.sockets[0].getsockname()[1]
     async with server:
-        yield proxy
+        try:
+            yield proxy
+        finally:
+            server.close_clients()  # a server waits for its connections, and a client keeps its tunnel for 15 s
