@@ -160,6 +160,7 @@ def test_later_jobs_promote_and_undo(runner: Runner, manifest: Manifest) -> None
     assert (undone.code, undone.outputs["revision"], manifest.live()) == (0, first, "shop:v1")
 
 
+@pytest.mark.nightly
 @pytest.mark.real
 @pytest.mark.search
 def test_the_output_of_a_hook_stays_text_in_a_promotion(runner: Runner, manifest: Manifest) -> None:
@@ -172,6 +173,7 @@ def test_the_output_of_a_hook_stays_text_in_a_promotion(runner: Runner, manifest
     assert [line.partition(" ")[0] for line in active_commands(result.log)] == ["::error"]
 
 
+@pytest.mark.nightly
 @pytest.mark.real
 @pytest.mark.search
 def test_an_undo_passes_a_manual_pause(runner: Runner, manifest: Manifest) -> None:

@@ -103,6 +103,7 @@ def test_a_hook_that_fails_stops_the_release_and_is_told(cli: Cli, manifest: Man
     until_blocking(lambda: told.exists() and told.read_text() == "onAbort/step\n")
 
 
+@pytest.mark.nightly
 @pytest.mark.search
 def test_an_analysis_is_shown_as_it_measures_and_a_person_says_what_follows(cli: Cli, manifest: Manifest) -> None:
     cli("run", "-f", manifest.write())
@@ -160,6 +161,7 @@ def test_deleting_a_rollout_stops_its_hooks(cli: Cli, manifest: Manifest, tmp_pa
     assert list(cli.state_dir.iterdir()) == []
 
 
+@pytest.mark.nightly
 def test_a_hook_in_flight_is_taken_up_by_the_next_driver(cli: Cli, manifest: Manifest, tmp_path: Path) -> None:
     ran = tmp_path / "ran"
     file = manifest.write(policy={"hooks": {"beforePreview": [hook(f"echo ran >> {ran}; sleep 4")]}})
@@ -190,6 +192,7 @@ def test_a_hook_after_retirement_outlives_its_supervisor_and_is_not_repeated(
     assert (ran.read_text(), cli("logs", "--hook", "afterRetirement/step").stdout) == ("shop:v1\n", "dropped\n")
 
 
+@pytest.mark.nightly
 def test_a_push_waits_for_a_hook_and_an_abort_stops_both(cli: Cli, manifest: Manifest, tmp_path: Path) -> None:
     log = tmp_path / "log"
     hooks = {

@@ -16,6 +16,7 @@ from tests.support.waiting import until_blocking
 pytestmark = [pytest.mark.real, pytest.mark.search, pytest.mark.timeout(180)]
 
 
+@pytest.mark.sampled("hook")
 @pytest.mark.parametrize("gate", ["analysis", "hook"])
 def test_a_gate_that_cannot_run_asks_for_a_restart_and_an_undo_works(
     cli: Cli, manifest: Manifest, tmp_path: Path, gate: str

@@ -67,6 +67,7 @@ async def analysis_runs(world):
     return {run["metadata"]["name"]: run["status"] for run in runs}
 
 
+@pytest.mark.sampled("e6d8419", "ece6c465")
 async def test_a_controller_continues_a_release(world, release):
     def waits_for_promotion(rollouts):
         return scenario.cluster_record(rollouts["shop"])["phase"].get("gate") == "promotion"
@@ -104,6 +105,7 @@ async def test_a_controller_continues_a_release(world, release):
     assert sorted((await shop.versions()).values()) == ["v1", "v2"], "an unchanged template made a new revision"
 
 
+@pytest.mark.sampled("e6d8419", "ece6c465")
 async def test_the_command_continues_a_release(cluster, namespace, api, release):
     async def record():
         return scenario.cluster_record(await api.get(CONFIG_MAP, namespace, "bluegreen-shop"))

@@ -93,6 +93,7 @@ async def verdicts(cli, *commands):
     return {(data["phase"], data["reason"]) for data in [await result(cli, command) for command in commands]}
 
 
+@pytest.mark.sampled("own")
 @pytest.mark.parametrize("kind", [ROLLOUT, OWN_ROLLOUT], ids=["argo", "own"])
 async def test_the_commands_change_only_their_field_and_a_second_rollback_is_refused(world, cli, kind):
     roles = {f"{role}Metadata": {"labels": {"role": role}} for role in ("active", "preview")}
@@ -121,6 +122,7 @@ async def test_an_abort_in_the_status_after_a_revert_is_ignored_with_an_event(wo
     assert await shop.traffic() == ["good", "bad", "good"]
 
 
+@pytest.mark.sampled("Deployment")
 @pytest.mark.parametrize("kind", ["Deployment", "PodTemplate"])
 async def test_with_a_workload_ref_the_workloads_template_is_changed(world, cli, kind):
     body = {"template": template("good")}
@@ -142,6 +144,7 @@ async def test_with_a_workload_ref_the_workloads_template_is_changed(world, cli,
     assert await shop.traffic() == ["good", "bad", "good"]
 
 
+@pytest.mark.sampled("Argo")
 @pytest.mark.parametrize("creator", ["Deployment", "Argo"])
 async def test_a_replicaset_that_another_controller_created_gets_the_traffic_back(world, cli, creator):
     pods = template("good")
@@ -157,6 +160,7 @@ async def test_a_replicaset_that_another_controller_created_gets_the_traffic_bac
     assert (await shop.live(), len(await shop.versions())) == ("good", 2)
 
 
+@pytest.mark.nightly
 async def test_an_invalid_template_is_withdrawn_once(world, cli):
     shop = await released(world, "v1", "v2")
     await shop.declare(template={**template("v3"), "metadata": {"labels": {"app": "other"}}})
@@ -177,6 +181,7 @@ async def test_while_the_rest_of_the_spec_is_invalid_the_refusal_names_an_abort_
     assert await shop.live() == "good"
 
 
+@pytest.mark.sampled("workloadRef")
 @pytest.mark.parametrize("field", ["activeService", "workloadRef"])
 async def test_a_misspelled_name_is_refused_and_names_an_abort_that_works(world, cli, field):
     shop = await released(world, "good", "bad")
@@ -287,6 +292,7 @@ async def test_every_command_shows_the_controllers_verdict_on_a_missing_service(
     assert f"{world.namespace}/missing" in await cli("abort", "shop", code=2)
 
 
+@pytest.mark.nightly
 async def test_only_a_full_promotion_passes_the_gates_that_an_invalid_spec_hides(world, cli):
     shop = await released(world, "v1", strategy={**KEEP, "autoPromotionEnabled": False})
     await cli("set", "image", "shop", "shop:v2", code=4)
@@ -307,6 +313,7 @@ async def test_only_a_full_promotion_passes_the_gates_that_an_invalid_spec_hides
     assert dict(re.findall(r"gate (\S+)  (\w+)", await cli("get", "shop"))) == {"promotion": "stopped", gate: "stopped"}
 
 
+@pytest.mark.nightly
 async def test_status_suggests_no_command_that_must_wait_for_a_valid_spec(world, cli):
     shop = await released(world, "v1", strategy={**KEEP, "autoPromotionEnabled": False})
     await cli("set", "image", "shop", "shop:v2", code=4)
@@ -412,6 +419,7 @@ async def test_a_revision_from_before_a_retirement_hook_needs_force(world, cli):
     assert await shop.traffic() == ["v1", "v2", "v1"]
 
 
+@pytest.mark.nightly
 async def test_a_retry_does_not_pass_over_a_release_that_waits_for_an_abort_hook(world, cli):
     pod = {"restartPolicy": "Never", "containers": [{"name": "revert", "image": "shop:v2"}]}
     pods = {"metadata": {"annotations": {"test.bluegreen.dev/after": "600s"}}, "spec": pod}
@@ -448,6 +456,7 @@ async def test_an_abort_rolls_back_while_a_push_waits_for_a_hook_and_stops_that_
     assert await shop.traffic() == ["v1", "v2", "v1"]
 
 
+@pytest.mark.sampled("operator")
 @pytest.mark.parametrize("by", ["stopped job", "operator"])
 async def test_the_abort_of_a_waiting_revision_spares_the_hook(world, cli, cluster, tmp_path, monkeypatch, by):
     monkeypatch.setenv("KUBECONFIG", str(cluster.kubeconfig))
@@ -474,6 +483,7 @@ async def test_the_abort_of_a_waiting_revision_spares_the_hook(world, cli, clust
     assert (await job.shop.live(), len(await job.shop.versions())) == ("v1", 2)
 
 
+@pytest.mark.sampled("own")
 @pytest.mark.parametrize("kind", [OWN_ROLLOUT, KINDS["Deployment"]], ids=["own", "Deployment"])
 async def test_a_server_side_apply_after_an_undo_has_no_conflict_and_leaves_nothing_of_it(world, cli, cluster, kind):
     def apply(version):
@@ -517,6 +527,7 @@ async def test_a_tool_that_applies_only_an_annotation_is_not_given_the_container
     assert annotate("2")["spec"]["template"]["spec"]["containers"][0]["image"] == "shop:v2"
 
 
+@pytest.mark.nightly
 async def test_a_command_names_the_namespace_of_the_object_that_it_changes(world, cluster):
     shop = await released(world, "v1", "v2")
     elsewhere = Shell(cluster.kubeconfig, "default")

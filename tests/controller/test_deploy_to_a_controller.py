@@ -72,6 +72,7 @@ async def test_a_rollout_that_is_deleted_meanwhile_fails_the_job(world, cluster,
     assert ((await job).ok, (await job).reason, (await job).exit_code) == (False, "deleted", 3)
 
 
+@pytest.mark.sampled("True")
 @pytest.mark.parametrize("has_controller", [True, False])
 async def test_later_jobs_promote_retry_and_undo(world, cluster, tmp_path, monkeypatch, has_controller):
     monkeypatch.setenv("KUBECONFIG", str(cluster.kubeconfig))

@@ -43,7 +43,7 @@ async def serve_only(cluster, version):
     await until(lambda: [other for other in ("v1", "v1beta1") if is_served(other)] == [version])
 
 
-@pytest.mark.sampled("v1beta1")
+@pytest.mark.nightly
 @pytest.mark.parametrize("later", ["v1beta1", "v1"])
 async def test_routes_are_switched_and_reset_if_istio_serves_only_v1beta1(own_cluster, tmp_path, later):
     own_cluster.define(bluegreen_crds())

@@ -26,6 +26,7 @@ def talking(version: str) -> Any:
     return pod
 
 
+@pytest.mark.sampled("workloadRef-argoproj.io")
 @pytest.mark.parametrize("kind", [ROLLOUT, OWN_ROLLOUT], ids=lambda kind: kind.group)
 @pytest.mark.parametrize("by_reference", [False, True], ids=["template", "workloadRef"])
 async def test_logs_prints_the_pods_of_a_rollout_object(
@@ -45,6 +46,7 @@ async def test_logs_prints_the_pods_of_a_rollout_object(
     )
 
 
+@pytest.mark.nightly
 async def test_a_user_who_may_not_read_logs_is_told_so(world: World, cluster: Cluster, tmp_path: Path) -> None:
     await world.deploy()
     rbac = f"/apis/rbac.authorization.k8s.io/v1/namespaces/{world.namespace}"

@@ -167,6 +167,7 @@ async def test_only_changes_to_this_rollouts_gates_hooks_and_routers_are_refused
     assert await compared(idle) == ""
 
 
+@pytest.mark.nightly
 async def test_an_older_role_gets_warnings_and_the_printed_one_can_compare(idle, cluster, monkeypatch):
     metric = with_analysis(idle, CLUSTER_ANALYSIS_TEMPLATE)
     await idle.apply()
@@ -223,6 +224,7 @@ async def test_a_removed_field_is_not_released(job):
     assert sorted((await job.shop.versions()).values()) == ["v1", "v2"]
 
 
+@pytest.mark.sampled("client-own", "server-argo")
 @pytest.mark.parametrize("kind", [ROLLOUT, OWN_ROLLOUT], ids=["argo", "own"])
 @pytest.mark.parametrize("options", [(), ("--server-side", "--force-conflicts")], ids=["client", "server"])
 async def test_only_the_fields_of_kubectl_apply_are_removed(idle, cluster, tmp_path, kind, options):
@@ -260,7 +262,7 @@ async def test_only_the_fields_of_kubectl_apply_are_removed(idle, cluster, tmp_p
     assert (await job.shop.get())["spec"]["template"]["spec"]["hostAliases"] == ALIASES
 
 
-@pytest.mark.sampled("deploy")
+@pytest.mark.nightly
 @pytest.mark.parametrize("way", ["deploy", "set-image", "workload"])
 async def test_a_new_image_warns_of_the_version_label_that_a_rollout_object_reads(job, cluster, caplog, way):
     job.spec["template"]["metadata"]["labels"]["app.kubernetes.io/version"] = "1.0"
@@ -331,6 +333,7 @@ async def test_a_removed_list_item_goes_whole_unless_another_tool_declares_all_o
     assert (await declared(idle))["template"] == pods("v2", PORT, hostAliases=ALIASES)
 
 
+@pytest.mark.sampled("empty0")
 @pytest.mark.parametrize("empty", [{}, {"nodeAffinity": {}}])
 async def test_a_manifest_that_empties_a_map_is_released_once(idle, empty, monkeypatch):
     apply = idle.world.api.apply
@@ -353,6 +356,7 @@ async def test_a_manifest_that_empties_a_map_is_released_once(idle, empty, monke
     assert await declared(idle) == idle.spec | {"template": pods("v2", PORT, hostname="shop")}
 
 
+@pytest.mark.nightly
 async def test_a_revert_to_an_empty_map_returns_to_the_earlier_revision(job):
     container = job.spec["template"]["spec"]["containers"][0]
     container["securityContext"] = {}
@@ -415,6 +419,7 @@ async def test_without_the_controller_default_approvals_and_a_restart_are_refuse
     assert "approvals" in await asyncio.to_thread(bluegreen, cluster.kubeconfig, namespace, *words, code=2)
 
 
+@pytest.mark.nightly
 async def test_without_the_controller_default_approvals_refuse_another_attempt_but_no_rollback(job, cluster):
     async def command(text, code):
         return await asyncio.to_thread(bluegreen, cluster.kubeconfig, job.world.namespace, *text.split(), code=code)

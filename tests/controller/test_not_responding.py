@@ -31,7 +31,7 @@ async def cause(cluster: Cluster, namespace: str) -> Any:
     return json.loads(await cli(cluster, namespace, "get", "shop", "-o", "json"))["not_responding"]
 
 
-@pytest.mark.sampled("abort", "workload")
+@pytest.mark.sampled("abort")
 @pytest.mark.parametrize("change", ["abort", "promote", "spec", "workload"])
 async def test_an_unanswered_change_shows_it(
     api: Api, namespace: str, cluster: Cluster, access: Path, change: str
@@ -56,6 +56,7 @@ async def test_an_unanswered_change_shows_it(
         assert await cause(cluster, namespace) == "", "a controller that starts gets its moment"
 
 
+@pytest.mark.nightly
 @pytest.mark.xdist_group("argo")
 async def test_a_lease_that_is_released_or_has_expired_shows_it(
     api: Api, namespace: str, cluster: Cluster, tmp_path: Path

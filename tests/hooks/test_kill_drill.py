@@ -130,6 +130,7 @@ async def ends_well(world: World, rollout: Rollout) -> None:
     assert world.told(rollout) == 1
 
 
+@pytest.mark.nightly
 @at_points("acted")
 async def test_a_driver_killed_as_it_begins_a_hook_is_continued_by_the_next(
     state_dir: Path, make_rollout: MakeRollout, points: tuple[str, ...]
@@ -142,6 +143,7 @@ async def test_a_driver_killed_as_it_begins_a_hook_is_continued_by_the_next(
     assert seen.failed == []
 
 
+@pytest.mark.sampled("save-command")
 @pytest.mark.parametrize("flying", ["command", "webhook"])
 @at_points("save")
 async def test_a_driver_killed_while_a_hook_is_in_flight_is_continued_by_the_next(

@@ -37,6 +37,7 @@ async def test_an_honest_provider_keeps_the_rule(rule: str) -> None:
         await metrics.check(rule, case_of(Weather, base))
 
 
+@pytest.mark.nightly
 async def test_all_rules_can_be_checked_in_one_go() -> None:
     async with served(forecast) as base:
         await metrics.check_all(case_of(Weather, base))

@@ -12,6 +12,7 @@ pytestmark = [pytest.mark.pods, pytest.mark.real, pytest.mark.timeout(600)]
 DEADLINE_S = 20
 
 
+@pytest.mark.nightly
 def test_a_job_metric_that_runs_into_its_deadline_rolls_back(shop, load, figures):
     # The pod stops at once on SIGTERM, so it is gone before the Job has failed.
     script = "trap 'exit 143' TERM; echo waiting for shop; sleep 600 & wait"

@@ -84,6 +84,7 @@ def test_the_revert_of_an_abort_starts_when_the_migration_has_stopped(shop, load
     assert_only_v1_has_answered(shop, load)
 
 
+@pytest.mark.nightly
 def test_promote_full_waits_for_the_migration(shop, load, database):
     with ThreadPoolExecutor() as pool:
         command = pool.submit(shop.bluegreen, "promote", "--full")

@@ -103,6 +103,7 @@ def test_a_failed_analysis_after_promotion_rolls_back(shop, load):
     assert set(load.failures()) == {Answer("v2", "status 500")}, "only the bad revision's own errors are expected"
 
 
+@pytest.mark.nightly
 def test_a_release_survives_a_killed_leader(shop, load, own_controller):
     shop.group = OWN
     shop.start()
@@ -159,6 +160,7 @@ def test_a_rollout_adopts_the_pods_of_a_deployment(shop, load):
     assert_release_completes(shop, load)
 
 
+@pytest.mark.nightly
 def test_a_rollout_replaces_a_deployment_that_it_references(shop, load):
     # Both sets of pods have the same template. Only the Rollout's have the hash label, which they add to their answers.
     spec = workload("v1")

@@ -120,6 +120,7 @@ def test_the_time_line_is_told_of_a_trace_that_the_message_names(tmp_path: Path)
     assert "Progressing  stable        stable 3/3, v2 0/3  waiting for revision v2 to become available" in line
 
 
+@pytest.mark.nightly
 @pytest.mark.search
 def test_the_report_has_measured_values_and_names_a_test_that_passed_because_of_a_level(tmp_path: Path) -> None:
     report = ran(tmp_path, REAL_UNITS, "--tb=short", "-W", "error").stdout
@@ -135,6 +136,7 @@ def test_the_plugin_imports_little_before_it_is_asked_for_more(tmp_path: Path) -
     assert done.returncode == 0, done.stdout + done.stderr
 
 
+@pytest.mark.nightly
 @pytest.mark.search
 def test_it_may_be_named_although_it_is_found_and_can_be_left_out(tmp_path: Path) -> None:
     for folder, option, failed in (("named", "bluegreen", 0), ("left out", "no:bluegreen", 1)):

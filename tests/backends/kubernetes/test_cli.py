@@ -110,6 +110,7 @@ def test_a_release_waits_for_a_person_and_goes_on_when_they_say_so(
     assert "No rollouts in" in run("list")
 
 
+@pytest.mark.nightly
 def test_a_name_with_its_namespace_needs_no_namespace_option(
     cluster: Cluster, namespace: str, shop: Callable[..., str]
 ) -> None:
@@ -136,6 +137,7 @@ def test_a_name_with_its_namespace_needs_no_namespace_option(
             serve.terminate()
 
 
+@pytest.mark.nightly
 def test_a_rollout_in_default_is_not_confused_with_its_namesake_in_the_current_namespace(
     cluster: Cluster, namespace: str, shop: Callable[..., str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -183,6 +185,7 @@ def test_a_name_with_its_namespace_finds_the_dependents_there(
     assert f"warning: {namespace}/web" in deleted.stderr
 
 
+@pytest.mark.nightly
 def test_undo_rolls_back_once_and_without_a_promotion(
     cluster: Cluster, namespace: str, shop: Callable[..., str]
 ) -> None:
@@ -252,6 +255,7 @@ def test_a_misspelled_active_service_is_refused_so_that_an_abort_still_works(
     assert json.loads(run("get", "shop", "-o", "json"))["layers"][0]["active"] == previous
 
 
+@pytest.mark.sampled("words0")
 @pytest.mark.parametrize("words", [["promote"], ["status"], ["get", "--watch"]])
 def test_a_command_that_watches_reports_the_deletion_of_the_record(cluster, namespace, shop, monkeypatch, words):
     bluegreen(cluster.kubeconfig, namespace, "run", "-f", shop("shop:v1"))

@@ -50,6 +50,7 @@ async def test_a_service_leads_to_the_process_that_a_pod_runs(api: Api, namespac
     await until(lambda: answers(f"http://{service['spec']['clusterIP']}", 200))
 
 
+@pytest.mark.nightly
 async def test_a_user_may_do_what_it_was_allowed_to_and_its_writes_are_counted(
     cluster: Cluster, namespace: str
 ) -> None:

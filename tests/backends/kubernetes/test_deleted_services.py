@@ -274,6 +274,7 @@ def two_rollouts(folder, namespace):
     return str(folder / "both.yaml")
 
 
+@pytest.mark.nightly
 async def test_a_release_leaves_the_services_of_other_rollouts_to_them(cluster, api, namespace, tmp_path, monkeypatch):
     monkeypatch.setenv("KUBECONFIG", str(cluster.kubeconfig))
     file = two_rollouts(tmp_path, namespace)
@@ -423,6 +424,7 @@ async def test_neither_a_read_nor_a_rollout_that_is_being_deleted_creates_one(op
     await api.patch(CONFIG_MAP, namespace, "app", {"metadata": {"finalizers": None}})
 
 
+@pytest.mark.nightly
 async def test_the_service_of_another_client_is_reported_and_not_created(opened, cluster, api, namespace):
     for name in BOTH:
         body = {"metadata": {"name": name}, "spec": {"selector": shop.LABELS, "ports": [{"port": 80}]}}

@@ -105,6 +105,7 @@ async def test_a_replica_set_is_available_and_its_service_has_every_address(seen
     await until(seen.endpoints, holds=lambda endpoints: sum(one["ready"] for one in endpoints.values()) == 20)
 
 
+@pytest.mark.nightly
 async def test_a_pod_starts_only_when_the_watch_shows_its_binding(own_cluster, tmp_path: Path) -> None:
     pods = "/api/v1/namespaces/default/pods"
     events = asyncio.Queue[tuple[str, Object]]()
@@ -245,6 +246,7 @@ async def http() -> AsyncGenerator[ClientSession]:
         yield http
 
 
+@pytest.mark.nightly
 @pytest.mark.recent
 async def test_a_real_pod_serves_until_its_grace_is_over(seen: Seen, http: ClientSession) -> None:
     await seen.api.create(SERVICE, seen.namespace, SHOP)

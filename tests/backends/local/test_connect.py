@@ -28,6 +28,7 @@ def listening(rollout: Rollout, **listen: str) -> Rollout:
     return evolve(rollout, policy=evolve(rollout.policy, local=evolve(rollout.policy.local, listen=listen)))
 
 
+@pytest.mark.nightly
 @pytest.mark.search
 async def test_a_later_rollout_uses_providers_hooks_and_a_service_that_the_first_did_not(
     state_dir: Path, make_rollout: MakeRollout, http: ClientSession, tmp_path: Path

@@ -71,6 +71,7 @@ async def idle_connection(port: int) -> AsyncGenerator[Callable[[str], Awaitable
         writer.close()
 
 
+@pytest.mark.sampled("nginx", "haproxy")
 @pytest.mark.parametrize("kind", [*FILE_PROXIES, "haproxy"])
 async def test_a_release_and_a_scale_down_fail_no_request(
     kind: str, state_dir: Path, make_rollout: MakeRollout, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
@@ -111,6 +112,7 @@ async def test_a_surplus_replica_runs_for_as_long_as_an_old_nginx_worker_has_its
             await replicas_become(state_dir, 1)
 
 
+@pytest.mark.sampled("None-1-502")
 @pytest.mark.parametrize(("abort_delay_s", "remaining", "status"), [(None, 1, b"502"), (1, 2, b"200")])
 async def test_an_old_nginx_worker_reaches_an_undone_revision_only_with_an_abort_delay(
     abort_delay_s: int | None, remaining: int, status: bytes, state_dir: Path, make_rollout: MakeRollout, tmp_path: Path
@@ -137,6 +139,7 @@ async def test_an_old_nginx_worker_reaches_an_undone_revision_only_with_an_abort
             assert seen.failed == []
 
 
+@pytest.mark.nightly
 async def test_a_rollout_moves_from_the_built_in_proxy_to_nginx(
     state_dir: Path, make_rollout: MakeRollout, tmp_path: Path
 ) -> None:
@@ -233,6 +236,7 @@ async def test_a_wrong_pid_file_degrades_the_release_and_is_named(
                 await engine.wait_for(Healthy, timeout_s=60)
 
 
+@pytest.mark.sampled("nginx-True", "haproxy-False")
 @pytest.mark.parametrize(("kind", "broken"), [("haproxy", False), ("nginx", False), ("nginx", True)])
 async def test_a_restart_stops_the_old_replica_only_after_the_proxy_has_the_new_one(
     kind: str, broken: bool, state_dir: Path, make_rollout: MakeRollout, tmp_path: Path

@@ -135,6 +135,7 @@ def test_what_cannot_be_measured_is_no_success(cli: Cli, service: Service, tmp_p
     assert "500" in said
 
 
+@pytest.mark.nightly
 @pytest.mark.search
 def test_a_time_that_is_up_ends_it_without_a_verdict(cli: Cli, service: Service, tmp_path: Path) -> None:
     """The time begins before the provider is imported, and has to hold that and the first measurement."""

@@ -82,6 +82,7 @@ def test_list_reports_an_interrupted_deletion_and_delete_finishes_it(cli: Cli, m
     assert list(cli.state_dir.iterdir()) == []
 
 
+@pytest.mark.nightly
 @pytest.mark.search
 def test_a_deletion_whose_process_is_killed_is_finished_too(cli: Cli, manifest: Manifest) -> None:
     stubborn = ["sh", "-c", f"trap '' TERM; {sys.executable} -S {APP} & while :; do sleep 1; done"]

@@ -145,6 +145,7 @@ def test_the_manual_has_every_rule_with_its_effects() -> None:
     assert rows == [(rule.name, ", ".join(rule.effects), rule.summary) for rule in RULES.values()]
 
 
+@pytest.mark.nightly
 @pytest.mark.real
 @pytest.mark.search
 @pytest.mark.timeout(120)

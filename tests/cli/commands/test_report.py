@@ -11,6 +11,7 @@ from tests.cli.support import Cli, Manifest
 pytestmark = pytest.mark.real
 
 
+@pytest.mark.nightly
 @pytest.mark.search
 def test_it_reports_a_finished_a_waiting_and_an_aborted_release(cli: Cli, manifest: Manifest, tmp_path: Path) -> None:
     cli("run", "-f", manifest.write())

@@ -29,6 +29,7 @@ def pids(cli: Cli) -> set[int]:
     return {row.pid for row in rows(cli.state_dir)}
 
 
+@pytest.mark.sampled("2-True")
 @pytest.mark.parametrize(("replicas", "served"), [(1, False), (2, True)])
 async def test_a_restart_replaces_every_replica_without_a_failed_request(
     cli: Cli, manifest: Manifest, replicas: int, served: bool
@@ -48,6 +49,7 @@ async def test_a_restart_replaces_every_replica_without_a_failed_request(
     assert after == [(before[0].revision, True, True)] * replicas
 
 
+@pytest.mark.nightly
 def test_the_old_replica_keeps_serving_if_the_new_one_crashes(cli: Cli, manifest: Manifest, tmp_path: Path) -> None:
     cli("run", "-f", manifest.write(command=COMMAND))
     before = pids(cli)

@@ -85,6 +85,7 @@ def test_an_abort_takes_traffic_back_and_a_retry_begins_again(cli: Cli, manifest
     assert manifest.live() == "shop:v2"
 
 
+@pytest.mark.nightly
 @pytest.mark.search
 def test_undo_set_image_pause_and_resume_change_the_declaration(cli: Cli, manifest: Manifest) -> None:
     cli("run", "-f", manifest.write())
@@ -136,6 +137,7 @@ def test_data_is_all_that_a_pipe_gets_and_no_secret_of_the_template_is_in_it(cli
     assert not [one for one in said if "correct-horse" in one]
 
 
+@pytest.mark.nightly
 @pytest.mark.search
 def test_a_run_that_is_stopped_says_how_to_go_on_and_another_does(cli: Cli, manifest: Manifest) -> None:
     cli("run", "-f", manifest.write())

@@ -108,6 +108,7 @@ async def test_a_form_that_is_sent_twice_acts_once_and_gets_the_first_result(cli
         assert len(history(cli)) == len(before) + 1
 
 
+@pytest.mark.nightly
 async def test_the_notice_about_a_wait_goes_when_the_rollback_has_finished(
     cli: Cli, manifest: Manifest, tmp_path: Path
 ) -> None:
@@ -125,6 +126,7 @@ async def test_the_notice_about_a_wait_goes_when_the_rollback_has_finished(
     assert "must wait for" not in text_of(await get(afterwards))
 
 
+@pytest.mark.nightly
 async def test_a_rejected_template_that_is_applied_again_is_released_only_with_a_confirmation(
     cli: Cli, manifest: Manifest
 ) -> None:

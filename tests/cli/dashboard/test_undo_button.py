@@ -80,6 +80,7 @@ async def test_the_confirmation_says_what_the_command_says_and_the_return_cannot
     assert manifest.live() == "shop:v1", "a pause does not hold a rollback"
 
 
+@pytest.mark.nightly
 async def test_an_operator_finds_an_outage_and_rolls_back_by_keyboard(
     cli: Cli, manifest: Manifest, tmp_path: Path
 ) -> None:

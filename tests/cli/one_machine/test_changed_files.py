@@ -14,6 +14,7 @@ from tests.cli.one_machine.test_revision_settings import COMMAND, get
 pytestmark = [pytest.mark.real, pytest.mark.search]
 
 
+@pytest.mark.nightly
 def test_code_that_changes_in_place_is_reported_and_is_no_new_revision(cli, manifest, tmp_path, monkeypatch):
     code = tmp_path / "views.py"
     code.write_text("old")

@@ -84,6 +84,7 @@ def test_variables_combine_as_on_a_cluster(cli, manifest, tmp_path):
     assert "skipped" not in output
 
 
+@pytest.mark.nightly
 def test_a_changed_secret_is_a_new_release_and_each_revision_keeps_its_own_value(cli, manifest, tmp_path):
     secrets = save(tmp_path / "vault")
     file = manifest.write(command=COMMAND, container=FROM_SECRET, strategy={"autoPromotionEnabled": False})
@@ -231,6 +232,7 @@ def test_a_damaged_copy_is_repaired_and_a_backup_is_left_unchanged(cli, manifest
     assert sorted(backup.state_dir.rglob("*")) == before
 
 
+@pytest.mark.nightly
 def test_an_unusable_env_file_gets_a_warning_and_stops_nothing(cli, manifest, tmp_path):
     container = {"envFrom": [{"secretRef": {"name": name}} for name in ("shop", "inline")]}
     more = [kubernetes_object("Secret", "inline", stringData={"X": "text"})]

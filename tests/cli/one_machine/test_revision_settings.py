@@ -106,6 +106,7 @@ def test_a_stopped_revision_starts_again_with_its_own_directory_and_command(cli,
     assert "keeps its earlier spec.local.command" in warnings
 
 
+@pytest.mark.nightly
 @drill
 def test_replicas_and_hooks_get_the_environment_of_the_shell_that_released_them(cli, manifest, tmp_path, monkeypatch):
     def shell(path, home):
@@ -158,6 +159,7 @@ def test_a_revision_that_was_never_ready_is_retried_with_a_corrected_path(cli, m
     assert get(manifest, "/env")["PATH"] == path
 
 
+@pytest.mark.nightly
 @drill
 def test_a_revision_of_an_earlier_version_starts_as_it_did_then(cli, manifest, tmp_path, monkeypatch):
     """It gets the supervisor's environment, and its security context is ignored."""

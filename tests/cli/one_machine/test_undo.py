@@ -18,6 +18,7 @@ def state(cli):
         return list(database.iterdump())
 
 
+@pytest.mark.nightly
 def test_undo_rolls_back_once(cli, manifest):
     for image in ("shop:good", "shop:bad"):
         cli("run", "-f", manifest.write(image, strategy={"scaleDownDelaySeconds": 600}), "--until", "healthy")
@@ -27,7 +28,7 @@ def test_undo_rolls_back_once(cli, manifest):
         assert manifest.live() == "shop:good"
 
 
-@pytest.mark.sampled("directory", "plain image", "secret")
+@pytest.mark.sampled("secret")
 @pytest.mark.parametrize("gone", ["directory", "program", "script", "image", "plain image", "secret"])
 def test_a_stopped_revision_that_cannot_start_is_refused_before_any_write(cli, manifest, tmp_path, gone):
     old = tmp_path / "release-1"

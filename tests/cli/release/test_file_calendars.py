@@ -49,6 +49,7 @@ def test_a_calendar_that_extends_the_installed_freeze_is_refused(cli, manifest) 
     assert "is not installed" in cli("run", "-f", extended, "--timeout", "30", code=2).stderr
 
 
+@pytest.mark.nightly
 def test_a_calendar_that_closes_during_a_long_release_holds_the_jobs_promotion(cli, manifest, monkeypatch) -> None:
     cli("run", "-f", manifest.write("shop:v1"))
     calendar = freeze_object(None, "sale", None)

@@ -22,6 +22,7 @@ def driver_of(cli: Cli) -> int | None:
     return local.DriverLock(places[0]).holder() if places else None
 
 
+@pytest.mark.nightly
 def test_serve_drives_what_others_declare_and_ask(cli: Cli, manifest: Manifest) -> None:
     cli("run", "-f", manifest.write(strategy=MANUAL))
     serve = cli.start("serve")
@@ -39,6 +40,7 @@ def test_serve_drives_what_others_declare_and_ask(cli: Cli, manifest: Manifest) 
     assert manifest.live() == "shop:v2"
 
 
+@pytest.mark.nightly
 @pytest.mark.search
 def test_a_command_right_after_a_declaration_is_for_the_new_revision(cli: Cli, manifest: Manifest) -> None:
     cli("run", "-f", manifest.write(strategy=MANUAL))
@@ -71,6 +73,7 @@ def test_who_follows_takes_over_when_the_driver_is_killed(cli: Cli, manifest: Ma
     assert manifest.live() == "shop:v2"
 
 
+@pytest.mark.nightly
 def test_a_service_that_moves_to_another_port_moves_while_somebody_drives(cli: Cli, manifest: Manifest) -> None:
     cli("run", "-f", manifest.write())
     serve = cli.start("serve", "shop")
@@ -113,6 +116,7 @@ def test_watching_gives_each_change_as_a_line_of_data(cli: Cli, manifest: Manife
     assert watch.returncode == Exit.INTERRUPTED
 
 
+@pytest.mark.nightly
 @pytest.mark.search
 def test_logs_are_those_of_the_current_revisions_by_time(cli: Cli, manifest: Manifest) -> None:
     cli("run", "-f", manifest.write())

@@ -121,7 +121,7 @@ def has_only_its_replicas(shop: Shop) -> bool:
     return view["phase"] == "Healthy" and len(shop.replicas()) == 2
 
 
-@pytest.mark.sampled("7", "10")
+@pytest.mark.sampled("10")
 @pytest.mark.parametrize("seed", seeds())
 def test_damaged_state_never_interrupts_live_traffic(shop: Shop, seed: int) -> None:
     draw = random.Random(seed)

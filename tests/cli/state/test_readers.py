@@ -44,6 +44,7 @@ def test_readers_neither_migrate_nor_repair_the_state_of_an_earlier_version(shop
     read_all(shop)
 
 
+@pytest.mark.nightly
 def test_readers_see_what_a_killed_writer_left_in_the_log_and_do_not_move_it(shop: Shop) -> None:
     shop.release()
     sql = "UPDATE replicas SET reason = 'only in the log'"
@@ -71,6 +72,7 @@ def test_root_reads_the_state_of_another_user_and_refuses_to_write_it(shop: Shop
     assert shop.manifest.live() == "shop:v1"
 
 
+@pytest.mark.sampled("full")
 @pytest.mark.parametrize(
     ("fault", "cause"),
     [

@@ -38,6 +38,7 @@ def test_a_deletion_that_did_not_begin_has_no_later_effect(shop: Shop) -> None:
     assert (shop.replicas(), shop.manifest.live()) == (replicas, "shop:v1")
 
 
+@pytest.mark.nightly
 def test_an_empty_database_is_refused_and_the_same_revision_can_be_released_without_it(shop: Shop) -> None:
     shop.release()
     with shop.under_load():
@@ -112,6 +113,7 @@ def test_delete_stops_every_process_without_the_database_and_spares_a_reader_of_
     assert (shop.processes(), reader.poll(), list(shop.cli.state_dir.iterdir())) == (set(), None, [])
 
 
+@pytest.mark.nightly
 def test_a_copy_never_controls_the_processes_and_a_moved_directory_does(shop: Shop) -> None:
     shop.release()
     processes = shop.processes()

@@ -81,6 +81,7 @@ async def waits(shop):
     assert POLICY_VERSION in body["status"]["message"]
 
 
+@pytest.mark.nightly
 @pytest.mark.real
 @pytest.mark.cluster
 @pytest.mark.timeout(300)

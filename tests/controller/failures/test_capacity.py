@@ -45,6 +45,7 @@ async def test_under_a_quota_the_live_revision_gets_all_its_pods(world: World, r
     assert not (await shop.becomes("Healthy"))["status"].get("message")
 
 
+@pytest.mark.nightly
 async def test_under_a_quota_the_previous_revision_frees_only_the_rejected_pods(world: World) -> None:
     shop = await promoted(world, 3, "never-ready")
     await limit_pods(world, 6)
@@ -72,6 +73,7 @@ async def test_on_full_nodes_the_previous_revision_frees_only_the_unschedulable_
     await shop.runs(v2=6)
 
 
+@pytest.mark.nightly
 async def test_the_previous_revision_is_held_below_three_quarters_and_goes_with_one_pod_unready(world: World) -> None:
     shop = await promoted(world, 8)
     await shop.befall("v2", "never-ready", 3)

@@ -88,7 +88,7 @@ async def test_a_new_controller_aborts_to_the_stored_service(
         await abort_and_check(shop, cluster, receiver, old, with_cli=with_cli)
 
 
-@pytest.mark.sampled("value")
+@pytest.mark.nightly
 @pytest.mark.parametrize(
     ("mistake", "with_cli"),
     [

@@ -46,6 +46,7 @@ async def dashboard_group(cluster, namespace, monkeypatch) -> str:
     return row.group
 
 
+@pytest.mark.nightly
 async def test_the_hints_for_a_lost_revision_at_zero_replicas(api, namespace, cluster, access, monkeypatch) -> None:
     cli = partial(asyncio.to_thread, bluegreen, cluster.kubeconfig, namespace)
     with controller(access, namespace):
@@ -63,6 +64,7 @@ async def test_the_hints_for_a_lost_revision_at_zero_replicas(api, namespace, cl
     assert await dashboard_group(cluster, namespace, monkeypatch) == "Degraded"
 
 
+@pytest.mark.nightly
 async def test_get_agrees_with_the_controller_before_and_after_its_restart(api, namespace, cluster, access) -> None:
     cli = partial(asyncio.to_thread, bluegreen, cluster.kubeconfig, namespace)
     world = World(api, namespace, namespace)
@@ -95,6 +97,7 @@ async def test_an_aborted_revision_runs_until_the_live_one_is_recreated(world: W
     assert await shop.traffic() == ["v1"]
 
 
+@pytest.mark.sampled("v1")
 @pytest.mark.parametrize("way_out", ["v1", "v3", "scale to zero"])
 async def test_an_aborted_revision_frees_its_quota_for_the_way_out(api, namespace, access, way_out) -> None:
     """A controller that starts during the outage finds no ready endpoint, so it cannot confirm the Service's route."""

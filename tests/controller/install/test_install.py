@@ -130,6 +130,7 @@ def _object(schema: Any, *, texts: bool) -> Any:
     return {**free, **more, **known}
 
 
+@pytest.mark.sampled("True")
 @pytest.mark.parametrize("texts", [False, True])
 def test_no_field_that_argo_keeps_is_refused_or_lost(kubectl: Kubectl, argos: Mapping[str, Any], texts: bool) -> None:
     for name, spec in argos.items():

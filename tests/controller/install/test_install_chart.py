@@ -98,6 +98,7 @@ def test_an_upgrade_renews_the_definitions_and_keeps_the_rollouts(kubectl: Kubec
     kubectl.shell("helm uninstall bluegreen -n bluegreen", "helm")
 
 
+@pytest.mark.nightly
 @pytest.mark.real
 @pytest.mark.cluster
 @pytest.mark.timeout(240)

@@ -55,6 +55,7 @@ async def return_to_a_deployment(world: World, front: Shop, revision: str) -> No
     assert traffic.failed == []
 
 
+@pytest.mark.sampled("reached_by0")
 @pytest.mark.parametrize("reached_by", [SUBSETS, SERVICES])
 async def test_routes_lead_to_a_deployment_once_their_rollout_is_deleted(
     cluster: Cluster, world: World, mesh: Mesh, reached_by: dict[str, Any]
@@ -78,7 +79,7 @@ async def deploy_cart(world: World, reached_by: dict[str, Any]) -> str:
     return await deploy(world, "cart", options)
 
 
-@pytest.mark.sampled("subsets")
+@pytest.mark.nightly
 @pytest.mark.parametrize("reached_by", [SUBSETS, SERVICES], ids=["subsets", "services"])
 async def test_only_the_routes_of_the_deleted_rollout_are_reset_in_a_shared_virtual_service(
     cluster: Cluster, world: World, mesh: Mesh, reached_by: dict[str, Any]

@@ -102,6 +102,7 @@ async def test_a_deployment_takes_over_from_a_rollout_that_is_deleted(world: Wor
     assert traffic.failed == []
 
 
+@pytest.mark.nightly
 async def test_who_still_uses_the_service_that_a_rollout_had_is_answered_after_the_next_release(world: World) -> None:
     url = await shop.expose(world.api, world.namespace, "shop")
     await shop.expose(world.api, world.namespace, "other")

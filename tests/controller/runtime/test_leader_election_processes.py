@@ -105,6 +105,7 @@ async def test_one_leads_after_the_other_when_they_end_freeze_or_are_killed(
     assert sum(one[1] != other[1] for one, other in pairwise(terms)) == 3, "two led at once"
 
 
+@pytest.mark.nightly
 async def test_a_lease_that_is_not_there_is_made_after_one_wait(api: Api, namespace: str) -> None:
     began = time.monotonic()
     async with asyncio.timeout(60), LeaderElector(api, namespace, lasts_s=LASTS_S) as elector:

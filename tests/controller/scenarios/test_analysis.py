@@ -16,6 +16,7 @@ MEASURED = {"templates": [{"templateName": "measured"}]}
 OFTEN: dict[str, Any] = {"interval": "200ms", "count": 1}
 
 
+@pytest.mark.sampled("count", "inconclusiveLimit-kept")
 @pytest.mark.parametrize(
     ("answers", "knobs", "ends", "measured"),
     [

@@ -14,6 +14,7 @@ BY_HAND = {"autoPromotionEnabled": False}
 POD = template("v1")
 
 
+@pytest.mark.sampled("one-service-for-both", "no-such-template")
 @pytest.mark.parametrize(
     ("wrong", "said"),
     [

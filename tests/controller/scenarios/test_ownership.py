@@ -36,6 +36,7 @@ async def test_a_rollout_that_is_not_its_own_is_left_alone(world: World, instanc
     assert len((await shop.api.list(REPLICA_SET, world.namespace))[0]) == 1
 
 
+@pytest.mark.nightly
 async def test_a_rollout_that_becomes_a_canary_is_left_in_order_and_may_come_back(world: World) -> None:
     shop = await world.deploy(strategy={"autoPromotionEnabled": False})
     await shop.release("v2")

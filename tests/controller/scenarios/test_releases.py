@@ -35,6 +35,7 @@ async def test_a_release_is_live_once_a_person_promotes_it(world: World) -> None
     assert await shop.traffic() == ["v1", "v2"]
 
 
+@pytest.mark.nightly
 async def test_a_release_promotes_itself_after_auto_promotion_seconds(world: World) -> None:
     shop = await world.deploy(strategy={"autoPromotionSeconds": 10})  # time for a busy machine to see the pause
     await shop.release("v2")

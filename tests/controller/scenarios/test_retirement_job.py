@@ -35,6 +35,7 @@ async def test_the_job_runs_after_the_old_pods_are_gone_and_its_failure_is_a_war
     assert await job_images(world, "bluegreen.dev/hook=contract") == [[image("v1")] * 3, [image("v2")] * 3]
 
 
+@pytest.mark.nightly
 async def test_until_retired_and_retry_fail_with_a_job_whose_log_is_masked(
     world: World, cluster: Cluster, tmp_path: Path
 ) -> None:

@@ -84,6 +84,7 @@ async def test_min_ready_seconds_change_in_place(world: World) -> None:
     assert before[0]["metadata"]["name"] in {one["metadata"]["name"] for one in await shop.pods("v1")}
 
 
+@pytest.mark.nightly
 async def test_a_service_without_endpoints_holds_no_scale_down_after_scaling_to_zero(world: World) -> None:
     shop = await world.deploy(strategy={"scaleDownDelaySeconds": 600, "abortScaleDownDelaySeconds": 10})
     await shop.upgrade("v2")

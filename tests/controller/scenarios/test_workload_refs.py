@@ -43,6 +43,7 @@ async def test_another_image_in_the_workload_is_a_release(world: World, kind: Ki
     assert await shop.traffic() == ["v1", "v2"]
 
 
+@pytest.mark.sampled("progressively-0")
 @pytest.mark.parametrize(("how", "left"), [("never", 2), ("onsuccess", 0), ("progressively", 0)])
 async def test_the_pods_of_a_deployment_stay_or_go_as_scale_down_says(world: World, how: str, left: int) -> None:
     await world.make(DEPLOYMENT, "web", spec={"replicas": 2, "selector": SELECTOR, "template": template("v1")})

@@ -79,7 +79,6 @@ def endings(metric, row, runs=RUNS):
 
 @pytest.mark.sampled("1% of 60-threshold", "5% of 60-sequential")
 @pytest.mark.sampled("1% of 60-threshold", "1% of 20-sequential", "5% of 60-sequential")
-@pytest.mark.search
 @pytest.mark.parametrize("column", [0, 1], ids=["threshold", "sequential"])
 @pytest.mark.parametrize("row", TABLE, ids=lambda row: f"{row.rate:.0%} of {row.requests}" + " bursty" * row.bursty)
 def test_rollback_rates_are_within_three_standard_errors_or_one_point(row, column, monkeypatch):

@@ -98,6 +98,7 @@ def test_with_all_rules_a_crash_does_no_harm_either() -> None:
     assert found.complete
 
 
+@pytest.mark.nightly
 def test_a_cache_that_says_so_does_no_harm() -> None:
     found = explored(ROLLOUT, guards=Guards(caches="marked"), limit_states=10_000, **ABORTED)
     assert found.violation is None, found.violation.script()
@@ -111,6 +112,7 @@ def test_drafts_from_a_followed_cache_do_no_harm_in_any_interleaving() -> None:
     assert found.exercised["saved: a draft"] > 1000
 
 
+@pytest.mark.nightly
 def test_drafts_do_harm_once_another_engine_has_saved() -> None:
     found = explored(ONE_LAYER, drafts=True, guards=Guards(drafts_are_followed=False), **RETRIED)
     assert found.violation is not None, f"nothing in {found.states} states"

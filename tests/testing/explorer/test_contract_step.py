@@ -26,6 +26,7 @@ from tests.testing.explorer.scopes import CALM, contract_step, quick
 pytestmark = pytest.mark.search
 
 
+@pytest.mark.sampled("bounds0", "bounds2")
 @pytest.mark.timeout(240)
 @pytest.mark.parametrize("bounds", [{"crashes": 1, "given_up": 1}, {"pod_failures": 1}, {"commands": ("abort",)}])
 def test_the_hook_starts_only_when_no_other_revision_can_get_traffic(bounds: dict[str, Any]) -> None:

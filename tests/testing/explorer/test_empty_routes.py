@@ -37,6 +37,7 @@ def routers_need_an_endpoint(monkeypatch):
     monkeypatch.setattr(DecisionCache, "look", look)
 
 
+@pytest.mark.sampled("a deleted revision")
 @pytest.mark.parametrize("name", OUTAGES)
 def test_a_scale_down_without_a_confirmed_route_breaks_no_invariant(name):
     violation = Search(SCOPES[name]).run(STATES).violation

@@ -44,6 +44,7 @@ def test_fifty_thousand_states_with_one_fault_of_each_kind_break_no_promise() ->
     assert [one.states for one in told] == sorted({one.states for one in told})
 
 
+@pytest.mark.sampled("promoted")
 @pytest.mark.timeout(240)
 @pytest.mark.parametrize("begins", ["promoting", "promoted"])
 def test_nor_do_those_that_begin_later(begins: str) -> None:
@@ -235,6 +236,7 @@ def test_the_command_line_prints_figures(capsys: pytest.CaptureFixture[str]) -> 
     assert len(met) >= 25
 
 
+@pytest.mark.nightly
 @pytest.mark.timeout(120)
 def test_every_promise_is_put_to_the_test_over_the_three_beginnings() -> None:
     """What is never met is not searched: a few faults each, and one search as deep as a gate after the promotion."""

@@ -40,8 +40,8 @@ ALSO = {
 EXPOSED = "new web is live while old api can answer"
 
 
+@pytest.mark.sampled("promote --full", "web crashes and writes late")
 @pytest.mark.timeout(240)
-@pytest.mark.sampled("web crashes and writes late", "promote --full", "a first deployment")
 @pytest.mark.parametrize("name", pairs())
 def test_new_web_is_never_live_against_old_api_and_is_promoted_in_the_end(name: str) -> None:
     result = PairSearch(pairs()[name]).run()
@@ -60,6 +60,7 @@ def _counterexample(scope: PairScope) -> tuple[str, tuple[str, ...]]:
     return result.harm, result.steps
 
 
+@pytest.mark.nightly
 def test_a_gate_that_opens_when_api_is_merely_promoted_is_found() -> None:
     with _obstacle(lambda original, *args: "" if "old revision" in original(*args) else original(*args)):
         harm, steps = _counterexample(PairScope(api(), web()))
@@ -68,6 +69,7 @@ def test_a_gate_that_opens_when_api_is_merely_promoted_is_found() -> None:
     assert steps[-1] == "web: the engine does point edge at v2"
 
 
+@pytest.mark.nightly
 def test_a_gate_that_ignores_terminating_pods_is_found() -> None:
     with _obstacle(lambda original, record, seen, stable: original(record, evolve(seen, terminating=set()), stable)):
         harm, steps = _counterexample(PairScope(api(), web()))
@@ -76,6 +78,7 @@ def test_a_gate_that_ignores_terminating_pods_is_found() -> None:
     assert "api: the terminating pods of v1 exit" not in steps
 
 
+@pytest.mark.nightly
 @pytest.mark.parametrize(
     ("name", "step"), [("promote --full", "web: promote --full"), ("a first deployment", "web: the engine saves")]
 )
@@ -99,6 +102,7 @@ def test_a_missing_warning_after_an_undo_of_api_is_found() -> None:
     assert any(step.startswith(("api: apply v1", "api: undo")) for step in steps)
 
 
+@pytest.mark.nightly
 def test_without_a_version_web_may_go_live_before_api_is_applied() -> None:
     harm, steps = _counterexample(PairScope(api(), web(version="")))
     assert "api: apply v2" not in steps

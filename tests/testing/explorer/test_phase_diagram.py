@@ -31,6 +31,7 @@ def ways() -> set[tuple[str, str]]:
     return observed_phase_changes()
 
 
+@pytest.mark.nightly
 def test_searches_see_every_way_that_is_listed_and_no_other(ways: set[tuple[str, str]]) -> None:
     assert ways == set(documented_phase_changes())
 

@@ -36,6 +36,7 @@ def test_a_release_has_time_to_finish_after_a_late_promotion(dies_after_s, phase
         assert isinstance(trace.phase, phase), trace
 
 
+@pytest.mark.nightly
 @given(
     worlds(AUTOMATIC, bad=None, releases=2, kinds=["restarting"], within_s=30),
     fault_plans(AUTOMATIC, commands=6, pod_failures=1, crashes=1, within_s=120),

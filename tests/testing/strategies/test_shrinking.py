@@ -85,6 +85,7 @@ def test_a_rollout_is_left_at_its_defaults() -> None:
     assert plainest(rollouts()) == shop()
 
 
+@pytest.mark.nightly
 @pytest.mark.property
 def test_a_rollout_has_what_is_needed_and_nothing_more() -> None:
     assert plainest(rollouts(), lambda one: one.strategy.pre_promotion_analysis) == shop(
@@ -106,11 +107,13 @@ def test_an_analysis_has_one_metric() -> None:
     assert [one.name for one in plainest(analyses(), lambda one: len(one.metrics) > 1).metrics] == ["errors", "latency"]
 
 
+@pytest.mark.nightly
 def test_a_manifest_is_one_document_of_what_is_required() -> None:
     assert load(plainest(manifests())) == shop()
     assert "---" not in plainest(manifests())
 
 
+@pytest.mark.nightly
 @pytest.mark.property
 def test_what_is_near_valid_is_plain_but_for_one_thing() -> None:
     assert plainest(near_valid_manifests()).what == "missing: spec.strategy.blueGreen.activeService"

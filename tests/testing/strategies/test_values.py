@@ -80,7 +80,7 @@ ONSETS = {
 }
 
 
-@pytest.mark.sampled("values", "levels")
+@pytest.mark.sampled("levels")
 @pytest.mark.parametrize("name", ONSETS)
 def test_nearly_every_short_search_tries_a_late_failure_and_an_earlier_one(name):
     strategy, late_s = ONSETS[name]

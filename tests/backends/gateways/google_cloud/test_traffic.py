@@ -16,6 +16,7 @@ pytestmark = [pytest.mark.real, pytest.mark.search]
 SWITCHES, LATE_S = 20, 0.1
 
 
+@pytest.mark.nightly
 async def test_twenty_releases_under_load_lose_no_request() -> None:
     """POSTs, which nobody sends twice, on kept connections and on one for each request."""
     async with replicas(range(80, 81 + SWITCHES), free_port()) as revisions, google_edge(late_s=0.01) as edge:

@@ -55,6 +55,7 @@ async def test_job_metrics_keep_every_rule(api: Api, caches: Informers, namespac
             group.create_task(metrics.check(rule, case(api, caches, namespace)))
 
 
+@pytest.mark.sampled("closed, it leaves nothing behind")
 @pytest.mark.parametrize("rule", sorted(ALONE))
 async def test_a_job_metric_leaves_nothing_behind(rule: str, api: Api, caches: Informers, namespace: str) -> None:
     await asyncio.gather(*(api.list(JOB, namespace) for _ in range(10)))  # the connections are the cluster's, and stay

@@ -51,6 +51,7 @@ HTTP_ROUTE_EDITS = {
 }
 
 
+@pytest.mark.sampled("renamed rule", "preview without backends")
 @pytest.mark.parametrize(("path", "value", "problem"), HTTP_ROUTE_EDITS.values(), ids=HTTP_ROUTE_EDITS)
 async def test_an_edited_http_route_is_rolled_back(
     path: str, value: Any, problem: str, routed: RoutedShop, caches: Informers
@@ -142,6 +143,7 @@ VIRTUAL_SERVICE_EDITS = {
 }
 
 
+@pytest.mark.sampled("renamed route", "mirror")
 @pytest.mark.parametrize(("path", "value", "problem"), VIRTUAL_SERVICE_EDITS.values(), ids=VIRTUAL_SERVICE_EDITS)
 async def test_an_edited_virtual_service_is_rolled_back(
     path: str, value: Any, problem: str, cluster: Cluster, api: Api, namespace: str, caches: Informers

@@ -142,6 +142,7 @@ async def test_a_route_for_grpc_is_switched_in_the_same_way(front: RoutedShop, c
     await until(converged)
 
 
+@pytest.mark.nightly
 async def test_a_release_goes_through_a_service_and_a_route_and_back(front: RoutedShop, caches: Informers) -> None:
     """By an engine, which probes both slots of the route before a gate may ask there."""
     await evolve(front, has_record=True).open()

@@ -39,6 +39,7 @@ async def is_refused(router):
     return False
 
 
+@pytest.mark.sampled("exportTo")
 @pytest.mark.parametrize(
     ("spec", "gateway"),
     [

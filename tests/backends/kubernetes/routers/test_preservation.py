@@ -136,6 +136,10 @@ async def test_gateway_api_router(rule: str, api: Api, namespace: str, traefik: 
     await check(rule, adapter, gateway_requests(traefik.url, namespace), unsupported)
 
 
+@pytest.mark.sampled(
+    "subsets-the gateway's configuration is preserved, or the router refuses",
+    "subsets-converged means that all traffic has moved",
+)
 @pytest.mark.parametrize("reached_by", [SUBSETS, SERVICES], ids=["subsets", "services"])
 async def test_istio_router(
     rule: str, reached_by: Any, cluster: Cluster, api: Api, namespace: str, mesh: Mesh, caches: Informers

@@ -44,6 +44,7 @@ async def test_requests_are_refused_when_the_old_side_goes_as_soon_as_the_select
     assert refused()
 
 
+@pytest.mark.nightly
 async def test_the_same_pods_lose_nothing_when_the_engine_releases_them_over_two_services(
     api: Api, caches: Informers, namespace: str
 ) -> None:

@@ -119,6 +119,7 @@ async def test_a_proxy_in_another_network_namespace_is_not_blamed_for_a_port(tmp
     assert "default/other" not in str(refused.value)
 
 
+@pytest.mark.nightly
 async def test_a_proxy_is_blamed_only_for_addresses_that_overlap_its_own(tmp_path: Path) -> None:
     folder = tmp_path / "default.other" / "proxy"
     async with other_caddy(folder, dict.fromkeys(("XDG_DATA_HOME", "XDG_CONFIG_HOME"), str(folder))) as (_, port):

@@ -190,6 +190,7 @@ async def test_the_proxy_can_be_stopped_without_being_adopted(
     assert not alive(caddy)
 
 
+@pytest.mark.sampled("default-options0")
 @pytest.mark.parametrize("options", [(), ("--link",)])
 async def test_a_copy_never_controls_the_proxy_of_the_original(machine: Machine, options: tuple[str, ...]) -> None:
     caddy = await machine.serve_v2()

@@ -82,6 +82,7 @@ async def test_a_program_that_daemonizes_is_killed_and_told_to_stay_in_the_foreg
         )
 
 
+@pytest.mark.sampled("scale-down")
 @pytest.mark.parametrize("how", ["scale-down", "delete", "delete after an unsupervised crash"])
 async def test_daemons_are_stopped_with_their_replica(
     state_dir: Path, make_rollout: MakeRollout, tmp_path: Path, daemons, how: str

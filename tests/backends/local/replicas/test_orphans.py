@@ -20,6 +20,7 @@ from tests.support.waiting import until
 pytestmark = pytest.mark.real
 
 
+@pytest.mark.sampled("v2")
 @pytest.mark.servers
 @pytest.mark.parametrize("version", ["v1", "v2"])
 async def test_a_release_after_the_state_was_lost_fails_no_request_behind_nginx(

@@ -61,6 +61,7 @@ async def status_mentions(engine, text):
     await until(is_mentioned)
 
 
+@pytest.mark.sampled("readinessProbe")
 @pytest.mark.parametrize("probe", ["readinessProbe", "startupProbe", "livenessProbe"])
 async def test_a_revision_that_serves_only_https_gets_no_traffic(state_dir, make_rollout, tls_rollout, http, probe):
     first = make_rollout()
@@ -73,6 +74,7 @@ async def test_a_revision_that_serves_only_https_gets_no_traffic(state_dir, make
             assert (reply.status, await reply.text()) == (200, "v1")
 
 
+@pytest.mark.sampled("None-None")
 @pytest.mark.parametrize(
     ("status", "check"), [(None, None), (400, {"tcpSocket": {"port": 8080}}), (None, WORKER["readinessProbe"])]
 )

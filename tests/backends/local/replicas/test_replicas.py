@@ -208,6 +208,7 @@ async def test_stopping_is_pre_stop_then_sigterm_then_sigkill_for_the_whole_sess
         assert _session_of(process) == []
 
 
+@pytest.mark.nightly
 async def test_a_driver_that_dies_while_stopping_a_replica_leaves_it_to_the_next(
     state_dir: Path, make_rollout: MakeRollout
 ) -> None:
@@ -225,6 +226,7 @@ async def test_a_driver_that_dies_while_stopping_a_replica_leaves_it_to_the_next
     assert adopt(row.pid) != row.process
 
 
+@pytest.mark.nightly
 async def test_a_ready_replica_is_available_after_min_ready_seconds(state_dir: Path, make_rollout: MakeRollout) -> None:
     rollout = make_rollout(min_ready_seconds=3)
     async with local.connect(rollout, state_dir=state_dir) as backend:

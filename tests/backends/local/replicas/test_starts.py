@@ -94,6 +94,7 @@ async def test_a_missing_program_and_a_missing_folder_are_named(state_dir: Path,
             assert f" times in a row: {words}" in state.reasons[0]
 
 
+@pytest.mark.nightly
 async def test_what_once_was_ready_is_never_said_to_be_unable_to_start(
     state_dir: Path, make_rollout: MakeRollout, tmp_path: Path
 ) -> None:

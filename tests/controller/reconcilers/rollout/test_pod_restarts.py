@@ -123,6 +123,7 @@ async def test_all_pods_are_replaced_and_no_more_are_missing_than_may_be(
         assert min(counts) == 2
 
 
+@pytest.mark.nightly
 async def test_the_only_pod_stays_until_another_is_there(cluster: Cluster, api: Api, namespace: str) -> None:
     async with minded(cluster, api, namespace, spec_of("v1", 1)):
         revision = (await status(api, namespace))["stableRS"]
@@ -139,7 +140,7 @@ async def test_the_only_pod_stays_until_another_is_there(cluster: Cluster, api: 
         assert min(counts) == 1
 
 
-@pytest.mark.sampled("one budget")
+@pytest.mark.nightly
 @pytest.mark.parametrize(
     ("budgets", "cause", "phase"),
     [
