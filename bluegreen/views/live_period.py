@@ -47,12 +47,14 @@ def live_period(content: ReportContent) -> LivePeriod | None:
     if switched_at:  # it has left a stable revision. Otherwise it has left the last attempt's revision
         undone = stable_before(record.stable_order)
         earlier = [one for one in earlier if one.start and one.start.revision == undone and _promoted_at(one)]
-        switched_at = _left_at(record, undone) or switched_at
     attempt = earlier[-1] if earlier else None
     if attempt is None or attempt.start is None or (start := _promoted_at(attempt)) is None:
         return None
+    revision = attempt.start.revision
+    if switched_at:
+        return LivePeriod(revision, start, _left_at(record, revision, start) or switched_at)
     aborts = (entry.at for entry in attempt.entries if entry.kind is EntryKind.ABORTED)
-    return LivePeriod(attempt.start.revision, start, switched_at or next(aborts, record.phase.since))
+    return LivePeriod(revision, start, next(aborts, record.phase.since))
 
 
 def is_rolled_back(content: ReportContent) -> bool:
@@ -68,9 +70,9 @@ def _promoted_at(attempt: Attempt) -> datetime | None:
     return max(promotions or completions, default=None)
 
 
-def _left_at(record: Record, revision: RevisionId | None) -> datetime | None:
+def _left_at(record: Record, revision: RevisionId | None, since: datetime) -> datetime | None:
     """Return when a promotion last took traffic from the revision. A fix may have done that before the undo could."""
-    promotions = (entry for entry in record.history if entry.kind is EntryKind.PROMOTING)
+    promotions = (entry for entry in record.history if entry.kind is EntryKind.PROMOTING and entry.at >= since)
     return max((entry.at for entry in promotions if entry.stable == revision), default=None)
 
 
