@@ -151,6 +151,7 @@ def stored(kind: Kind, outcome: Outcome) -> tuple[AnalysisRun, str]:
     return run, dump_record(Record(Healthy(V1, START), runs=(run,)))
 
 
+@pytest.mark.timeout(240)  # this file mostly waits, and a limit of its own lets it start first
 @pytest.mark.parametrize("fault", list(EXPECTED))
 async def test_a_fault_is_an_error_in_words_and_no_secret_is_written_anywhere(
     fault: Fault, bench: Bench, caplog: pytest.LogCaptureFixture
