@@ -13,7 +13,7 @@ from bluegreen.core.decide.connection_draining import is_unserved
 from bluegreen.core.decide.decision import Plan
 from bluegreen.core.decide.traffic import stranded
 from bluegreen.core.outages import is_lost, lost_revision_text, unknown_live_revision, unserved_routers
-from bluegreen.core.record import Degraded, Healthy, Rollback, rejection_of, scale_down_at
+from bluegreen.core.record import Degraded, Healthy, Rollback, is_promoted, rejection_of, scale_down_at
 from bluegreen.core.record.stable_order import is_earlier
 from bluegreen.core.snapshot import Unobserved
 from bluegreen.core.spec import RevisionId
@@ -196,7 +196,7 @@ def report_undo(plan: Plan) -> None:
     """Add a note if the undone revision still has traffic, and the message is about another attempt than the undo's."""
     stable = plan.record.stable
     target = plan.undo_target
-    if target not in (None, stable) and stable in plan.record.may_show:
+    if target not in (None, stable) and stable in plan.record.may_show and not is_promoted(plan.record):
         plan.add_message(f"revision {stable} is undone, and revision {target} replaces it once it has started")
 
 
