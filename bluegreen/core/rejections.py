@@ -6,7 +6,7 @@ stopped. Only `retry`, `promote --full` and `undo --to-revision` lift a rejectio
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Container, Mapping
 from typing import Final
 
 from attrs import evolve
@@ -29,6 +29,8 @@ LIMIT: Final = 50
 """The number of rejections that a record keeps. The oldest one goes first, unless it lasts and another does not."""
 CHART_LABELS: Final = frozenset({"helm.sh/chart", "app.kubernetes.io/version"})
 """The pod labels that change with every version of a Helm chart, even if only another of its services has changed."""
+CHECKSUM: Final = "checksum/"
+"""The prefix of the pod annotations in which a chart hashes a ConfigMap or a Secret, usually with its chart labels."""
 
 
 def with_rejection(record: Record, revision: RevisionId, *, by: str = "", crashed: bool = False) -> Record:
@@ -54,7 +56,14 @@ def without_rejection(record: Record, revision: RevisionId | None) -> Record:
 
 
 def without_declared_rejection(record: Record, rollout: Rollout, workloads: WorkloadsState) -> Record:
-    """Return the record without every rejection that keeps the declared pod template out."""
+    """Return the record without every rejection that keeps the declared pod template out.
+
+    A rejection of the same build with other checksums stays, because its settings may be the bad ones. But the build is
+    now accepted, so its checksums count from here on.
+    """
+    accepted = _of_same_build(record, rollout, workloads)
+    rejections = tuple(evolve(other, build="") if other in accepted else other for other in record.rejections)
+    record = evolve(record, rejections=rejections)
     while rejection := declared_rejection(record, rollout, workloads):
         record = without_rejection(record, rejection.revision)
     return record
@@ -69,12 +78,27 @@ def declared_rejection(record: Record, rollout: Rollout, workloads: WorkloadsSta
         return rejection
     if declared == record.stable or not any(rejection.digest for rejection in record.rejections):
         return None
-    digest = _digest(workloads.referenced_template or rollout.template, workloads)
-    twin = next((rejection for rejection in record.rejections if rejection.digest == digest), None)
-    if twin is None or _is_like_stable(digest, record, workloads):
-        return None
+    template = workloads.referenced_template or rollout.template
+    digest = _digest(template, workloads)
     is_revert = is_earlier(record.stable_order, declared)
-    return twin if twin.lasts or not is_revert else None
+    twins = [other for other in record.rejections if other.digest == digest and (other.lasts or not is_revert)]
+    # A new checksum shows a new setting only if the chart version is known to be the same.
+    for other in _of_same_build(record, rollout, workloads):
+        if not other.chart or other.chart != _chart(template, workloads):
+            twins.append(other)
+    return twins[0] if twins and not _is_like_stable(digest, record, workloads) else None
+
+
+def _of_same_build(record: Record, rollout: Rollout, workloads: WorkloadsState) -> list[Rejection]:
+    """Return the rejections that match the declared template without its chart labels and checksums.
+
+    A return has none, because its settings are those that a good revision had.
+    """
+    declared = workloads.template
+    if declared == record.stable or is_undo_target(record, declared) or is_earlier(record.stable_order, declared):
+        return []
+    build = _build(workloads.referenced_template or rollout.template, workloads)
+    return [rejection for rejection in record.rejections if rejection.build == build]
 
 
 def _is_like_stable(digest: str, record: Record, workloads: WorkloadsState) -> bool:
@@ -102,31 +126,58 @@ def can_run_beside(record: Record, target: RevisionId) -> bool:
 
 
 def with_digests(record: Record, rollout: Rollout, workloads: WorkloadsState) -> Record:
-    """Return the record with the digest of each rejected template that has a chart label. A command cannot see it."""
+    """Return the record with the hashes of each rejected template from a Helm chart. A command cannot see it."""
     templates = {state.id: state.template for state in workloads.revisions if state.template is not None}
     templates.setdefault(workloads.template, workloads.referenced_template or rollout.template)
     successor = record.undo.target if record.undo else record.stable
 
     def completed(rejection: Rejection) -> Rejection:
         template = templates.get(rejection.revision)
-        if rejection.digest or template is None or CHART_LABELS.isdisjoint(_labels(template)):
+        if rejection.digest or template is None or not _is_from_chart(template):
             return rejection
         digest = _digest(template, workloads)
-        # If only the labels tell it from the revision that replaces it, they must count.
-        is_shared = successor in templates and _digest(templates[successor], workloads) == digest
-        return evolve(rejection, digest=rejection.revision if is_shared else digest)
+        if successor in templates and _digest(templates[successor], workloads) == digest:
+            # Only the labels tell it from the revision that replaces it, so they must count.
+            return evolve(rejection, digest=rejection.revision)
+        build = _build(template, workloads) if _checksums(template) else ""
+        return evolve(rejection, digest=digest, build=build, chart=_chart(template, workloads))
 
     rejections = tuple(map(completed, record.rejections))
     return record if rejections == record.rejections else evolve(record, rejections=rejections)
 
 
-def _labels(template: Mapping[str, JSON]) -> Mapping[str, str]:
-    return (template.get("metadata") or {}).get("labels") or {}
+def _metadata(template: Mapping[str, JSON], kind: str) -> Mapping[str, str]:
+    return (template.get("metadata") or {}).get(kind) or {}
+
+
+def _without(template: Mapping[str, JSON], kind: str, names: Container[str]) -> Mapping[str, JSON]:
+    kept = {name: value for name, value in _metadata(template, kind).items() if name not in names}
+    return {**template, "metadata": {**(template.get("metadata") or {}), kind: kept}}
+
+
+def _chart_labels(template: Mapping[str, JSON]) -> dict[str, str]:
+    return {name: value for name, value in _metadata(template, "labels").items() if name in CHART_LABELS}
+
+
+def _checksums(template: Mapping[str, JSON]) -> set[str]:
+    return {name for name in _metadata(template, "annotations") if name.startswith(CHECKSUM)}
+
+
+def _is_from_chart(template: Mapping[str, JSON]) -> bool:
+    return bool(_chart_labels(template) or _checksums(template))
 
 
 def _digest(template: Mapping[str, JSON], workloads: WorkloadsState) -> str:
-    labels = {name: value for name, value in _labels(template).items() if name not in CHART_LABELS}
-    return workloads._hash({**template, "metadata": {**(template.get("metadata") or {}), "labels": labels}})
+    return workloads._hash(_without(template, "labels", CHART_LABELS))
+
+
+def _build(template: Mapping[str, JSON], workloads: WorkloadsState) -> str:
+    return _digest(_without(template, "annotations", _checksums(template)), workloads)
+
+
+def _chart(template: Mapping[str, JSON], workloads: WorkloadsState) -> str:
+    labels = _chart_labels(template)
+    return workloads._hash({"metadata": {"labels": labels}}) if labels else ""
 
 
 def rejection_text(rejection: Rejection, declared: RevisionId) -> str:
@@ -135,4 +186,4 @@ def rejection_text(rejection: Rejection, declared: RevisionId) -> str:
     if rejection.revision == declared:
         return f"revision {declared} is not released, because it {cause}"
     twin = f"revision {rejection.revision}, which {cause}"
-    return f"revision {declared} is not released, because only its chart labels differ from {twin}"
+    return f"revision {declared} is not released, because only its chart labels or checksums differ from {twin}"

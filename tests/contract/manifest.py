@@ -27,13 +27,16 @@ _METRIC: Final = {
 def documents(world: World, namespace: str, build: str, fields: dict[str, Any]) -> list[dict[str, Any]]:
     """Return the objects, with the Rollout last.
 
-    Each of `fields` goes into the spec, the policy or else `blueGreen`, except for `labels`, which are those of the
-    pods, and `migration`, which adds a `beforePreview` hook.
+    Each of `fields` goes into the spec, the policy or else `blueGreen`, except for `labels` and `annotations`, which
+    are those of the pods, and `migration`, which adds a `beforePreview` hook.
     """
     rest = {"replicas": 2, **fields}
     selector = {"app": NAME}
     template = world.pod(build)
-    template["metadata"] = {**template.get("metadata", {}), "labels": selector | rest.pop("labels", {})}
+    metadata = template.setdefault("metadata", {})
+    metadata["labels"] = selector | rest.pop("labels", {})
+    if annotations := rest.pop("annotations", None):
+        metadata["annotations"] = metadata.get("annotations", {}) | annotations
     spec = {key: rest.pop(key) for key in _SPEC if key in rest}
     policy = {key: rest.pop(key) for key in _POLICY if key in rest}
     if rest.pop("migration", False):

@@ -56,6 +56,32 @@ async def test_a_template_that_helm_has_only_relabelled_stays_rejected(shop: Sho
     assert shop.world.replicas("v2") == 0
 
 
+def chart(version: str, setting: str = "", *, labels_pods: bool = True) -> dict[str, object]:
+    """Return the pod metadata of a chart whose checksum covers a whole ConfigMap, with its chart label."""
+    labels = {"helm.sh/chart": f"shop-{version}"} if labels_pods else {}
+    return {"labels": labels, "annotations": {"checksum/config": f"shop-{version}{setting}"}}
+
+
+@pytest.mark.parametrize("labels_pods", [True, False])
+@scenario()
+async def test_a_checksum_that_follows_the_chart_version_releases_nothing(shop: Shop, labels_pods: bool) -> None:
+    await undo_v2(shop, **chart("1", labels_pods=labels_pods))
+    await shop.sync("v2", **chart("2", labels_pods=labels_pods))
+    await assert_v2_stays_out(shop, UNDONE)
+    assert shop.world.replicas("v2") == 0
+    assert "retry" in (await shop.user.view())["message"]
+    assert await shop.retry() == Exit.OK
+    await shop.serves("v2")
+
+
+@scenario()
+async def test_a_corrected_setting_in_the_same_chart_version_is_a_new_release(shop: Shop) -> None:
+    await undo_v2(shop, **chart("1"))
+    await shop.release("v2", **chart("1", "corrected"))
+    await shop.release("v2", **chart("2", "corrected"))
+    assert (shop.served, await shop.phase()) == ([*UNDONE, "v2"], "Healthy")
+
+
 @pytest.mark.parametrize("end", ["abort", "failed analysis"])
 @scenario()
 async def test_a_changed_manifest_does_not_release_a_build_that_has_ended_badly(shop: Shop, end: str) -> None:

@@ -147,21 +147,22 @@ def test_the_record_drops_a_rejection_that_does_not_last_first():
 # Helm charts.
 
 
-def chart(image, version):
+def chart(image, version, checksum=None):
     labels = {"app": "shop", "helm.sh/chart": f"shop-{version}", "app.kubernetes.io/version": version}
-    return {**template(image), "metadata": {"labels": labels}}
+    annotations = {"annotations": {"checksum/config": checksum}} if checksum else {}
+    return {**template(image), "metadata": {"labels": labels, **annotations}}
 
 
-def upgrade(play, image, version):
-    play.rollout = play.rollout.with_template(chart(image, version))
+def upgrade(play, image, version, checksum=None):
+    play.rollout = play.rollout.with_template(chart(image, version, checksum))
     play.go(100)
     return revision_of(play.rollout.template)
 
 
-def undone_chart(image):
-    play = Play(rollout().with_template(chart("v1", "1")))
+def undone_chart(image, good_checksum=None, bad_checksum=None):
+    play = Play(rollout().with_template(chart("v1", "1", good_checksum)))
     play.go(60)
-    upgrade(play, image, "2")
+    upgrade(play, image, "2", bad_checksum)
     play.undo()
     play.go(100)
     return play, play.memory.stable
@@ -242,6 +243,62 @@ def test_a_value_that_the_api_server_drops_does_not_release_a_rejected_image():
     play.rollout = play.rollout.with_template(relabelled)
     play.go(100)
     assert (play.live(), play.world.revisions[play.memory.current].wanted) == ({"edge": good}, 0)
+
+
+@pytest.mark.parametrize(
+    ("undone", "declared", "is_released"),
+    [
+        pytest.param("v2", ("v2", "3", "new"), False, id="the checksum may follow the chart version"),
+        pytest.param("v2", ("v2", "3", "bad"), False, id="the checksum covers only the data"),
+        pytest.param("v2", ("v2", "2", "new"), True, id="a setting has changed"),
+        pytest.param("v2", ("v3", "3", "new"), True, id="the image has changed"),
+        pytest.param("v1", ("v1", "3", "new"), False, id="the undone setting may be back"),
+        pytest.param("v1", ("v1", "3", "bad"), False, id="the undone setting is back"),
+        pytest.param("v1", ("v1", "3", "good"), True, id="the good setting is back"),
+        pytest.param("v1", ("v1", "2", "new"), True, id="the undone setting is corrected"),
+    ],
+)
+def test_a_checksum_counts_only_within_one_chart_version(undone, declared, is_released):
+    play, good = undone_chart(undone, "good", "bad")
+    revision = upgrade(play, *declared)
+    assert play.live() == {"edge": revision if is_released else good}
+
+
+def test_a_new_checksum_does_not_release_an_image_whose_revision_is_gone():
+    play, _ = undone_chart("v2", "good", "bad")
+    undone = play.memory.rejections[0].revision
+    play.apply(revision_history_limit=0)
+    upgrade(play, "v3", "3", "third")
+    good = upgrade(play, "v4", "4", "fourth")
+    assert undone not in play.world.revisions
+    upgrade(play, "v2", "5", "fifth")
+    assert (play.reason, play.live()) == (Reason.REJECTED, {"edge": good})
+
+
+def test_a_retry_of_another_checksum_lets_later_chart_versions_in_but_not_the_undone_one():
+    play, _ = undone_chart("v2", "good", "bad")
+    upgrade(play, "v2", "3", "third")
+    play.command(commands.retry)
+    play.go(100)
+    later = upgrade(play, "v2", "4", "fourth")
+    assert play.live() == {"edge": later}
+    upgrade(play, "v2", "2", "bad")
+    assert (play.reason, play.live()) == (Reason.REJECTED, {"edge": later})
+
+
+def test_a_revert_to_the_settings_before_the_undone_ones_is_released_and_lifts_nothing():
+    play, good = undone_chart("v1", "good", "bad")
+    upgrade(play, "v3", "3", "third")
+    upgrade(play, "v1", "1", "good")
+    assert play.live() == {"edge": good}
+    upgrade(play, "v1", "4", "fourth")
+    assert (play.reason, play.live()) == (Reason.REJECTED, {"edge": good})
+
+
+def test_a_checksum_counts_if_only_the_labels_told_the_rejected_revision_from_the_good_one():
+    play, _ = undone_chart("v1", "same", "same")
+    later = upgrade(play, "v1", "3", "new")
+    assert play.live() == {"edge": later}
 
 
 # Records of schema 2.
