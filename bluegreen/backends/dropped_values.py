@@ -11,7 +11,7 @@ from typing import Final
 
 from bluegreen.core.spec import JSON, RevisionId
 from bluegreen.core.spec.rollout import revision_name
-from bluegreen.io.kubernetes_types import pod_types
+from bluegreen.io.kubernetes_types import POD_TYPES
 
 _DEFAULTS: Final[Mapping[str, Mapping[str, JSON]]] = {
     "AzureDiskVolumeSource": {"cachingMode": "ReadWrite", "fsType": "ext4", "kind": "Shared", "readOnly": False},
@@ -44,17 +44,16 @@ def without_dropped_values(value: JSON, kind: str = "PodTemplateSpec") -> JSON:
 
     List items and map entries are always kept. So is an unknown field, which may be a pointer in a newer Kubernetes.
     """
-    types = pod_types()
     if isinstance(value, list) and kind.startswith("[]"):
         return [without_dropped_values(item, kind[2:]) for item in value]
-    if not isinstance(value, dict) or kind not in types.fields:
+    if not isinstance(value, dict) or kind not in POD_TYPES.fields:
         return value
-    known = types.fields[kind]
+    known = POD_TYPES.fields[kind]
     defaults = _defaults(value, kind)
     kept = {}
     for key, written in value.items():
         item = without_dropped_values(written, known.get(key, ""))
-        keeps_empty = key not in known or key in types.pointers.get(kind, ())
+        keeps_empty = key not in known or key in POD_TYPES.pointers.get(kind, ())
         if (item or keeps_empty) and item not in (None, defaults.get(key)):
             kept[key] = item
     return kept

@@ -12,7 +12,6 @@ from __future__ import annotations
 
 import json
 from collections.abc import Mapping
-from functools import cache
 from pathlib import Path
 from typing import Final
 
@@ -31,7 +30,5 @@ class PodTypes:
     pointers: Mapping[str, list[str]]
 
 
-@cache
-def pod_types() -> PodTypes:
-    """Load the Kubernetes schema on first use."""
-    return PodTypes(**json.loads(FILE.read_text()))
+POD_TYPES: Final = PodTypes(**json.loads(FILE.read_text()))
+"""Read at import, because a rollback needs it, and an upgrade may have removed the file of a running supervisor."""

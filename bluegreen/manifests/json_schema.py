@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from bluegreen.io.kubernetes_types import pod_types
+from bluegreen.io.kubernetes_types import POD_TYPES
 from bluegreen.manifests.analysis.provider_options import PROVIDER
 from bluegreen.manifests.analysis.templates import RUN, TEMPLATE
 from bluegreen.manifests.kinds.policy import POLICY_SPEC
@@ -92,11 +92,10 @@ def _object(spec: Schema) -> Schema:
 
 def _kubernetes_definitions() -> dict[str, Schema]:
     """Return the schema of each object type in `kubernetes_types.json`, by name."""
-    types = pod_types()
     definitions = dict[str, Schema]()
-    for name, fields in types.fields.items():
+    for name, fields in POD_TYPES.fields.items():
         properties = {key: _kubernetes_type(kind) for key, kind in fields.items()}
-        definitions[name] = nullable(object_schema(properties, types.required.get(name, ())))
+        definitions[name] = nullable(object_schema(properties, POD_TYPES.required.get(name, ())))
     return definitions
 
 

@@ -78,8 +78,8 @@ class Manifest:
     def write(self, image: str = "shop:v1", *, command: list[str] | None = None, **fields: Any) -> str:
         """Writes the file, and returns its path.
 
-        `fields` belong to the Rollout's spec; `strategy` adds to `blueGreen`, `container` to the container, `policy` to
-        the RolloutPolicy, and `more` are further documents.
+        `fields` belong to the Rollout's spec; `strategy` adds to `blueGreen`, `container` to the container, `labels` to
+        the pods, `policy` to the RolloutPolicy, and `more` are further documents.
         """
         policy = {"rolloutRef": {"name": "shop"}, "drain": {"minSeconds": 0}, **fields.pop("policy", {})}
         more = fields.pop("more", [])
@@ -104,7 +104,7 @@ class Manifest:
         spec = {
             "replicas": 1,
             "selector": {"matchLabels": labels},
-            "template": {"metadata": {"labels": labels}, "spec": pod},
+            "template": {"metadata": {"labels": labels | fields.pop("labels", {})}, "spec": pod},
             "strategy": {"blueGreen": strategy},
             **fields,
         }

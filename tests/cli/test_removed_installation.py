@@ -34,7 +34,8 @@ def test_a_gate_that_cannot_run_asks_for_a_restart_and_an_undo_works(
 
     sent = tmp_path / "sent"
     notify = [{"command": ["tee", str(sent)], "events": ["completed"]}]
-    cli("run", "-f", manifest.write("shop:v2", policy={"notify": notify}), "--timeout", "45")
+    chart = {"helm.sh/chart": "shop-2"}  # the undo then hashes the template, which needs the pod schema
+    cli("run", "-f", manifest.write("shop:v2", labels=chart, policy={"notify": notify}), "--timeout", "45")
     until_blocking(lambda: sent.exists() and "shop:v2" in sent.read_text())
     assert "restart the supervisor" in cli("status", "shop", "--timeout", "45").stdout
     assert manifest.live() == "shop:v2"

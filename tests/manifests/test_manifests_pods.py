@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from bluegreen.io.kubernetes_types import pod_types
+from bluegreen.io.kubernetes_types import POD_TYPES
 from bluegreen.manifests import ManifestError, load, read_text
 from tests.manifests.pod_templates import BAD, GOOD, pod_template
 from tests.manifests.problems import mentions, refused
@@ -74,7 +74,7 @@ def test_a_value_that_may_be_a_secret_is_not_shown() -> None:
 def test_a_field_that_a_later_kubernetes_may_have_is_passed_on_with_a_warning(field: str, suggestion: str) -> None:
     (warning,) = (one for one in read_text(rollout_with(field)).warnings if one.rule == "unknown-field")
     assert suggestion in warning.remedy.replace("?", "").split() if suggestion else not warning.remedy
-    assert mentions(warning.message, pod_types().version)
+    assert mentions(warning.message, POD_TYPES.version)
 
 
 def test_a_handler_that_a_later_kubernetes_may_have_is_one() -> None:

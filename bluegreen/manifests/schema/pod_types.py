@@ -14,7 +14,7 @@ from typing import Final
 from attrs import evolve, frozen
 
 from bluegreen.errors import did_you_mean, nearest
-from bluegreen.io.kubernetes_types import pod_types
+from bluegreen.io.kubernetes_types import POD_TYPES
 from bluegreen.manifests.schema.fields import Field, Reader, Unreadable, items, mapping
 from bluegreen.manifests.schema.pod_rules import ONE_OF, REQUIRED, RULES
 from bluegreen.manifests.schema.readers import amount, any_text, boolean, integer, port_or_name, seconds
@@ -75,7 +75,7 @@ def _null_as_empty(at: Field, kind: str) -> Field:
 
     This applies only if the item's type, `kind`, is an object type such as `Container`. Otherwise return `at` as it is.
     """
-    return evolve(at, value={}) if kind in pod_types().fields else at
+    return evolve(at, value={}) if kind in POD_TYPES.fields else at
 
 
 def _check_enum(at: Field, allowed: list[str]) -> None:
@@ -85,7 +85,7 @@ def _check_enum(at: Field, allowed: list[str]) -> None:
 
 
 def _check_object(at: Field, kind: str, ancestors: tuple[_Object, ...]) -> None:
-    known = pod_types().fields[kind]
+    known = POD_TYPES.fields[kind]
     if isinstance(at.value, str) and "name" in known:
         at.reject("expected a mapping", "a string", "write the value as {name: ...}")
     ancestors = (_Object(at, known), *ancestors)
@@ -95,7 +95,7 @@ def _check_object(at: Field, kind: str, ancestors: tuple[_Object, ...]) -> None:
                 check_type(at.child(key), known[key], ancestors)
     for key in islice((key for key in at.value if key not in known), _UNKNOWN_MAX):
         _report_unknown(at.child(key), key, ancestors)
-    for key in (*pod_types().required.get(kind, ()), *filter(None, [REQUIRED.get(kind)])):
+    for key in (*POD_TYPES.required.get(kind, ()), *filter(None, [REQUIRED.get(kind)])):
         if at.value.get(key) in (None, "", []):
             reason = "at least one item is required" if known[key].startswith("[]") else "this field is required"
             at.child(key).missing(reason)
@@ -110,7 +110,7 @@ def _check_one_of(at: Field, kind: str, known: Mapping[str, str]) -> None:
     An unknown field whose value is a mapping counts as one of the choices, because newer Kubernetes versions may add
     some.
     """
-    choices = [key for key, field_type in known.items() if field_type in pod_types().fields]
+    choices = [key for key, field_type in known.items() if field_type in POD_TYPES.fields]
     given = [key for key, value in at.value.items() if key in choices or (key not in known and isinstance(value, dict))]
     given = [key for key in given if at.value[key] is not None]
     if len(given) > 1 and kind in (*ONE_OF, "Volume"):
@@ -127,7 +127,7 @@ def _report_unknown(at: Field, key: str, ancestors: tuple[_Object, ...]) -> None
         at.document.reported.add((*at.path[:-1], suggestion))  # do not also report the intended field as missing
         return
     remedy = f"did you mean {suggestion}?" if suggestion else _location_remedy(key, ancestors)
-    message = f"Kubernetes {pod_types().version} does not know this field; it is passed on unchanged"
+    message = f"Kubernetes {POD_TYPES.version} does not know this field; it is passed on unchanged"
     at.warn(message, remedy, key=True, rule="unknown-field")
 
 
@@ -149,6 +149,6 @@ def _location_remedy(key: str, ancestors: tuple[_Object, ...]) -> str:
             return f"this field belongs in {dotted(ancestor.at.path)}"
     for ancestor in ancestors:
         for sibling, kind in ancestor.fields.items():
-            if key in pod_types().fields.get(kind, ()):
+            if key in POD_TYPES.fields.get(kind, ()):
                 return f"this field belongs in {dotted((*ancestor.at.path, sibling))}"
     return ""

@@ -11,7 +11,7 @@ from bluegreen.backends.kubernetes.client.errors import Refused
 from bluegreen.backends.kubernetes.client.kinds import REPLICA_SET
 from bluegreen.backends.kubernetes.workloads.empty_values import stored_hash
 from bluegreen.backends.kubernetes.workloads.pod_template import template_text
-from bluegreen.io.kubernetes_types import pod_types
+from bluegreen.io.kubernetes_types import POD_TYPES
 from tests.backends.kubernetes.workloads.test_pod_template import RICH
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster]
@@ -60,7 +60,7 @@ OPTIONAL_FEATURES = {
 def empty_value(kind):
     if kind.startswith("[]"):
         return []
-    if kind.startswith("{}") or kind in pod_types().fields:
+    if kind.startswith("{}") or kind in POD_TYPES.fields:
         return {}
     return {"boolean": False, "int32": 0, "int64": 0, "Quantity": 0}.get(kind, "")
 
@@ -70,7 +70,7 @@ def additions(value, kind="PodTemplateSpec", path=()):
     if kind.startswith("[]"):
         for index, item in enumerate(value):
             yield from additions(item, kind[2:], (*path, index))
-    for key, field_kind in pod_types().fields.get(kind, {}).items():
+    for key, field_kind in POD_TYPES.fields.get(kind, {}).items():
         if key in value:
             yield from additions(value[key], field_kind, (*path, key))
         elif kind != "Volume" or (len(value) == 1 and key != "image"):  # one source only, and `image` is optional
