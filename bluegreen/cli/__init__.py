@@ -13,7 +13,7 @@ Guarantees
 The modules that `bluegreen run -f shop.yaml` goes through, in order
     options              parses the common options, and turns errors into messages and exit codes
     commands.run         reads the manifest
-    release.start        releases each rollout with `bluegreen.deployment`, as `deploy()` does, and writes the reports
+    release.start        releases each rollout with `bluegreen.client`, as `deploy()` does, and writes the reports
     output.screen        prints `bluegreen.views` as a live tree (`output.render`) or as lines (`output.progress`)
     release.next_steps   prints what is still running and the command to type next
 
@@ -27,7 +27,7 @@ from __future__ import annotations
 import gc
 import sys
 
-from bluegreen.engine.job.exit_code import Exit
+from bluegreen.core.exit_code import Exit
 
 INSTALL = (
     "error: the bluegreen command needs extra packages: install the `cli` and `local` extras, "

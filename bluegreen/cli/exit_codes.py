@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from bluegreen.engine.job.exit_code import Exit as Exit
-from bluegreen.engine.job.exit_code import code_of as code_of
+from bluegreen.core.exit_code import Exit as Exit
+from bluegreen.core.exit_code import code_of as code_of
 
 _WORST_FIRST = (
     Exit.INTERRUPTED,

@@ -18,16 +18,16 @@ from bluegreen.backends.kubernetes.rollout_client import (
     is_written_by_argo,
     record_in,
 )
+from bluegreen.client.controlled.follow import NOTICE_S
+from bluegreen.client.controlled.rollout_object import watched_workload
+from bluegreen.client.stores.base import RolloutHandle
+from bluegreen.client.stores.cluster import ControlledRollout
 from bluegreen.controller.declaration.object_names import stored_names
 from bluegreen.controller.reconcilers.rollout.status_records import StatusRecords, spec_in_effect
 from bluegreen.controller.status.client_requests import carry_out_requests
 from bluegreen.core.hook_runs import waits_for_hooks
 from bluegreen.core.record import Degraded
 from bluegreen.core.spec import Rollout
-from bluegreen.deployment.controlled.follow import NOTICE_S
-from bluegreen.deployment.controlled.rollout_object import watched_workload
-from bluegreen.deployment.stores.base import RolloutHandle
-from bluegreen.deployment.stores.cluster import ControlledRollout
 from bluegreen.engine.follow import Countdown
 from bluegreen.errors import BackendError
 from bluegreen.ports import Records

@@ -10,9 +10,9 @@ from functools import cache
 from attrs import evolve
 
 from bluegreen.cli.options import KUBERNETES, CommonOptions
-from bluegreen.deployment.stores.base import RolloutHandle, RolloutStore
-from bluegreen.deployment.stores.calendars import CalendarStore, LocalCalendarStore, hold_line
-from bluegreen.deployment.stores.selection import open_store
+from bluegreen.client.stores.base import RolloutHandle, RolloutStore
+from bluegreen.client.stores.calendars import CalendarStore, LocalCalendarStore, hold_line
+from bluegreen.client.stores.selection import open_store
 from bluegreen.errors import BackendError
 
 
@@ -33,7 +33,7 @@ async def calendar_store_of(common: CommonOptions) -> CalendarStore:
     """Return the release calendars of the cluster or the state directory that the options select."""
     if common.backend != KUBERNETES:
         return LocalCalendarStore(common.state_dir)
-    from bluegreen.deployment.stores.cluster import ClusterRolloutStore  # The Kubernetes client is slow to import.
+    from bluegreen.client.stores.cluster import ClusterRolloutStore  # The Kubernetes client is slow to import.
 
     store = store_of(common)
     assert isinstance(store, ClusterRolloutStore)
@@ -67,7 +67,7 @@ def copy_notice(common: CommonOptions, handle: RolloutHandle) -> str:
     if store_of(common).backend != "local":
         return ""
     from bluegreen.backends.local.state.access import original_of
-    from bluegreen.deployment.stores.local import LocalRollout
+    from bluegreen.client.stores.local import LocalRollout
 
     if not isinstance(handle, LocalRollout) or (original := original_of(handle.place)) is None:
         return ""

@@ -32,6 +32,8 @@ from bluegreen.backends.kubernetes.client.kinds import (
 )
 from bluegreen.backends.kubernetes.configmap_records import RECORD_LABEL, stored_in
 from bluegreen.backends.kubernetes.rollout_client import has_controller, is_written_by_argo
+from bluegreen.client.stores.base import RolloutHandle
+from bluegreen.client.stores.cluster import ClusterRollout, ClusterRolloutStore, ControlledRollout
 from bluegreen.controller.status.parser import status_in
 from bluegreen.controller.status.record_condition import record_in
 from bluegreen.core.gate_names import APPROVAL_GATE_PREFIX, WINDOW_GATE
@@ -42,8 +44,6 @@ from bluegreen.dashboard.buttons import Button
 from bluegreen.dashboard.rows import OutageTimes, RolloutRow, RowGroup, outage_saved_at, row_of_record, unreadable_row
 from bluegreen.dashboard.source import READ_TIMEOUT_S, RolloutListing, RolloutSource, hold_lines
 from bluegreen.dashboard.watch import KindWatch
-from bluegreen.deployment.stores.base import RolloutHandle
-from bluegreen.deployment.stores.cluster import ClusterRollout, ClusterRolloutStore, ControlledRollout
 from bluegreen.errors import BackendError, SpecError
 from bluegreen.manifests.calendars import calendar_of, first_problem
 from bluegreen.manifests.kinds.windows import DeclaredCalendar

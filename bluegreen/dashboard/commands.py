@@ -9,21 +9,21 @@ from typing import TYPE_CHECKING, Final
 
 from attrs import evolve, frozen
 
+from bluegreen.client.commands import record_of, send_command
+from bluegreen.client.dependents import report_dependents
+from bluegreen.client.stored.finish import Goal
+from bluegreen.client.stores.base import RolloutHandle
+from bluegreen.client.undo import UndoPlan, plan_undo, send_undo
 from bluegreen.core.spec import RevisionId
 from bluegreen.dashboard.buttons import UNDO_PREFIX, buttons_for
 from bluegreen.dashboard.rows import error_message
 from bluegreen.dashboard.source import READ_TIMEOUT_S, RolloutSource
 from bluegreen.dashboard.supervisor import FallbackSupervisor
-from bluegreen.deployment.commands import record_of, send_command
-from bluegreen.deployment.dependents import report_dependents
-from bluegreen.deployment.stores.base import RolloutHandle
-from bluegreen.deployment.undo import UndoPlan, plan_undo, send_undo
 from bluegreen.engine.follow import Countdown, PolledSource, follow
-from bluegreen.engine.job.end_condition import Goal
 from bluegreen.errors import BackendError, BluegreenError, CommandError, StaleCommand
 
 if TYPE_CHECKING:
-    from bluegreen.deployment.controlled.receipt import Receipt
+    from bluegreen.client.controlled.receipt import Receipt
 
 CONFIRM_S: Final = 5.0
 """Seconds to wait for a controller to record a request."""
@@ -177,7 +177,7 @@ async def _carry_out(
 
 
 async def _confirmation(handle: RolloutHandle, receipt: Receipt, sent: str) -> PressResult:
-    from bluegreen.deployment.controlled.rollout_object import RolloutObject
+    from bluegreen.client.controlled.rollout_object import RolloutObject
 
     answer = Countdown(CONFIRM_S)
 

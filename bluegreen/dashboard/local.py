@@ -8,10 +8,10 @@ from typing import Final
 
 from bluegreen.backends.local.state.calendars import CalendarFiles
 from bluegreen.backends.local.state.state_dir import place
+from bluegreen.client.stores.base import RolloutHandle, RolloutStore
+from bluegreen.client.stores.observe import read_state
 from bluegreen.dashboard.rows import OutageTimes, RolloutRow, error_message, row_of_view, unreadable_row
 from bluegreen.dashboard.source import READ_TIMEOUT_S, RolloutListing, RolloutSource, hold_lines
-from bluegreen.deployment.stores.base import RolloutHandle, RolloutStore
-from bluegreen.deployment.stores.observe import read_state
 
 _CONCURRENT_READS: Final = 8
 

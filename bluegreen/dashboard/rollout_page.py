@@ -8,6 +8,8 @@ from xml.etree.ElementTree import Element
 
 from attrs import evolve
 
+from bluegreen.client.stores.base import RolloutHandle
+from bluegreen.client.stores.observe import read_state
 from bluegreen.core.gate_names import WINDOW_GATE
 from bluegreen.core.record import Healthy, PauseReason, Record, Rollback
 from bluegreen.core.snapshot import Observed, WorkloadsState
@@ -32,8 +34,6 @@ from bluegreen.dashboard.page import (
 )
 from bluegreen.dashboard.rows import RolloutRow, error_message, row_of_view, unreadable_row
 from bluegreen.dashboard.source import READ_TIMEOUT_S, RolloutSource
-from bluegreen.deployment.stores.base import RolloutHandle
-from bluegreen.deployment.stores.observe import read_state
 from bluegreen.errors import BackendError, IllegalCommand, SpecError
 from bluegreen.reports.gates import NOT_REACHED, GateSection, Grade
 from bluegreen.reports.html import add_message, add_sections, page_text

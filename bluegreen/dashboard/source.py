@@ -7,11 +7,11 @@ from typing import Final, Protocol
 
 from attrs import frozen
 
+from bluegreen.client.stores.base import RolloutHandle
+from bluegreen.client.stores.calendars import hold_line
 from bluegreen.core.record import Record
 from bluegreen.dashboard.buttons import Button
 from bluegreen.dashboard.rows import OutageTimes, RolloutRow
-from bluegreen.deployment.stores.base import RolloutHandle
-from bluegreen.deployment.stores.calendars import hold_line
 from bluegreen.manifests.kinds.windows import DeclaredCalendar
 
 READ_TIMEOUT_S: Final = 15.0

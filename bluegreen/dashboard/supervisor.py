@@ -5,13 +5,13 @@ from __future__ import annotations
 import asyncio
 import logging
 
+from bluegreen.client.output import LoggedProgress
+from bluegreen.client.signals import StopSignal
+from bluegreen.client.stored.finish import Goal
+from bluegreen.client.stored.supervise import run_or_follow
+from bluegreen.client.stores.base import RolloutHandle
+from bluegreen.core.exit_code import Exit
 from bluegreen.dashboard.rows import error_message
-from bluegreen.deployment.follow import run_or_follow
-from bluegreen.deployment.progress import LoggedProgress
-from bluegreen.deployment.stores.base import RolloutHandle
-from bluegreen.engine.job.end_condition import Goal
-from bluegreen.engine.job.exit_code import Exit
-from bluegreen.engine.job.signals import StopSignal
 
 log = logging.getLogger("bluegreen")
 

@@ -8,10 +8,10 @@ from __future__ import annotations
 
 from xml.etree.ElementTree import Element
 
+from bluegreen.client.undo import UndoPlan
 from bluegreen.core.undo import outcome
 from bluegreen.dashboard.buttons import UNDO_PREFIX
 from bluegreen.dashboard.page import add_form, new_frame, notice
-from bluegreen.deployment.undo import UndoPlan
 from bluegreen.reports.html import add_facts, add_message
 from bluegreen.reports.markup import add
 from bluegreen.views.rollout import images_of

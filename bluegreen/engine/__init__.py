@@ -11,7 +11,7 @@
 Modules: `engine` (the public `Engine`), `driver` (the loop), `observation`, `save_pace`, `act` and `waiting` (its
 stages), `idleness` (when it may rest), `draft` (decisions made from a cache), `tasks` and `secrets` (measurements and
 hooks), `events` (for observers), `clock`, `unexpected_errors` (bugs in adapters), `declaration` and `validation`
-(applying a rollout), `follow` (waiting for an outcome), and `release_job` and `job` (a complete release, for scripts).
+(applying a rollout), and `follow` (waiting for an outcome).
 """
 
 from __future__ import annotations
@@ -22,18 +22,11 @@ from typing import TYPE_CHECKING, Any
 if TYPE_CHECKING:
     from bluegreen.engine.driver import Step
     from bluegreen.engine.engine import Engine
-    from bluegreen.engine.job.report import ReleaseReport, ReleaseResult
-    from bluegreen.engine.release_job import release
+    from bluegreen.views.results import ReleaseResult
 
-__all__ = ["Engine", "ReleaseReport", "ReleaseResult", "Step", "release"]
+__all__ = ["Engine", "ReleaseResult", "Step"]
 
-_MODULE_OF = {
-    "Engine": "engine",
-    "ReleaseReport": "job.report",
-    "ReleaseResult": "job.report",
-    "Step": "driver",
-    "release": "release_job",
-}
+_MODULE_OF = {"Engine": "engine.engine", "ReleaseResult": "views.results", "Step": "engine.driver"}
 
 if not TYPE_CHECKING:
 
@@ -41,7 +34,7 @@ if not TYPE_CHECKING:
         """Import a public name on first use, so that code that only reads a rollout does not import the engine."""
         if name not in _MODULE_OF:
             raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-        globals()[name] = getattr(import_module(f"{__name__}.{_MODULE_OF[name]}"), name)
+        globals()[name] = getattr(import_module(f"bluegreen.{_MODULE_OF[name]}"), name)
         return globals()[name]
 
 

@@ -2,11 +2,28 @@
 
 from __future__ import annotations
 
+from enum import StrEnum
 from typing import Final
 
 from bluegreen.core.check_gate import CHECK_PREFIX
 from bluegreen.core.record import Degraded, Reason, Record
 from bluegreen.core.standing import Standing
+
+
+class ReleaseResult(StrEnum):
+    """The outcome of a release. `ReleaseReport.reason` gives the cause.
+
+    - `released`: every gate passed or was waived, and the revision has all live traffic.
+    - `refused`: the attempt failed or was superseded, and any rollback is complete.
+    - `waiting`: an operator must act.
+    - `late`: the call returned before the attempt or its rollback was over.
+    """
+
+    RELEASED = "released"
+    REFUSED = "refused"
+    WAITING = "waiting"
+    LATE = "late"
+
 
 _RESULTS: Final = {
     Standing.WAITING: ("waiting", "paused"),

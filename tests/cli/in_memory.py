@@ -20,10 +20,10 @@ from bluegreen.cli.options import CommonOptions
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.program import program
+from bluegreen.client.stores import local as local_rollouts
+from bluegreen.client.stores.base import RolloutHandle, RolloutStore
 from bluegreen.core.snapshot import RevisionState
 from bluegreen.core.spec import Rollout
-from bluegreen.deployment.stores import local as local_rollouts
-from bluegreen.deployment.stores.base import RolloutHandle, RolloutStore
 from bluegreen.engine import Engine
 from bluegreen.errors import BluegreenError, DriverBusy
 from bluegreen.ports import Backend, Stored

@@ -14,15 +14,15 @@ from bluegreen.backends import memory
 from bluegreen.backends.memory.objects import revision_of
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.output.screen import Screen
+from bluegreen.client.signals import StopSignal
+from bluegreen.client.stored.finish import Ending, Goal, Until
+from bluegreen.client.stored.supervise import CommandSession, run_or_follow
+from bluegreen.client.stores.base import RolloutHandle
+from bluegreen.client.unstarted import current_revision
 from bluegreen.core.gates import Answer, CannotSay, Gate, No, Release, Stage, WaitUntil, Yes
 from bluegreen.core.record import PauseReason
 from bluegreen.core.snapshot import Key, Outcome
 from bluegreen.core.spec import BlueGreen, Hook, HookPoint, RolloutPolicy
-from bluegreen.deployment.follow import CommandSession, run_or_follow
-from bluegreen.deployment.stores.base import RolloutHandle
-from bluegreen.deployment.unstarted import current_revision
-from bluegreen.engine.job.end_condition import Ending, Goal, Until
-from bluegreen.engine.job.signals import StopSignal
 from bluegreen.errors import IllegalCommand
 from bluegreen.ports import Hooks, Stored
 from bluegreen.testing.virtual_time import run

@@ -9,7 +9,7 @@ from attrs import evolve
 from bluegreen.backends.kubernetes import Connection
 from bluegreen.backends.kubernetes.cache.informer import Informers
 from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, ROLLOUT, SERVICE
-from bluegreen.deployment.stores.cluster import ClusterRolloutStore
+from bluegreen.client.stores.cluster import ClusterRolloutStore
 from tests.controller.simulated.api import SimulatedApi
 from tests.controller.simulated.server import Server
 from tests.lint.found import rollout

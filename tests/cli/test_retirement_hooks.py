@@ -11,11 +11,11 @@ import pytest
 import yaml
 from junitparser import JUnitXml
 
-from bluegreen import deploy_async, load
+from bluegreen import deploy_async, load, release
 from bluegreen.backends import memory
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.core.snapshot import Key, Outcome
-from bluegreen.engine import Engine, release
+from bluegreen.engine import Engine
 from bluegreen.testing import virtual_time
 from tests.cli.in_memory import Machine, MemoryRollout, play
 

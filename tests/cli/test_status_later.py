@@ -8,6 +8,8 @@ import pytest
 from attrs import evolve
 
 from bluegreen.cli.exit_codes import Exit
+from bluegreen.client.state import RolloutState
+from bluegreen.client.stored.finish import Goal, Until, ending_of, status_ending
 from bluegreen.core.actions import Prepare
 from bluegreen.core.commands import abort
 from bluegreen.core.snapshot import NOTHING, Target
@@ -15,8 +17,6 @@ from bluegreen.core.spec import OnFailure, ProbeSpec, RouterSpec
 from bluegreen.dashboard.commands import press
 from bluegreen.dashboard.local import LocalSource
 from bluegreen.dashboard.rollout_page import RolloutPage
-from bluegreen.engine.job.end_condition import Goal, Until, ending_of, status_ending
-from bluegreen.engine.job.state import RolloutState
 from bluegreen.engine.observation import Observation
 from bluegreen.errors import IllegalCommand
 from bluegreen.ports import Stored

@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from bluegreen.engine.job.exit_code import Exit
+from bluegreen.core.exit_code import Exit
 from tests.contract.modes import scenario
 from tests.contract.shop import COLD, WARM, Shop
 from tests.contract.world import Health

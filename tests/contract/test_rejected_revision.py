@@ -4,8 +4,8 @@ import asyncio
 
 import pytest
 
-from bluegreen.engine.job.evidence import NOT_TRIED
-from bluegreen.engine.job.exit_code import Exit
+from bluegreen.client.job.evidence import NOT_TRIED
+from bluegreen.core.exit_code import Exit
 from tests.contract.manifest import ERROR_RATE
 from tests.contract.modes import scenario
 from tests.contract.shop import COLD, WARM, Shop

@@ -2,7 +2,7 @@
 
 import pytest
 
-from bluegreen.engine.job.exit_code import Exit
+from bluegreen.core.exit_code import Exit
 from tests.contract.manifest import ERROR_RATE
 from tests.contract.modes import scenario
 from tests.contract.shop import COLD, Shop

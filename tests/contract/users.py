@@ -25,12 +25,12 @@ from bluegreen.cli.options import CommonOptions
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.program import program
+from bluegreen.client.job.report import ReleaseReport
 from bluegreen.controller.controller import Controller
 from bluegreen.core import commands
+from bluegreen.core.exit_code import Exit, code_of
 from bluegreen.core.record import Degraded, Healthy, Paused, PauseReason, Record
 from bluegreen.engine.engine import Engine
-from bluegreen.engine.job.exit_code import Exit, code_of
-from bluegreen.engine.job.report import ReleaseReport
 from bluegreen.errors import BluegreenError
 from bluegreen.manifests import load_path
 from tests.contract.manifest import NAME

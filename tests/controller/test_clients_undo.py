@@ -25,14 +25,14 @@ from bluegreen.backends.kubernetes.client.kinds import (
 from bluegreen.backends.kubernetes.rollout_client import record_in
 from bluegreen.backends.kubernetes.workloads.workload_ref import KINDS
 from bluegreen.cli.program import program
+from bluegreen.client.stores.cluster import ClusterRolloutStore
+from bluegreen.client.undo import plan_undo, send_undo
 from bluegreen.controller.install.rbac import user_roles
 from bluegreen.controller.status.command_requests import REQUEST_PREFIX, request_types
 from bluegreen.core.record import has_ended
 from bluegreen.core.spec import BlueGreen, Rollout
 from bluegreen.dashboard.buttons import buttons_for
 from bluegreen.dashboard.cluster import _of_rollout_object
-from bluegreen.deployment.stores.cluster import ClusterRolloutStore
-from bluegreen.deployment.undo import plan_undo, send_undo
 from bluegreen.errors import StaleCommand
 from tests.controller.pipeline import Pipeline
 from tests.controller.shop import ACTIVE, PREVIEW, template
@@ -248,8 +248,8 @@ async def test_a_promoter_is_told_to_abort(world, cli, cluster, tmp_path):
 
 
 async def test_without_an_answer_from_the_controller_undo_never_goes_further_back(world, cli, monkeypatch):
-    monkeypatch.setattr("bluegreen.deployment.controlled.follow.NOTICE_S", 0)
-    monkeypatch.setattr("bluegreen.deployment.controlled.undo.CATCH_UP_S", 0)
+    monkeypatch.setattr("bluegreen.client.controlled.follow.NOTICE_S", 0)
+    monkeypatch.setattr("bluegreen.client.controlled.undo.CATCH_UP_S", 0)
     monkeypatch.setattr("bluegreen.cli.release.controlled.BEGIN_S", 0)
     shop = await released(world, "v1", "v2")
     await mark(shop, labels={INSTANCE: "no-controller"})

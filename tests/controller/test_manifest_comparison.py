@@ -21,10 +21,10 @@ from bluegreen.backends.kubernetes.client.kinds import (
 )
 from bluegreen.backends.kubernetes.rbac_manifest import RIGHTS, rules_of
 from bluegreen.backends.kubernetes.rollout_client import RolloutClient
+from bluegreen.client.manifest import read_manifest
+from bluegreen.client.stores.calendars import freeze_object
+from bluegreen.client.stores.cluster import ClusterRolloutStore
 from bluegreen.core.spec.policy_version import POLICY_VERSION
-from bluegreen.deployment.manifest import read_manifest
-from bluegreen.deployment.stores.calendars import freeze_object
-from bluegreen.deployment.stores.cluster import ClusterRolloutStore
 from bluegreen.errors import CommandError, SpecError
 from bluegreen.manifests import load_path
 from tests.backends.kubernetes.embedding import allow

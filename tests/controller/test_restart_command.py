@@ -11,10 +11,10 @@ import pytest
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.kinds import ROLLOUT
 from bluegreen.cli.exit_codes import Exit
-from bluegreen.deployment import hand_over
-from bluegreen.deployment.cluster_restart import restart_pods
-from bluegreen.deployment.progress import LoggedProgress
-from bluegreen.engine.job.signals import StopSignal
+from bluegreen.client import hand_over
+from bluegreen.client.cluster_restart import restart_pods
+from bluegreen.client.output import LoggedProgress
+from bluegreen.client.signals import StopSignal
 from tests.cli.support import BLUEGREEN, ROOT, Manifest
 from tests.cluster.cluster import Cluster
 from tests.controller.reconcilers.rollout.test_pod_restarts import minded, spec_of, status, uids

@@ -5,24 +5,24 @@ from types import SimpleNamespace
 import pytest
 from attrs import evolve
 
+from bluegreen.client.controlled.follow import until_goal
+from bluegreen.client.output import LoggedProgress
+from bluegreen.client.signals import StopSignal
+from bluegreen.client.stored.finish import Goal, Until
 from bluegreen.codec import dump_record
 from bluegreen.controller.argo.takeover import latest_record
 from bluegreen.controller.observability.rollout_events import RolloutTracker
 from bluegreen.controller.status.record_condition import condition_of, needs_write
+from bluegreen.core.exit_code import Exit
 from bluegreen.core.record import DependencyNeed
 from bluegreen.core.retirement import unfit_reason
-from bluegreen.deployment.controlled.follow import until_goal
-from bluegreen.deployment.progress import LoggedProgress
 from bluegreen.engine.events import Saved
-from bluegreen.engine.job.end_condition import Goal, Until
-from bluegreen.engine.job.exit_code import Exit
-from bluegreen.engine.job.signals import StopSignal
 from bluegreen.notifications.argo.names import EVENT_REASONS
 from bluegreen.notifications.policy.events import RecordChange, events_in
+from tests.client.test_controlled import seen
+from tests.client.test_hand_over import HEALTHY, Scripted
 from tests.controller.objects import declared
 from tests.core.decide.test_retirement_hooks import GATE, contracted, finish, started
-from tests.deployment.test_controlled import seen
-from tests.deployment.test_hand_over import HEALTHY, Scripted
 from tests.support.worlds import V1, V2
 
 

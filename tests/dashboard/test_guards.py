@@ -15,10 +15,10 @@ import aiohttp
 import pytest
 from yarl import URL
 
+from bluegreen.client.stores.local import LocalRolloutStore
 from bluegreen.dashboard.browser import open_browser
 from bluegreen.dashboard.local import LocalSource
 from bluegreen.dashboard.server import serve
-from bluegreen.deployment.stores.local import LocalRolloutStore
 from bluegreen.errors import CommandError
 
 pytestmark = pytest.mark.real

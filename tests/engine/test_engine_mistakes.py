@@ -6,11 +6,11 @@ import logging
 import pytest
 from attrs import evolve
 
-from bluegreen import Backend, Engine, Healthy
+from bluegreen import Backend, Engine, Healthy, release
 from bluegreen.backends.memory import World, backend_for
 from bluegreen.core.gates import CannotSay
 from bluegreen.core.spec import Hook, HookPoint
-from bluegreen.engine import ReleaseResult, release
+from bluegreen.engine import ReleaseResult
 from bluegreen.errors import BackendError, WaitTimedOut
 from bluegreen.ports import Watched
 from tests.support.engines import driving, virtual

@@ -7,10 +7,10 @@ import pytest
 
 from bluegreen import Engine
 from bluegreen.backends import memory
+from bluegreen.client.signals import StopSignal
+from bluegreen.core.exit_code import Exit
 from bluegreen.engine.engine import driver_of
 from bluegreen.engine.follow import EngineSource, PolledSource, follow
-from bluegreen.engine.job.exit_code import Exit
-from bluegreen.engine.job.signals import StopSignal
 from bluegreen.errors import BackendError
 from bluegreen.testing.virtual_time import run
 from tests.cli.test_end_condition import AUTOMATIC, rollout

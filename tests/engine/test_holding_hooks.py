@@ -7,13 +7,13 @@ import pytest
 from attrs import evolve
 
 from bluegreen import release
+from bluegreen.client.state import RolloutState
+from bluegreen.client.stored.finish import Goal, Until
 from bluegreen.core import commands
+from bluegreen.core.exit_code import Exit
 from bluegreen.core.hook_runs import holding_hooks
 from bluegreen.core.record import EntryKind
 from bluegreen.core.spec import HookPoint
-from bluegreen.engine.job.end_condition import Goal, Until
-from bluegreen.engine.job.exit_code import Exit
-from bluegreen.engine.job.state import RolloutState
 from bluegreen.testing import virtual_time
 from tests.core.decide.test_always_hooks import Logged
 from tests.reports.releases import MIGRATE

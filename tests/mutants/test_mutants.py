@@ -37,8 +37,10 @@ AREAS = {
     "cli": (
         "bluegreen/cli/",
         "bluegreen/core/standing.py",
-        "bluegreen/deployment/",
-        "bluegreen/engine/job/",
+        "bluegreen/client/",
+        "bluegreen/operator/",
+        "bluegreen/core/progress.py",
+        "bluegreen/core/verdict.py",
         "bluegreen/backends/local/state/lock.py",
     ),
     "controller": ("bluegreen/controller/",),

@@ -9,10 +9,10 @@ import pytest
 from attrs import evolve
 
 from bluegreen import reports
+from bluegreen.client.job import check
 from bluegreen.core import commands
 from bluegreen.core.check_gate import CheckGate
 from bluegreen.core.spec import Dependency, OnHookFailure
-from bluegreen.engine.job import check
 from bluegreen.views.report_content import ReportContent
 from tests.reports.releases import HOSTILE, MIGRATE, NOISE, content_of, hostile, measure, shop
 from tests.support.analyses import after, analysis, answer, before, metric

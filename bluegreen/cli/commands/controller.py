@@ -15,7 +15,7 @@ from bluegreen.cli.commands.preflight import show_skipped_rollouts
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.options import CommonOptions, checking_command, manifest_option, run_to_exit_code, seconds
 from bluegreen.cli.output.screen import Screen
-from bluegreen.engine.job.signals import StopSignal
+from bluegreen.client.signals import StopSignal
 from bluegreen.manifests import read
 
 IMAGE = f"bluegreen:{version('bluegreen')}"

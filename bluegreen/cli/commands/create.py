@@ -18,14 +18,14 @@ from bluegreen.cli.options import KUBERNETES, CommonOptions, manifest_option, re
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.render import add_measurements
 from bluegreen.cli.output.screen import Screen
+from bluegreen.client.signals import StopSignal
+from bluegreen.client.stores.secrets import check_secrets, secrets_in
 from bluegreen.core.analysis.job_results import JOB
 from bluegreen.core.analysis.run import RunContext, advance, definition_of
 from bluegreen.core.json_values import printable
 from bluegreen.core.runs import AnalysisPhase, AnalysisRun
 from bluegreen.core.spec import Analysis, BlueGreen, RevisionId, Rollout
-from bluegreen.deployment.stores.secrets import check_secrets, secrets_in
 from bluegreen.engine.clock import Clock
-from bluegreen.engine.job.signals import StopSignal
 from bluegreen.engine.tasks import Tasks
 from bluegreen.errors import CommandError
 from bluegreen.metrics import Context, Providers
@@ -148,7 +148,7 @@ async def _connect(
         return {}, secrets_in(common.secrets)
     from bluegreen.backends.kubernetes.jobs import JobMetric  # The Kubernetes client takes 0.5 s to import.
     from bluegreen.backends.kubernetes.secrets import KubernetesSecrets
-    from bluegreen.deployment.stores.cluster import DEFAULT, ClusterRolloutStore
+    from bluegreen.client.stores.cluster import DEFAULT, ClusterRolloutStore
 
     namespace, *others = sorted(set(namespaces) - {"", DEFAULT}) or [DEFAULT]
     if others:

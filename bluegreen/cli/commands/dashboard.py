@@ -13,7 +13,7 @@ from bluegreen.cli.options import LOCAL, CommonOptions, reconciling_command
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.plain import echo
 from bluegreen.cli.output.screen import Screen
-from bluegreen.engine.job.signals import StopSignal
+from bluegreen.client.signals import StopSignal
 
 if TYPE_CHECKING:
     from bluegreen.dashboard.source import RolloutSource

@@ -14,16 +14,16 @@ from bluegreen.cli.options import CommonOptions, command
 from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.dependents import warn_of_dependents
 from bluegreen.cli.release.release_command import follow_saved, release_command, save_and_follow
+from bluegreen.client.lookup import find, find_all, find_any
+from bluegreen.client.operator_command import user
+from bluegreen.client.stored.finish import Goal, Until
+from bluegreen.client.stores.base import NoSuchRollout, RolloutHandle
+from bluegreen.client.undo import plan_undo, send_undo
+from bluegreen.client.version_label import warn_of_set_image
 from bluegreen.core import commands
 from bluegreen.core.actions import router_names
 from bluegreen.core.spec import RevisionId, Rollout
-from bluegreen.deployment.lookup import find, find_all, find_any
-from bluegreen.deployment.operator_command import user
-from bluegreen.deployment.stores.base import NoSuchRollout, RolloutHandle
-from bluegreen.deployment.undo import plan_undo, send_undo
-from bluegreen.deployment.version_label import warn_of_set_image
 from bluegreen.engine import Engine
-from bluegreen.engine.job.end_condition import Goal, Until
 from bluegreen.errors import BluegreenError, CommandError, PermanentBackendError
 from bluegreen.views.rollout import images_of
 
@@ -108,7 +108,7 @@ async def set_image(
     await warn_of_set_image(store_of(common), handle, image, container if equals else None, screen.echo)
     if handle.is_controlled:
         from bluegreen.cli.release.controlled import follow_change  # slow to import
-        from bluegreen.deployment.controlled import spec
+        from bluegreen.client.controlled import spec
 
         receipt = await spec.set_image(handle, image, container if equals else None)
         return await follow_change(common, screen, handle, receipt, Goal(Until(until), receipt.revision), timeout_s)

@@ -22,15 +22,15 @@ from bluegreen.cli.output.progress import no_supervisor_notice
 from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.next_steps import print_how_to_continue
 from bluegreen.cli.release.retirement_notices import hook_notices
+from bluegreen.client.lookup import all_rollouts, find, find_any
+from bluegreen.client.signals import StopSignal
+from bluegreen.client.state import RolloutState
+from bluegreen.client.stored.finish import release_failed, status_ending
+from bluegreen.client.stores.base import NoSuchRollout, RolloutHandle
+from bluegreen.client.stores.observe import RolloutReader, read_state
 from bluegreen.core.gate_names import APPROVAL_GATE_PREFIX, WINDOW_GATE
 from bluegreen.core.spec import JSON, Rollout
-from bluegreen.deployment.lookup import all_rollouts, find, find_any
-from bluegreen.deployment.stores.base import NoSuchRollout, RolloutHandle
-from bluegreen.deployment.stores.observe import RolloutReader, read_state
 from bluegreen.engine.follow import Countdown, PolledSource, follow
-from bluegreen.engine.job.end_condition import release_failed, status_ending
-from bluegreen.engine.job.signals import StopSignal
-from bluegreen.engine.job.state import RolloutState
 from bluegreen.errors import BluegreenError, SpecError
 from bluegreen.views.history import history_rows, history_table
 from bluegreen.views.rollout import (

@@ -12,10 +12,10 @@ from collections.abc import Mapping
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.plain import echo
 from bluegreen.cli.output.screen import Screen
+from bluegreen.client.stores.base import RolloutHandle
 from bluegreen.core.record import Record
 from bluegreen.core.retirement import unfit_mark
 from bluegreen.core.snapshot import Key, Outcome
-from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.errors import CommandError
 from bluegreen.views.hooks import HookView, hook_name, hooks_in
 

@@ -15,12 +15,12 @@ from bluegreen.cli.options import CommonOptions, command
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.plain import echo
 from bluegreen.cli.output.screen import Screen
+from bluegreen.client.lookup import find_any
+from bluegreen.client.signals import StopSignal
+from bluegreen.client.stores.base import PrintedLine, RolloutHandle
+from bluegreen.client.stores.observe import read_state
 from bluegreen.core.spec import RevisionId
 from bluegreen.core.units import UnitError, duration_s
-from bluegreen.deployment.lookup import find_any
-from bluegreen.deployment.stores.base import PrintedLine, RolloutHandle
-from bluegreen.deployment.stores.observe import read_state
-from bluegreen.engine.job.signals import StopSignal
 from bluegreen.errors import CommandError
 from bluegreen.views.rollout import RolloutView
 from bluegreen.views.text import format_time

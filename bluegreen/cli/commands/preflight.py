@@ -13,8 +13,8 @@ from bluegreen.backends.router_plugins import EXPERIMENTAL
 from bluegreen.cli.lookup import store_of
 from bluegreen.cli.options import KUBERNETES, LOCAL, CommonOptions
 from bluegreen.cli.output.plain import echo
+from bluegreen.client.stores.base import RolloutStore
 from bluegreen.core.spec import LocalSpec, Rollout
-from bluegreen.deployment.stores.base import RolloutStore
 from bluegreen.errors import Problem
 from bluegreen.manifests import Check, CheckAround, Loaded, ManifestProblem, read
 from bluegreen.manifests.assemble import assemble

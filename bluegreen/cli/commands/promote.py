@@ -15,19 +15,19 @@ from bluegreen.cli.options import CommonOptions, reconciling_command, timeout_op
 from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.dependents import warn_of_dependents
 from bluegreen.cli.release.release_command import release_command, save_and_follow
+from bluegreen.client.commands import record_of, save_command
+from bluegreen.client.lookup import find_any, revision_id
+from bluegreen.client.operator_command import OperatorCommand, user
+from bluegreen.client.stored.finish import Goal, Until, is_holding_gate
+from bluegreen.client.stores.base import RolloutHandle
+from bluegreen.client.stores.observe import RolloutReader
+from bluegreen.client.undo import must_not_be_returning
+from bluegreen.client.unstarted import current_revision, must_have_started
 from bluegreen.core import commands
 from bluegreen.core.retirement import failed_hook
 from bluegreen.core.spec import RevisionId, revision_name
-from bluegreen.deployment.commands import record_of, save_command
-from bluegreen.deployment.lookup import find_any, revision_id
-from bluegreen.deployment.operator_command import OperatorCommand, user
-from bluegreen.deployment.stores.base import RolloutHandle
-from bluegreen.deployment.stores.observe import RolloutReader
-from bluegreen.deployment.undo import must_not_be_returning
-from bluegreen.deployment.unstarted import current_revision, must_have_started
 from bluegreen.engine import Engine
 from bluegreen.engine.clock import Clock
-from bluegreen.engine.job.end_condition import Goal, Until, is_holding_gate
 from bluegreen.errors import CommandError
 from bluegreen.views.rollout import summary
 
@@ -209,7 +209,7 @@ async def _set_paused(
 ) -> Exit:
     """Pause a controller's Rollout, or resume it and follow its release until `goal`."""
     from bluegreen.cli.release.controlled import follow_change  # slow to import
-    from bluegreen.deployment.controlled.spec import set_paused
+    from bluegreen.client.controlled.spec import set_paused
 
     return await follow_change(common, screen, handle, await set_paused(handle, goal is None), goal, timeout_s)
 

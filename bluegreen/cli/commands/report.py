@@ -11,10 +11,10 @@ from bluegreen.cli.options import CommonOptions, command
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.plain import echo, without_runner_commands
 from bluegreen.cli.output.screen import Screen
+from bluegreen.client.lookup import find
+from bluegreen.client.stores.observe import read_state
 from bluegreen.core.record import Record
 from bluegreen.core.spec import Rollout
-from bluegreen.deployment.lookup import find
-from bluegreen.deployment.stores.observe import read_state
 from bluegreen.errors import BackendError, BluegreenError, CommandError
 from bluegreen.reports.latest import latest_attempt
 from bluegreen.views.live_period import is_rolled_back, live_period

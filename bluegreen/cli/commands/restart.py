@@ -10,10 +10,10 @@ from bluegreen.cli.options import KUBERNETES, CommonOptions, reconciling_command
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.plain import echo
 from bluegreen.cli.output.screen import Screen
-from bluegreen.deployment.lookup import find
-from bluegreen.deployment.stores.base import RolloutHandle
-from bluegreen.engine.job.end_condition import Ending
-from bluegreen.engine.job.signals import StopSignal
+from bluegreen.client.lookup import find
+from bluegreen.client.signals import StopSignal
+from bluegreen.client.stored.finish import Ending
+from bluegreen.client.stores.base import RolloutHandle
 from bluegreen.errors import CommandError
 
 
@@ -50,8 +50,8 @@ async def _restart_on_this_machine(
     common: CommonOptions, screen: Screen, name: str | None, stop: StopSignal
 ) -> tuple[RolloutHandle, Ending]:
     # The local backend needs Linux.
-    from bluegreen.deployment.restart import restart_replicas
-    from bluegreen.deployment.stores.local import LocalRollout
+    from bluegreen.client.restart import restart_replicas
+    from bluegreen.client.stores.local import LocalRollout
 
     handle = await find(store_of(common), name)
     assert isinstance(handle, LocalRollout)
@@ -64,8 +64,8 @@ async def _restart_on_cluster(
     common: CommonOptions, screen: Screen, name: str | None, stop: StopSignal
 ) -> tuple[RolloutHandle, Ending]:
     # The Kubernetes client is slow to import.
-    from bluegreen.deployment.cluster_restart import restart_pods
-    from bluegreen.deployment.stores.cluster import ClusterRolloutStore, ControlledRollout
+    from bluegreen.client.cluster_restart import restart_pods
+    from bluegreen.client.stores.cluster import ClusterRolloutStore, ControlledRollout
 
     if name is None:
         raise CommandError("on Kubernetes, name the Rollout object: bluegreen restart NAME")

@@ -23,16 +23,16 @@ from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.release_command import until_option
 from bluegreen.cli.release.report_files import ReportFiles
 from bluegreen.cli.release.start import release
+from bluegreen.client.job.job import ROLLBACK_TIMEOUT_S, JobOptions
+from bluegreen.client.lookup import find_all, names_of
+from bluegreen.client.manifest import only_rollout, read_manifest, select_rollouts, show_warnings, with_image
+from bluegreen.client.operator_command import user
+from bluegreen.client.signals import StopSignal
+from bluegreen.client.stored.finish import Until
+from bluegreen.client.stored.supervise import run_or_follow
+from bluegreen.client.stores.base import RolloutHandle
+from bluegreen.client.version_label import warn_of_image_option
 from bluegreen.core.units import backoff_s
-from bluegreen.deployment.follow import run_or_follow
-from bluegreen.deployment.lookup import find_all, names_of
-from bluegreen.deployment.manifest import only_rollout, read_manifest, select_rollouts, show_warnings, with_image
-from bluegreen.deployment.operator_command import user
-from bluegreen.deployment.stores.base import RolloutHandle
-from bluegreen.deployment.version_label import warn_of_image_option
-from bluegreen.engine.job.end_condition import Until
-from bluegreen.engine.job.job import ROLLBACK_TIMEOUT_S, JobOptions
-from bluegreen.engine.job.signals import StopSignal
 from bluegreen.errors import PermanentBackendError
 from bluegreen.io.descriptors import DescriptorLimit
 from bluegreen.io.file_watch import FileWatch

@@ -17,22 +17,22 @@ from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.next_steps import continuation_hints, failure_hints, is_stable_down
 from bluegreen.cli.release.retirement_notices import failure_notices
+from bluegreen.client.commands import send_command
+from bluegreen.client.controlled.follow import status_lines, until_goal, until_recorded
+from bluegreen.client.controlled.receipt import ApprovalReceipt, Receipt, RequestReceipt, SpecReceipt
+from bluegreen.client.controlled.rollout_object import RolloutObject, no_release_yet
+from bluegreen.client.operator_command import OperatorCommand
+from bluegreen.client.signals import StopSignal
+from bluegreen.client.stored.finish import Ending, Goal
+from bluegreen.client.stores.base import RolloutHandle
+from bluegreen.client.stores.observe import read_state
+from bluegreen.client.unstarted import BEGIN_S, abort_target, must_not_be_queued
 from bluegreen.core.gate_names import UNFIT_GATE, WINDOW_GATE
 from bluegreen.core.record import Healthy, Paused, PauseReason, Promoting, Record, has_ended
 from bluegreen.core.retirement import failed_hook
 from bluegreen.core.spec import RevisionId
 from bluegreen.core.standing import GIVEN_UP, standing_of
-from bluegreen.deployment.commands import send_command
-from bluegreen.deployment.controlled.follow import status_lines, until_goal, until_recorded
-from bluegreen.deployment.controlled.receipt import ApprovalReceipt, Receipt, RequestReceipt, SpecReceipt
-from bluegreen.deployment.controlled.rollout_object import RolloutObject, no_release_yet
-from bluegreen.deployment.operator_command import OperatorCommand
-from bluegreen.deployment.stores.base import RolloutHandle
-from bluegreen.deployment.stores.observe import read_state
-from bluegreen.deployment.unstarted import BEGIN_S, abort_target, must_not_be_queued
 from bluegreen.engine.follow import Countdown, PolledSource, follow
-from bluegreen.engine.job.end_condition import Ending, Goal
-from bluegreen.engine.job.signals import StopSignal
 from bluegreen.errors import BluegreenError, IllegalCommand
 from bluegreen.views.rollout import RolloutView
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 from bluegreen.cli.lookup import store_of
 from bluegreen.cli.options import CommonOptions
 from bluegreen.cli.output.plain import echo
+from bluegreen.client.dependents import search_dependents
+from bluegreen.client.stores.base import RolloutHandle
 from bluegreen.core.spec import RevisionId
-from bluegreen.deployment.dependents import search_dependents
-from bluegreen.deployment.stores.base import RolloutHandle
 
 
 async def warn_of_dependents(

@@ -13,13 +13,13 @@ from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.options import LOCAL, CommonOptions
 from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.retirement_notices import hook_notices
+from bluegreen.client.stored.finish import Ending
+from bluegreen.client.stores.base import RolloutHandle
 from bluegreen.core.gate_names import AFTER_GATE_PREFIX, APPROVAL_GATE_PREFIX, UNFIT_GATE, WINDOW_GATE
 from bluegreen.core.gates import PROMOTION
 from bluegreen.core.hook_runs import due_abort_gates
 from bluegreen.core.python_gates import STAND_IN_NAMES, MissingGate
 from bluegreen.core.record import RECOVERING, Degraded, Paused, PauseReason, Reason, Record, WaiverKind
-from bluegreen.deployment.stores.base import RolloutHandle
-from bluegreen.engine.job.end_condition import Ending
 from bluegreen.errors import BluegreenError, driver_words
 from bluegreen.ports import Stored
 from bluegreen.views.rollout import (

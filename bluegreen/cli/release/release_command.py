@@ -13,12 +13,12 @@ from bluegreen.cli.options import CommandFunction, CommonOptions, reconciling_co
 from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.next_steps import print_next_steps
 from bluegreen.cli.release.retirement_notices import hooks_exit_code
+from bluegreen.client.signals import StopSignal
+from bluegreen.client.stored.finish import Goal, Until
+from bluegreen.client.stored.supervise import run_or_follow
+from bluegreen.client.stores.base import RolloutHandle
 from bluegreen.core.spec import RevisionId, Rollout
-from bluegreen.deployment.follow import run_or_follow
-from bluegreen.deployment.stores.base import RolloutHandle
 from bluegreen.engine import Engine
-from bluegreen.engine.job.end_condition import Goal, Until
-from bluegreen.engine.job.signals import StopSignal
 from bluegreen.errors import driver_words
 
 type Save = Callable[[Engine], Awaitable[RevisionId]]

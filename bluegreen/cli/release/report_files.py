@@ -10,8 +10,8 @@ from pathlib import Path
 
 from bluegreen import reports
 from bluegreen.cli.output.screen import Screen
+from bluegreen.client.job.report import ReleaseReport
 from bluegreen.core.spec import Rollout
-from bluegreen.engine.job.report import ReleaseReport
 from bluegreen.errors import BluegreenError
 from bluegreen.views.report_content import ReportContent
 

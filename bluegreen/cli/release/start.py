@@ -12,16 +12,17 @@ from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.next_steps import print_next_steps
 from bluegreen.cli.release.report_files import ReportFiles
 from bluegreen.cli.release.retirement_notices import failure_notices
+from bluegreen.client.job.job import JobOptions
+from bluegreen.client.job.report import ReleaseReport
+from bluegreen.client.manifest import objects_for
+from bluegreen.client.order import PlannedRelease, plan_releases, release_in_order
+from bluegreen.client.run import FinishedRelease, await_hooks, is_unchanged, release_manifest
+from bluegreen.client.signals import StopSignal
+from bluegreen.client.stored.finish import Ending
 from bluegreen.core.spec import Rollout
-from bluegreen.deployment.manifest import objects_for
-from bluegreen.deployment.order import PlannedRelease, plan_releases, release_in_order
-from bluegreen.deployment.run import FinishedRelease, await_hooks, is_unchanged, release_manifest
-from bluegreen.engine.job.end_condition import Ending
-from bluegreen.engine.job.job import JobOptions
-from bluegreen.engine.job.report import ReleaseReport, ReleaseResult
-from bluegreen.engine.job.signals import StopSignal
 from bluegreen.errors import BluegreenError
 from bluegreen.manifests import Loaded
+from bluegreen.views.results import ReleaseResult
 
 
 async def release(

@@ -16,7 +16,7 @@ from bluegreen import promote
 from bluegreen.backends.kubernetes.lease import lease_spec
 from bluegreen.backends.kubernetes.owners import owned_by
 from bluegreen.cli.program import program
-from bluegreen.deployment.stores.observe import RolloutReader
+from bluegreen.client.stores.observe import RolloutReader
 from bluegreen.errors import CommandError
 from tests.backends.kubernetes.jobs.support import SLEEPS
 from tests.cli.support import BLUEGREEN, environment, read_until

@@ -17,9 +17,9 @@ from bluegreen.backends.kubernetes.client.errors import NotFound, Refused
 from bluegreen.backends.kubernetes.client.kinds import CONFIG_MAP, HASH_LABEL, NAMESPACE, SERVICE
 from bluegreen.backends.kubernetes.owners import owner_reference
 from bluegreen.backends.kubernetes.services import create_service
+from bluegreen.client.stores.cluster import ClusterRolloutStore
 from bluegreen.core.gates import Yes
 from bluegreen.core.spec import RouterSpec
-from bluegreen.deployment.stores.cluster import ClusterRolloutStore
 from bluegreen.errors import BackendError
 from tests.backends.kubernetes import shop
 from tests.backends.kubernetes.embedding import QUICK, declared, names_of

@@ -15,12 +15,12 @@ from bluegreen.backends.kubernetes.dependencies import ClusterDependencies
 from bluegreen.backends.kubernetes.lease import lease_spec
 from bluegreen.backends.kubernetes.workloads.revisions import ReplicaSetRevision
 from bluegreen.backends.kubernetes.workloads.terminating import TerminatingPods
+from bluegreen.client.job.order import PlaceInOrder
+from bluegreen.client.stored.finish import Goal
+from bluegreen.client.stores.given import GivenBackendRollout
+from bluegreen.client.stores.observe import RolloutReader
+from bluegreen.core.exit_code import Exit
 from bluegreen.core.spec import BlueGreen, Dependency, Rollout, RolloutPolicy, ScaleDown, WorkloadRef
-from bluegreen.deployment.stores.given import GivenBackendRollout
-from bluegreen.deployment.stores.observe import RolloutReader
-from bluegreen.engine.job.end_condition import Goal
-from bluegreen.engine.job.exit_code import Exit
-from bluegreen.engine.job.order import PlaceInOrder
 from bluegreen.testing import virtual_time
 from tests.controller.simulated.api import SimulatedApi
 from tests.controller.simulated.machinery import Machinery

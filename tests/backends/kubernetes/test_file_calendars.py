@@ -4,7 +4,7 @@ import pytest
 
 from bluegreen import deploy_async
 from bluegreen.backends.kubernetes.client.kinds import NAMESPACE, SERVICE
-from bluegreen.deployment.stores.calendars import freeze_object
+from bluegreen.client.stores.calendars import freeze_object
 from bluegreen.errors import CommandError
 from tests.cli.support import Manifest
 

@@ -29,12 +29,12 @@ from bluegreen.backends.kubernetes.jobs.hooks import JobJournal
 from bluegreen.backends.kubernetes.lease import lease_spec
 from bluegreen.backends.kubernetes.owners import is_live, is_namesake, read_owner
 from bluegreen.backends.kubernetes.rbac_manifest import RIGHTS, rules_of
+from bluegreen.client.output import LoggedProgress
+from bluegreen.client.signals import StopSignal
+from bluegreen.client.stored.supervise import run_or_follow
+from bluegreen.client.stores.cluster import ClusterRolloutStore
+from bluegreen.core.exit_code import Exit
 from bluegreen.core.spec import Hook, HookPoint
-from bluegreen.deployment.follow import run_or_follow
-from bluegreen.deployment.progress import LoggedProgress
-from bluegreen.deployment.stores.cluster import ClusterRolloutStore
-from bluegreen.engine.job.exit_code import Exit
-from bluegreen.engine.job.signals import StopSignal
 from bluegreen.errors import BackendError, PermanentBackendError, RecordError, SpecError
 from tests.backends.kubernetes.embedding import QUICK, allow, declared, names_of
 from tests.backends.kubernetes.jobs.support import job, marking, times_run

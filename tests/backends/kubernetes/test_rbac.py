@@ -19,6 +19,7 @@ from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, JOB, POD, ROL
 from bluegreen.backends.kubernetes.rbac_manifest import manifest
 from bluegreen.backends.kubernetes.rollout_client import RolloutClient
 from bluegreen.backends.kubernetes.routers.service_settings import POLICY_KINDS
+from bluegreen.client.stores.cluster import ClusterRolloutStore
 from bluegreen.controller.install import bluegreen_crds
 from bluegreen.core.spec import (
     Analysis,
@@ -33,7 +34,6 @@ from bluegreen.core.spec import (
     SecretKeyRef,
     WorkloadRef,
 )
-from bluegreen.deployment.stores.cluster import ClusterRolloutStore
 from bluegreen.engine.events import Event, Failed
 from bluegreen.errors import Conflict
 from bluegreen.ports import Watched

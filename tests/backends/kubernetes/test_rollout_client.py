@@ -10,11 +10,11 @@ from bluegreen.backends.kubernetes.client.kinds import OWN_ROLLOUT, ROLLOUT, ROL
 from bluegreen.backends.kubernetes.rollout_client import RolloutClient
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.output.screen import Screen
+from bluegreen.client import hand_over
+from bluegreen.client.job.job import JobOptions
+from bluegreen.client.signals import StopSignal
+from bluegreen.client.stored.finish import Until
 from bluegreen.controller.install import bluegreen_crds
-from bluegreen.deployment import hand_over
-from bluegreen.engine.job.end_condition import Until
-from bluegreen.engine.job.job import JobOptions
-from bluegreen.engine.job.signals import StopSignal
 from bluegreen.errors import CommandError
 from tests.backends.kubernetes import shop
 from tests.cluster.cluster import Cluster

@@ -14,9 +14,9 @@ from bluegreen.backends.local.replicas.launcher import Launcher
 from bluegreen.backends.local.runtime.pod import read_pod
 from bluegreen.backends.local.runtime.user import User
 from bluegreen.backends.local.state.declarations import SecretCopies, read_settings, write_settings
+from bluegreen.client.stores.local import LocalRolloutStore
 from bluegreen.core.record import Record
 from bluegreen.core.spec import Hook, HookPoint, SecretKeyRef, revision_name
-from bluegreen.deployment.stores.local import LocalRolloutStore
 from bluegreen.errors import PermanentBackendError
 from bluegreen.io.processes import adopt
 from tests.backends.local.test_secret_sources import VALUE, secret

@@ -12,8 +12,8 @@ from bluegreen import Engine, Healthy, Rollout, Slot
 from bluegreen.backends import local
 from bluegreen.backends.local.proxy.caddy import Caddy
 from bluegreen.backends.local.state import restarts
+from bluegreen.client.stores.local import LocalRollout
 from bluegreen.core.spec import RouterSpec, revision_name
-from bluegreen.deployment.stores.local import LocalRollout
 from bluegreen.errors import BackendError, RolloutDegraded, SpecError
 from tests.backends.gateways.file_proxies.envoy import EnvoyProxy
 from tests.backends.gateways.file_proxies.nginx import NginxProxy

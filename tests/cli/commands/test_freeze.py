@@ -13,8 +13,8 @@ from click.testing import CliRunner, Result
 from bluegreen.backends.local.state.calendars import CalendarFiles
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.program import program
+from bluegreen.client.stores.calendars import freeze_object
 from bluegreen.core.spec import BlueGreen, Rollout
-from bluegreen.deployment.stores.calendars import freeze_object
 from tests.cli.state.test_faults import NOBODY, as_nobody
 from tests.cli.support import Cli, Manifest
 from tests.support.waiting import until_blocking

@@ -7,8 +7,8 @@ import pytest
 import yaml
 
 from bluegreen import deploy
-from bluegreen.deployment import file_calendars
-from bluegreen.deployment.stores.calendars import freeze_object
+from bluegreen.client import file_calendars
+from bluegreen.client.stores.calendars import freeze_object
 from tests.cli.support import Cli, Manifest
 
 pytestmark = [pytest.mark.real, pytest.mark.search, pytest.mark.timeout(240)]

@@ -8,11 +8,11 @@ import pytest
 from attrs import evolve
 
 from bluegreen.cli.exit_codes import Exit
+from bluegreen.client.undo import plan_undo, send_undo
 from bluegreen.core import commands
 from bluegreen.core.record import Healthy, Reason
 from bluegreen.core.snapshot import EVERYTHING
 from bluegreen.core.spec import OnFailure, Window, WindowKind
-from bluegreen.deployment.undo import plan_undo, send_undo
 from bluegreen.engine import Engine
 from bluegreen.errors import StaleCommand
 from tests.cli.in_memory import Machine, MemoryRollout, play

@@ -3,7 +3,7 @@
 import asyncio
 
 from bluegreen.cli.exit_codes import Exit
-from bluegreen.deployment.follow import CommandSession
+from bluegreen.client.stored.supervise import CommandSession
 from tests.cli.in_memory import Machine, play
 
 STALLED_PID = 99

@@ -9,9 +9,9 @@ import pytest
 from attrs import evolve
 
 from bluegreen.cli.exit_codes import Exit
+from bluegreen.client.commands import send_command
 from bluegreen.core.spec import Window, WindowKind
 from bluegreen.dashboard.commands import press
-from bluegreen.deployment.commands import send_command
 from bluegreen.engine import Engine
 from bluegreen.errors import StaleCommand
 from tests.cli.in_memory import BEGAN, Machine, MemoryRollout, play

@@ -14,10 +14,10 @@ from bluegreen.backends import local
 from bluegreen.backends.local.state import access, database, inventory
 from bluegreen.backends.local.state.state_dir import Place
 from bluegreen.cli.commands import run
-from bluegreen.deployment.follow import SupervisorSource
-from bluegreen.deployment.stores.local import LocalRollout
+from bluegreen.client.signals import StopSignal
+from bluegreen.client.stored.supervise import SupervisorSource
+from bluegreen.client.stores.local import LocalRollout
 from bluegreen.engine.events import Failed
-from bluegreen.engine.job.signals import StopSignal
 from bluegreen.errors import PermanentBackendError, RecordDamaged, RecordError
 from bluegreen.io import file_watch
 

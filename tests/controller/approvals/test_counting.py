@@ -10,6 +10,8 @@ import pytest
 from attrs import evolve
 
 from bluegreen.backends.kubernetes.client.kinds import ROLLOUT, ROLLOUT_APPROVAL, Kind, Object
+from bluegreen.client.controlled.receipt import ApprovalReceipt
+from bluegreen.client.controlled.rollout_object import RolloutObject
 from bluegreen.codec import dump_record
 from bluegreen.controller.approvals.decisions import RolloutApprovals
 from bluegreen.controller.reconcilers.rollout.cached_decision import CachedDecision
@@ -18,8 +20,6 @@ from bluegreen.core.decide import Decision
 from bluegreen.core.record import Approval, Paused, PauseReason, Progressing, Record
 from bluegreen.core.snapshot import Snapshot, Unobserved
 from bluegreen.core.spec import ApprovalRule, BlueGreen, RevisionId, Rollout, RolloutPolicy
-from bluegreen.deployment.controlled.receipt import ApprovalReceipt
-from bluegreen.deployment.controlled.rollout_object import RolloutObject
 from bluegreen.errors import Conflict, IllegalCommand
 from tests.controller.approvals.test_rules import BODY, METADATA, NOW, Objects
 from tests.core.decide.test_restrictions import Release

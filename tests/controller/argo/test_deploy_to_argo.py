@@ -5,7 +5,7 @@ from uuid import uuid4
 import pytest
 
 from bluegreen.backends.kubernetes.client.kinds import ANALYSIS_RUN, ANALYSIS_TEMPLATE, INSTANCE
-from bluegreen.deployment.stores.calendars import freeze_object
+from bluegreen.client.stores.calendars import freeze_object
 from tests.cluster.node.pod import PREFIX
 from tests.cluster.process import Processes
 from tests.cluster.skipping import skipping

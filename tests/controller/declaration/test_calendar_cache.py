@@ -8,7 +8,7 @@ from typing import Any
 
 from bluegreen.backends.kubernetes.client.kinds import RELEASE_CALENDAR, Kind
 from bluegreen.backends.kubernetes.client.request_info import ApiRequest
-from bluegreen.deployment.stores.calendars import FREEZE, freeze_object
+from bluegreen.client.stores.calendars import FREEZE, freeze_object
 from tests.controller.simulated.play import NAME, Play, play
 from tests.controller.simulated.server import Refusal
 

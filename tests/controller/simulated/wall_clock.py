@@ -16,8 +16,9 @@ PACKAGES = (
     "bluegreen/backends/kubernetes",
     "bluegreen/cli",
     "bluegreen/controller",
-    "bluegreen/deployment",
+    "bluegreen/client",
     "bluegreen/engine",
+    "bluegreen/operator",
     "tests/cluster/node",
 )
 

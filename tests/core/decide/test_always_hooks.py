@@ -5,11 +5,11 @@ from typing import Any
 import pytest
 
 from bluegreen import Degraded, Healthy
+from bluegreen.client.unstarted import abort_target
 from bluegreen.core import commands
 from bluegreen.core.actions import Action, Point, RunHook
 from bluegreen.core.snapshot import Slot
 from bluegreen.core.spec import Hook, HookPoint, OnDeadline, OnFailure
-from bluegreen.deployment.unstarted import abort_target
 from bluegreen.errors import SpecError
 from bluegreen.hooks.webhook import idempotency_key
 from tests.core.decide.test_hooks import AFTER, BEFORE_PREVIEW, ON_ABORT, fail_at, hook

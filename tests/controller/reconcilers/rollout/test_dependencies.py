@@ -9,12 +9,12 @@ import pytest
 from bluegreen.backends.kubernetes import Connection
 from bluegreen.backends.kubernetes.cache.informer import Informers
 from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, INSTANCE, POD, ROLLOUT, ROLLOUT_POLICY, SERVICE
+from bluegreen.client.controlled.approval import rule_for
+from bluegreen.client.operator_command import OperatorCommand
 from bluegreen.controller.controller import Controller
 from bluegreen.controller.observability.rollout_events import RolloutTracker
 from bluegreen.controller.status.command_requests import CommandRequest
 from bluegreen.controller.status.record_condition import record_in
-from bluegreen.deployment.controlled.approval import rule_for
-from bluegreen.deployment.operator_command import OperatorCommand
 from bluegreen.engine.clock import Clock
 from bluegreen.testing import virtual_time
 from tests.controller.simulated.api import SimulatedApi

@@ -1,0 +1,79 @@
+"""Refuses a release that would give a wrong result because the cluster differs from the manifest."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+
+from bluegreen.backends.kubernetes.client.api import Api
+from bluegreen.backends.kubernetes.client.errors import Forbidden
+from bluegreen.backends.kubernetes.client.kinds import Object
+from bluegreen.client.comparison.defaults import bypassed_approvals
+from bluegreen.client.comparison.revisions import Revisions
+from bluegreen.client.comparison.services import lost_ports, warn_of_services
+from bluegreen.client.comparison.workload import released_template
+from bluegreen.core.spec import Rollout
+from bluegreen.errors import CommandError
+from bluegreen.manifests.kinds.policy import DefaultFor
+from bluegreen.manifests.syntax.source import DEFAULT_NAMESPACE
+
+
+async def compare(
+    api: Api, rollout: Rollout, objects: Sequence[Object], revisions: Revisions, report: Callable[[str], None]
+) -> None:
+    """Raise `CommandError` for the differences that would give a wrong result, and `report` the others.
+
+    In a return, the former are reported too, because a rollback must not wait for them. This changes nothing.
+    """
+
+    def warn(text: str) -> None:
+        report(f"warning: {text}")
+
+    objects = _with_namespaces(objects, rollout)
+    is_controlled = revisions.body is not None
+    template = await released_template(api, rollout, objects, revisions, warn)
+    effective = rollout
+    problems = list[str]()
+    if is_controlled:
+        from bluegreen.client.comparison.spec import compare_spec  # slow to import
+
+        effective, problems = await compare_spec(api, rollout, objects, warn)
+    else:
+        with suppress(Forbidden):  # the release reports that
+            problems = await revisions.record_problems()
+            problems += await revisions.restart_problems(template) if template else []
+        bypassed = await bypassed_approvals(api, rollout, objects, report)
+        if bypassed and not (template and await revisions.is_exempt(template)):
+            problems += bypassed
+    if template:
+        problems += await lost_ports(api, effective, template, revisions, warn)
+    if problems and not (template and await revisions.is_return(template)):
+        raise CommandError("\n".join((f"cannot release {rollout.name}, so nothing was applied:", *problems)))
+    for problem in problems:
+        warn(problem)
+    await warn_of_services(api, rollout, objects, warn)
+    if names := _not_applied(objects, is_controlled=is_controlled):
+        report(f"note: bluegreen does not apply these objects, so use kubectl apply for them: {', '.join(names)}")
+
+
+def _with_namespaces(objects: Sequence[Object], rollout: Rollout) -> list[Object]:
+    """Put objects without a namespace in the rollout's. If it was moved from `default`, its neighbours move too."""
+    named = [obj for obj in objects if isinstance(obj.get("metadata"), dict) and "name" in obj["metadata"]]
+    places = {(obj["metadata"].get("namespace"), obj["metadata"]["name"]) for obj in named if obj["kind"] == "Rollout"}
+    is_moved = (rollout.namespace, rollout.name) not in places
+    placed = list[Object]()
+    for obj in named:
+        namespace = obj["metadata"].get("namespace")
+        is_cluster_default = obj["kind"] == "RolloutPolicy" and obj["spec"].get("defaultFor") == DefaultFor.CLUSTER
+        is_neighbour = namespace == DEFAULT_NAMESPACE and not is_cluster_default
+        if not namespace or (is_moved and is_neighbour):
+            namespace = rollout.namespace
+        placed.append({**obj, "metadata": {**obj["metadata"], "namespace": namespace}})
+    return placed
+
+
+def _not_applied(objects: Sequence[Object], *, is_controlled: bool) -> list[str]:
+    used = {"Rollout", "Service"}
+    if not is_controlled:
+        used |= {"RolloutPolicy", "AnalysisTemplate", "ClusterAnalysisTemplate"}
+    return [f"{obj['kind']} {obj['metadata']['name']}" for obj in objects if obj["kind"] not in used]

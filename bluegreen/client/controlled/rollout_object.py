@@ -1,0 +1,143 @@
+"""Reads a Rollout object and the record in its status."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import suppress
+from datetime import UTC, datetime
+from typing import Any
+
+from attrs import evolve, frozen
+
+from bluegreen.backends.kubernetes.client.api import Api
+from bluegreen.backends.kubernetes.client.errors import NotFound, NotInstalled
+from bluegreen.backends.kubernetes.client.kinds import REPLICA_SET, ROLLOUT_LABEL, Kind, Object
+from bluegreen.backends.kubernetes.rollout_client import (
+    INVALID_SPEC,
+    RolloutStatus,
+    is_written_by_argo,
+    reason_in,
+    record_in,
+    record_text,
+    referenced_workload,
+)
+from bluegreen.backends.kubernetes.workloads.revisions import ReplicaSetRevision, read_revisions
+from bluegreen.backends.kubernetes.workloads.template_match import TemplateMatch
+from bluegreen.client.stores.base import NoSuchRollout, RolloutHandle
+from bluegreen.client.stores.cluster import ControlledRollout
+from bluegreen.controller.status.client_requests import apply_client_requests
+from bluegreen.core.record import Record, is_given_up
+from bluegreen.errors import BackendError, IllegalCommand
+
+
+class NotManaged(IllegalCommand):
+    """The Rollout object has no current record: bluegreen's controller has not seen it, or Argo's manages it."""
+
+
+@frozen
+class RolloutObject:
+    """One version of a Rollout object. `record` is what the controller saved, without the requests that wait.
+
+    `workload` is what its `workloadRef` names, if that can be read. `revisions` are read only if the controller has not
+    seen the spec.
+    """
+
+    api: Api
+    kind: Kind
+    body: Object
+    record: Record
+    workload: Object | None = None
+    revisions: Sequence[ReplicaSetRevision] = ()
+
+    @staticmethod
+    async def read(handle: RolloutHandle, *, may_be_new: bool = False) -> RolloutObject:
+        """Fetch the object. Raises `NoSuchRollout` if it is deleted, and `NotManaged` if it has no current record.
+
+        With `may_be_new`, an object whose first release has not started gets the initial record instead.
+        """
+        assert isinstance(handle, ControlledRollout)
+        api = await handle.api()
+        try:
+            body = await api.get(handle.kind, handle.namespace, handle.plain)
+        except NotInstalled:
+            raise
+        except NotFound:
+            body = None
+        if body is None or "deletionTimestamp" in body["metadata"]:
+            raise NoSuchRollout(f"Rollout {handle.name} was deleted")
+        record = record_in(body)
+        if record is None:
+            status = RolloutStatus.of(body)
+            is_invalid = status.reason == INVALID_SPEC  # the controller saves no record until the spec is valid
+            if may_be_new and (is_invalid or not status.phase):
+                record = Record.new(datetime.now(UTC))
+            elif is_invalid:
+                raise NotManaged(no_release_yet(handle, status))
+        if record is None or is_written_by_argo(body):
+            argo = ", or use kubectl argo rollouts if Argo's controller manages it" if handle.has_plugin else ""
+            problem = f"{handle.name} is a Rollout object that bluegreen's controller does not manage"
+            raise NotManaged(f"{problem}: start that controller{argo}")
+        current = RolloutObject(api, handle.kind, body, record, await watched_workload(api, body))
+        if record.current and body["spec"].get("template") and not current.status.seen:
+            with suppress(BackendError):  # an abort must not depend on it
+                bodies, _ = await api.list(REPLICA_SET, handle.namespace, labels=f"{ROLLOUT_LABEL}={handle.plain}")
+                return evolve(current, revisions=read_revisions(bodies))
+        return current
+
+    @property
+    def status(self) -> RolloutStatus:
+        """The status fields that Argo defines. The phase is `Unknown` until a controller has written one."""
+        status = RolloutStatus.of(self.body, self.workload)
+        return status if status.phase else evolve(status, phase="Unknown")
+
+    @property
+    def is_new(self) -> bool:
+        """True if the controller has not saved a record yet."""
+        return not record_text(self.body)
+
+    @property
+    def is_paused(self) -> bool:
+        """The value of `spec.paused`."""
+        return bool(self.body["spec"].get("paused"))
+
+    @property
+    def is_up_to_date(self) -> bool:
+        """True if the controller has acted on the latest spec, and on any abort."""
+        return self.status.seen and not self.is_abort_pending
+
+    @property
+    def is_abort_pending(self) -> bool:
+        """True if a client has requested an abort that the controller has yet to record."""
+        requested = apply_client_requests(self.body, self.record, datetime.now(UTC))
+        return is_given_up(requested) and not is_given_up(self.record)
+
+    @property
+    def is_template_recorded(self) -> bool:
+        """True if the record's current revision is known to be that of the pod template in the spec."""
+        if self.status.seen:
+            return True
+        template = self.body["spec"].get("template")
+        with suppress(AttributeError, KeyError, TypeError):  # nothing has validated this template yet
+            return (
+                bool(template) and TemplateMatch(template, self.revisions).revision(self.record) == self.record.current
+            )
+        return False
+
+    async def patch_status(self, fields: dict[str, Any]) -> None:
+        """Change status fields. Raises `Conflict` if the object has changed since it was read."""
+        metadata = self.body["metadata"]
+        patch = {"metadata": {"resourceVersion": metadata["resourceVersion"]}, "status": fields}
+        await self.api.patch(self.kind, metadata["namespace"], metadata["name"], patch, part="status")
+
+
+async def watched_workload(api: Api, body: Object) -> Object | None:
+    """Return the workload whose generation the controller reports, or None. It reports none for an invalid spec."""
+    with suppress(BackendError):  # an abort must not depend on it
+        if reason_in(body) != INVALID_SPEC:
+            return await referenced_workload(api, body["metadata"]["namespace"], body)
+    return None
+
+
+def no_release_yet(handle: RolloutHandle, status: RolloutStatus) -> str:
+    """Return the refusal of a command for a Rollout whose first release the controller cannot start."""
+    return f"{handle.name} has had no release yet: {status.message}"

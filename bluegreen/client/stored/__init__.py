@@ -1,0 +1,1 @@
+"""The client of a rollout whose record this process may write."""

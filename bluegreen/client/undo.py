@@ -1,0 +1,225 @@
+"""Plans and sends an `undo` on any backend. The command line and the dashboard share this code."""
+
+from __future__ import annotations
+
+import asyncio
+import shlex
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from typing import TYPE_CHECKING, Final
+
+from attrs import evolve, field, frozen
+
+from bluegreen.client.commands import record_of
+from bluegreen.client.operator_command import user
+from bluegreen.client.stores.base import RolloutHandle
+from bluegreen.client.stores.observe import RolloutReader, read_state
+from bluegreen.core import commands
+from bluegreen.core.decide import Waits, predict_waits
+from bluegreen.core.gate_names import APPROVAL_GATE_PREFIX
+from bluegreen.core.hook_runs import running_hooks
+from bluegreen.core.outages import wrong_routes
+from bluegreen.core.record import Record, has_ended, is_given_up, rejection_of
+from bluegreen.core.retirement import unfit_reason
+from bluegreen.core.snapshot import WorkloadsState
+from bluegreen.core.spec import JSON, RevisionId, Rollout
+from bluegreen.core.undo import (
+    UndoChoice,
+    choose_undo,
+    described,
+    fallback_of,
+    is_exempt,
+    is_return,
+    refusal,
+    rolled_back,
+    stale_undo,
+    undone_revisions,
+    was_undone,
+    with_undo,
+)
+from bluegreen.engine.clock import Clock
+from bluegreen.engine.engine import Engine, declare_undo
+from bluegreen.engine.observation import Observation
+from bluegreen.errors import BluegreenError, IllegalCommand
+
+if TYPE_CHECKING:
+    from bluegreen.client.controlled.receipt import Receipt
+    from bluegreen.client.controlled.undo import ObjectSource
+
+READ_S: Final = 3.0
+"""How long, in seconds, a read that only improves a refusal may delay a command."""
+
+
+@frozen
+class UndoPlan:
+    """The plan of an `undo`. `headline` describes it in one line, with any wait and the command that ends it.
+
+    `undone` is the rollout to declare.
+    """
+
+    choice: UndoChoice
+    headline: str
+    warnings: tuple[str, ...]
+    undone: Rollout
+    source: StoredSource | ObjectSource = field(repr=False)
+    to_revision: int | str | None = None
+
+    @property
+    def target(self) -> RevisionId:
+        """The chosen revision's ID."""
+        return self.choice.revision.id
+
+    def confirm(self, template: Mapping[str, JSON], record: Record) -> None:
+        """Decide again, with the pod template and the record that are stored now. Raises a `CommandError`."""
+        is_changed = template != self.source.rollout.template
+        if is_changed or choose_undo(record, self.source.workloads, self.to_revision).revision.id != self.target:
+            raise stale_undo(self.undone)
+
+
+async def plan_undo(
+    handle: RolloutHandle, to_revision: int | str | None = None, *, force: bool = False, flags: str = ""
+) -> UndoPlan:
+    """Choose the revision, and predict its release. This changes nothing. Raises `IllegalCommand` for a refusal.
+
+    `flags` is appended to the commands that the texts suggest.
+    """
+    source = await _read(handle, flags, needs_latest_record=to_revision is None)
+    record = source.record
+    try:
+        choice = choose_undo(record, source.workloads, to_revision)
+    except IllegalCommand as error:
+        raise IllegalCommand("\n".join([str(error), *await _route_warnings(handle, record)])) from None
+    target = choice.revision.id
+    undone = rolled_back(source.rollout, choice.revision, record, source.workloads, force=force)
+    if to_revision is not None and not is_exempt(record, evolve(source.workloads, template=target)):
+        await handle.check_approvals(undone)  # this is a release, not a rollback
+    now = Clock().now()
+    requested = commands.store_undo(record, target, undone_revisions(record, source.workloads, target), user(), now)
+    observation, warnings = await source.try_out(undone, target, flags)
+    waits = predict_waits(observation.rollout, requested, observation.snapshot, now)
+    if waits.has_gates:  # a missing secret must not block a rollback that does not use it
+        await handle.check_secrets(observation.rollout)
+    if is_return(record, source.workloads) and not has_ended(record) and target != source.workloads.template:
+        warnings.insert(0, f"this cancels the rollback to revision {source.workloads.template}")
+    for hook in running_hooks(record) if target != record.current else ():
+        if (hook, record.current) not in waits.unskipped:
+            warnings.append(f"this cancels hook {hook} of revision {record.current}, whose work may be half done")
+    if was_undone(record, target) or (rejection_of(record, target) and target not in record.failed):
+        warnings.insert(0, f"a rollback from {described(choice.revision)} was requested before, so it may be faulty")
+    if to_revision is None and set(record.may_show) == {target} and (earlier := fallback_of(record)):
+        command = f"bluegreen undo {shlex.quote(handle.name)} --to-revision {earlier}{flags}"
+        warnings.append(f"revision {target} keeps the live traffic. To roll that back too: {command}")
+    if reason := unfit_reason(record, target):
+        warnings.insert(0, reason)
+    headline = _headline(choice, waits, shlex.quote(handle.name), flags, is_stable=target == record.stable)
+    return UndoPlan(choice, headline, tuple(warnings), undone, source, to_revision)
+
+
+async def _route_warnings(handle: RolloutHandle, record: Record) -> list[str]:
+    """Name the wrong routes, because "nothing to undo" alone suggests that the stable revision has the traffic."""
+    with suppress(BluegreenError, TimeoutError):
+        async with asyncio.timeout(READ_S):
+            snapshot = (await read_state(handle)).observation.snapshot
+        return [f"warning: {text} (see docs/how-to/runbook.md)" for text in wrong_routes(record, snapshot).values()]
+    return []
+
+
+def _headline(choice: UndoChoice, waits: Waits, name: str, flags: str, *, is_stable: bool) -> str:
+    """Name the revision, and each wait with the command that ends it. `name` and `flags` select the rollout there."""
+    clauses = [f"the end of the pause (to end it: bluegreen resume {name}{flags})"] if waits.is_paused else []
+    if waits.has_gates:
+        command = f"bluegreen promote {name} --full --revision {choice.revision.id}{flags}"
+        clauses.append(f"its gates (to skip them: {command})")
+    for gate, revision in waits.unskipped:
+        options = f"--gate {shlex.quote(gate.removeprefix(APPROVAL_GATE_PREFIX))} --revision {revision}{flags}"
+        clauses.append(f"gate {gate} (to pass it: bluegreen approve {name} {options})")
+    if waits.missing_replicas:
+        clauses.append(f"{waits.missing_replicas} of its replicas to start")
+    if not clauses:
+        return f"Rolling back to {described(choice.revision)}: {choice.why}"
+    wait = f"The rollback to {described(choice.revision)} must wait for {', and for '.join(clauses)}"
+    return f"{wait}. Live traffic does not wait for a hook" if is_stable and waits.unskipped else wait
+
+
+async def send_undo(handle: RolloutHandle, plan: UndoPlan, by: str = "") -> Receipt | None:
+    """Store the undo, declare its revision, and return at once. A controller's Rollout gives a receipt.
+
+    Raises `StaleCommand` if the declaration has changed since the plan was made.
+    """
+    return await plan.source.declare(plan.undone, plan.target, plan.confirm, by)
+
+
+async def must_not_be_returning(handle: RolloutHandle, flags: str) -> None:
+    """Raise `IllegalCommand` if a return to an earlier revision is declared or in progress."""
+    record = await record_of(handle)
+    if record is None or record.current is None:
+        return
+    workloads = WorkloadsState(record.queued or record.current)
+    if handle.is_controlled:  # elsewhere, an abort waits until the declared revision is the current one
+        with suppress(BluegreenError, TimeoutError):  # an abort must work with the smallest role, and an invalid spec
+            async with asyncio.timeout(READ_S):
+                source = await _read(handle, flags, needs_latest_record=False)
+                record = source.record
+                workloads = source.workloads
+    declared = workloads.template
+    if declared == record.current and record.is_return:
+        commands.abort(record, declared, user(), Clock().now())  # this refuses a return that has completed
+    has_ended = declared == record.current and is_given_up(record) and not record.request
+    if is_return(record, workloads) and not has_ended:
+        name = shlex.quote(handle.name)
+        raise IllegalCommand(
+            f"cannot abort: {handle.name} is already rolling back to revision {declared}. To follow that: bluegreen "
+            f"status {name}{flags}. To abort revision {record.current} anyway: bluegreen abort {name} "
+            f"--revision {record.current}{flags}"
+        )
+
+
+async def _read(handle: RolloutHandle, flags: str, *, needs_latest_record: bool) -> StoredSource | ObjectSource:
+    if handle.is_controlled:
+        from bluegreen.client.controlled.undo import ObjectSource  # slow to import
+
+        return await ObjectSource.read(handle, flags, needs_latest_record=needs_latest_record)
+    stored = await handle.stored()
+    if stored.rollout is None or stored.record is None:
+        raise IllegalCommand(f"cannot undo: {handle.name} has not been released yet")
+    async with handle.connect(stored.rollout) as backend:
+        workloads = await backend.workloads.observe(stored.rollout)
+    return StoredSource(handle, stored.rollout, stored.record, workloads)
+
+
+@frozen
+class StoredSource:
+    """A stored declaration as it was read, with the record and the revisions of that moment."""
+
+    handle: RolloutHandle
+    rollout: Rollout
+    record: Record
+    workloads: WorkloadsState
+
+    async def try_out(self, undone: Rollout, target: RevisionId, flags: str) -> tuple[Observation, list[str]]:
+        """Return what the engine would observe once `undone` is declared, and warnings.
+
+        Refuses a revision that cannot start any more, unless its running replicas can take the traffic.
+        """
+        async with self.handle.connect(undone) as backend:
+            observation = await RolloutReader(self.handle, undone, backend).preview(self.record)
+        problem = await self.handle.start_problem(undone, self.rollout)
+        if not problem:
+            return observation, []
+        state = next(state for state in self.workloads.revisions if state.id == target)
+        if state.available < (1 if target == self.record.stable else undone.replicas):
+            cause = f"cannot roll back to {described(state)}, because its replicas cannot start: {problem}"
+            raise refusal(f"{cause}. Restore that if you can", self.record, self.workloads)
+        return observation, [f"revision {target} is still running, but its replicas cannot restart: {problem}"]
+
+    async def declare(self, undone: Rollout, target: RevisionId, confirm: Callable[..., None], by: str) -> None:
+        """Save the pod template of `undone`, unless `confirm` raises an error for the version that it replaces."""
+
+        def change(now: Rollout) -> Rollout:
+            if now.template != undone.template:  # otherwise another operator has sent the same undo
+                confirm(now.template, record)
+            return with_undo(now, self.rollout, undone)
+
+        async with self.handle.connect(self.rollout) as backend:
+            record = (await backend.records.load()).record or self.record
+            await declare_undo(Engine(self.rollout, backend), change, target, record, self.workloads, by or user())
