@@ -51,13 +51,13 @@ async def hold_notices(common: CommonOptions, handles: Iterable[RolloutHandle]) 
     return [f"note: {line}" for line in dict.fromkeys(lines)]
 
 
-def backend_line(common: CommonOptions, controlled: RolloutHandle | None = None) -> str:
+def backend_line(common: CommonOptions, handle: RolloutHandle | None = None) -> str:
     """Return the `Using backend ...` line, which a command prints before it changes anything.
 
-    `controlled` is the command's Rollout object. The namespace in its name takes precedence over --namespace.
+    `handle` is the command's rollout. The namespace in its name takes precedence over --namespace.
     """
-    if controlled and common.namespace:
-        common = evolve(common, namespace=controlled.namespace)
+    if handle and common.namespace:
+        common = evolve(common, namespace=handle.namespace)
     store = store_of(common)
     return f"Using backend {store.backend}, {store.where}"
 

@@ -13,17 +13,16 @@ from typing import Final, Literal
 
 from attrs import evolve, frozen
 
+from bluegreen.client.author import user
 from bluegreen.client.job.job import JobOptions
 from bluegreen.client.job.report import ReleaseReport
-from bluegreen.client.operator_command import user
-from bluegreen.client.output import LoggedProgress
-from bluegreen.client.run import FinishedRelease, await_hooks
+from bluegreen.client.run import FinishedRelease
 from bluegreen.client.signals import StopSignal, library_signals, remember_signal
-from bluegreen.client.stored.finish import Until
 from bluegreen.client.stores.base import RolloutStore
 from bluegreen.client.stores.given import GivenBackendStore
 from bluegreen.client.stores.selection import KUBERNETES, LOCAL, open_store
 from bluegreen.core.exit_code import Exit
+from bluegreen.core.verdict import Goal, Until
 from bluegreen.errors import CommandError
 from bluegreen.io.paths import is_dir
 from bluegreen.ports import Backend
@@ -91,10 +90,9 @@ def job_options(
         by=by or user(),
         abort_on_stop=abort_on_stop,
         rollback_timeout_s=rollback_timeout_s,
-        until=Until(until or default),
+        goal=Goal(Until(until or default)),
         retry=retry,
         keeps_pause=until == Until.PAUSED,
-        requires_hooks=until == Until.RETIRED,
     )
 
 
@@ -107,7 +105,8 @@ def run_blocking[T](call: Callable[[], Awaitable[T]], name: str, instead: str = 
     """Run the function `name` in an event loop of its own. `instead` is the code for a caller that has a loop."""
     with suppress(RuntimeError):
         asyncio.get_running_loop()
-        instead = instead or f"await asyncio.to_thread({name}, ...)"
+        no_abort = "" if name == "undo" else ", abort_on_stop=False"  # a thread cannot catch a signal
+        instead = instead or f"await asyncio.to_thread({name}, ...{no_abort})"
         raise CommandError(f"{name}() cannot be called from a running event loop: use `{instead}`")
 
     async def main() -> T:
@@ -136,18 +135,8 @@ async def run_call(
     return [evolve(report, stopped=True) for report in reports]
 
 
-async def final_report(
-    store: RolloutStore, finished: FinishedRelease, options: JobOptions, stop: StopSignal
-) -> ReleaseReport:
-    """Return the release's report, with the exit code that `bluegreen run` gives for the same `until`."""
-    report = finished.report
-    job = finished.job
-    if job and job.check_error:
-        log.error("%s: the preview check raised an exception", finished.handle.plain, exc_info=job.check_error)
-    if finished.ending.code is not Exit.OK:
-        return report
-    if options.requires_hooks and report.ok:
-        code, record = await await_hooks(store, finished, LoggedProgress(), stop)
-        return evolve(report, exit_code=int(code), why=record.phase.message if record and not job else report.why)
-    is_early = options.until in (Until.PAUSED, Until.PROMOTED) and report.reason in ("paused", "unfinished")
-    return evolve(report, exit_code=int(Exit.OK)) if is_early else report
+def final_report(finished: FinishedRelease) -> ReleaseReport:
+    """Return the release's report, and log any exception of its check."""
+    if error := finished.job.check.error:
+        log.error("%s: the preview check raised an exception", finished.client.handle.plain, exc_info=error)
+    return finished.report

@@ -12,12 +12,11 @@ from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import NotFound
 from bluegreen.backends.kubernetes.client.kinds import Kind, Object
 from bluegreen.backends.kubernetes.rollout_client import INVALID_SPEC, conditions_by_type, reason_in
-from bluegreen.client import hand_over
-from bluegreen.client.job.job import with_retries
+from bluegreen.client.controlled import client
 from bluegreen.client.output import ProgressOutput
 from bluegreen.client.signals import StopSignal
-from bluegreen.client.stored.finish import Ending
 from bluegreen.core.exit_code import Exit
+from bluegreen.core.verdict import Ending
 from bluegreen.engine.follow import Countdown, PolledSource, follow
 
 
@@ -29,7 +28,7 @@ async def restart_pods(
     at = f"{datetime.now(UTC) + timedelta(seconds=1):%Y-%m-%dT%H:%M:%SZ}"
     requested = await api.patch(kind, namespace, name, {"spec": {"restartAt": at}})
     progress.echo(f"Set spec.restartAt of Rollout {name} to {at}. Its controller replaces the pods.")
-    answer = Countdown(hand_over.ANSWER_S)
+    answer = Countdown(client.ANSWER_S)
     unobserved = f"no controller has observed Rollout {name}, so no pod was restarted. Start the controller"
     waits_for = ""
 
@@ -43,7 +42,7 @@ async def restart_pods(
             progress.echo(f"{name}: Waiting: {waits_for}")
         return ending.if_final()
 
-    source = PolledSource(partial(with_retries, partial(api.get, kind, namespace, name)), requested)
+    source = PolledSource(partial(api.get, kind, namespace, name), requested)
     try:
         ending = await follow(source, judge, stop)
     except NotFound:

@@ -19,7 +19,7 @@ from bluegreen.client.ci_call import (
 )
 from bluegreen.client.job.check import call_in_thread, require_arguments
 from bluegreen.client.job.evidence import unapplied_report
-from bluegreen.client.job.job import ROLLBACK_TIMEOUT_S, JobOptions, with_retries
+from bluegreen.client.job.job import ROLLBACK_TIMEOUT_S, JobOptions
 from bluegreen.client.job.report import ReleaseReport
 from bluegreen.client.manifest import (
     objects_for,
@@ -32,10 +32,11 @@ from bluegreen.client.manifest import (
 from bluegreen.client.output import LoggedProgress
 from bluegreen.client.run import release_manifest
 from bluegreen.client.signals import StopSignal, take_remembered_signal
-from bluegreen.client.stored.finish import Until
 from bluegreen.client.stores.base import RolloutStore
 from bluegreen.client.version_label import warn_of_image_option
 from bluegreen.core.spec import RevisionId, Rollout
+from bluegreen.core.verdict import Until
+from bluegreen.engine.follow import with_retries
 from bluegreen.errors import CommandError, Problem, SpecError
 from bluegreen.manifests import Loaded
 from bluegreen.ports import Backend
@@ -82,7 +83,8 @@ def deploy(
       `paused`, a passed check leaves the manual pause to `promote`.
     - `retry`: whether a revision that has failed or was aborted gets a new attempt.
     - `timeout_s`: the time limit in seconds, not counting the rollback that it causes.
-    - `abort_on_stop`: whether SIGTERM, Ctrl-C and the timeout abort this call's attempt, if it is not Healthy yet.
+    - `abort_on_stop`: whether SIGTERM, Ctrl-C and the timeout abort this call's attempt, if it is not Healthy yet. It
+      needs the main thread.
     - `rollback_timeout_s`: the limit of the wait for a rollback, in seconds.
     - `by`: the author for the history. The default is the user who runs the program.
     - `context`: the kubeconfig context. The default is the current one.
@@ -134,7 +136,7 @@ async def deploy_async(
         checked = with_check(options, check, store, rollout)
         objects = objects_for(store, rollout, loaded)
         finished = await release_manifest(store, rollout, objects, checked, LoggedProgress(), stop)
-        return [await final_report(store, finished, options, stop)]
+        return [final_report(finished)]
 
     return (await run_call(target, options, timeout_s, release))[0]
 

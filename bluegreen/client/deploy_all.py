@@ -29,12 +29,12 @@ from bluegreen.client.order import PlannedRelease, plan_releases, release_in_ord
 from bluegreen.client.output import LoggedProgress
 from bluegreen.client.run import release_manifest
 from bluegreen.client.signals import StopSignal, take_remembered_signal
-from bluegreen.client.stored.finish import Until
 from bluegreen.client.stores.base import RolloutStore
 from bluegreen.client.stores.selection import LOCAL
 from bluegreen.client.version_label import warn_of_image_option
 from bluegreen.core.exit_code import Exit, code_of
 from bluegreen.core.spec import Rollout
+from bluegreen.core.verdict import Until
 from bluegreen.errors import BluegreenError, CommandError
 from bluegreen.io.descriptors import DescriptorLimit
 from bluegreen.ports import Backend
@@ -140,12 +140,12 @@ async def _release_plan(store: RolloutStore, plan: Sequence[PlannedRelease], sto
             finished = await release_manifest(
                 store, rollout, planned.objects, planned.options, LoggedProgress(), stop, several=len(plan) > 1
             )
-            reports[planned] = await final_report(store, finished, planned.options, stop)
+            reports[planned] = final_report(finished)
         except Exception as error:  # raising it would leave the other releases half done
             log.exception("%s: the release ended with an error", rollout.name)
             reports[planned] = _error_report(rollout, error)
             return Exit(reports[planned].exit_code)
-        return Exit(finished.report.exit_code)  # a failed `afterRetirement` hook stops no other rollout
+        return finished.code_for_dependents
 
     if store.backend == LOCAL:
         DescriptorLimit(LoggedProgress().echo).make_room(len(plan))

@@ -10,19 +10,17 @@ from typing import Final
 
 from attrs import evolve, frozen
 
-from bluegreen.client.file_calendars import check_calendars
 from bluegreen.client.job.evidence import JobEvidence
 from bluegreen.client.job.job import JobOptions
-from bluegreen.client.job.order import PlaceInOrder
 from bluegreen.client.job.outcome import JobOutcome
 from bluegreen.client.job.report import ReleaseReport
 from bluegreen.client.manifest import objects_for
+from bluegreen.client.run import prepare_release
 from bluegreen.client.signals import StopSignal
-from bluegreen.client.stored.finish import Until
 from bluegreen.client.stores.base import ManifestObject, RolloutStore
 from bluegreen.core.exit_code import Exit
-from bluegreen.core.restrictions.dependencies import gate_name
 from bluegreen.core.spec import Rollout
+from bluegreen.core.verdict import Goal, Until
 from bluegreen.errors import CommandError
 from bluegreen.manifests import Loaded
 from bluegreen.manifests.dependency_check import (
@@ -31,7 +29,6 @@ from bluegreen.manifests.dependency_check import (
     dependencies_of,
     find_cycle,
     key_of,
-    version_obstacle,
 )
 from bluegreen.views.report_content import NOT_STARTED
 from bluegreen.views.results import ReleaseResult
@@ -80,24 +77,12 @@ async def plan_releases(
     for rollout, options in zip(rollouts, job_options, strict=True):
         if counts[key_of(rollout)] > 1:
             raise CommandError(f"rollout {rollout.namespace}/{rollout.name} is declared twice: remove one of them")
-        after = {key: entry for key, entry in dependencies_of(rollout).items() if key in by_key}
-        passing = (key for key, entry in after.items() if not version_obstacle(entry, by_key[key], loaded.objects))
-        gates = frozenset(gate_name(name, namespace, rollout.namespace) for namespace, name in passing)
-        place = PlaceInOrder(key_of(rollout) in awaited, gates)
-        own_options = evolve(options, order=place, until=Until.RETIRED if place.has_dependents else options.until)
-        plan.append(PlannedRelease(rollout, objects_for(store, rollout, loaded), own_options, tuple(after)))
-        await _check(store, plan[-1])
+        after = tuple(key for key in dependencies_of(rollout) if key in by_key)
+        goal = Goal(Until.RETIRED, has_dependents=True) if key_of(rollout) in awaited else options.goal
+        planned = PlannedRelease(rollout, objects_for(store, rollout, loaded), evolve(options, goal=goal), after)
+        await prepare_release(store, rollout, planned.objects, options, lambda _: None)  # the release shows warnings
+        plan.append(planned)
     return plan
-
-
-async def _check(store: RolloutStore, planned: PlannedRelease) -> None:
-    handle = store.handle_for(planned.rollout)
-    await handle.use_manifest(planned.rollout, planned.objects)
-    await handle.check_secrets(planned.rollout)
-    await check_calendars(store, handle, planned.objects, planned.rollout, lambda _: None)
-    if await store.controller_for(planned.objects, planned.rollout, planned.options) is None:
-        await store.with_replicas(planned.objects, planned.rollout)
-    await store.compare(planned.objects, planned.rollout, lambda _: None)  # the release itself shows the warnings
 
 
 async def release_in_order(

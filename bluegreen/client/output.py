@@ -31,6 +31,11 @@ class ProgressOutput(Protocol):
         """Show the rollout's latest status."""
 
 
+def show_retry(output: ProgressOutput, error: Exception) -> None:
+    """Show a transient error."""
+    output.failure(f"error: {error}")
+
+
 class LoggedProgress:
     """Writes messages to the `bluegreen` logger. Status changes are left out, because the engine logs them."""
 

@@ -5,10 +5,8 @@ from __future__ import annotations
 import logging
 import re
 from collections.abc import Mapping
-from functools import partial
+from contextlib import suppress
 from typing import Final, Literal
-
-from attrs import evolve
 
 from bluegreen.client.ci_call import (
     BackendOptions,
@@ -19,28 +17,26 @@ from bluegreen.client.ci_call import (
     run_blocking,
     run_call,
 )
-from bluegreen.client.commands import record_of, save_command, send_command
+from bluegreen.client.client import Client
 from bluegreen.client.dependents import search_dependents
 from bluegreen.client.job.evidence import unapplied_report
-from bluegreen.client.job.job import ROLLBACK_TIMEOUT_S, JobOptions, ReleaseJob
+from bluegreen.client.job.job import ROLLBACK_TIMEOUT_S, Job
 from bluegreen.client.job.report import ReleaseReport
 from bluegreen.client.lookup import find_any, revision_id
-from bluegreen.client.operator_command import OperatorCommand
+from bluegreen.client.opening import client_of
 from bluegreen.client.output import LoggedProgress
-from bluegreen.client.run import FinishedRelease, job_for, run_job
+from bluegreen.client.run import finish
 from bluegreen.client.signals import StopSignal, take_remembered_signal
-from bluegreen.client.stored.finish import Until
-from bluegreen.client.stores.base import RolloutHandle, RolloutStore
-from bluegreen.client.undo import plan_undo, send_undo
-from bluegreen.client.unstarted import must_have_started
+from bluegreen.client.stores.base import RolloutStore
+from bluegreen.client.undo import plan_undo
+from bluegreen.core.operator_command import Command
 from bluegreen.core.python_gates import with_code_of
 from bluegreen.core.record import Healthy, PauseReason, Promoting, Record
-from bluegreen.core.spec import BlueGreen, RevisionId, Rollout
+from bluegreen.core.spec import RevisionId, Rollout
+from bluegreen.core.verdict import Until
 from bluegreen.engine.clock import Clock
-from bluegreen.engine.engine import Engine
-from bluegreen.engine.validation import validate
 from bluegreen.errors import BluegreenError, CommandError
-from bluegreen.ports import Backend, Stored
+from bluegreen.ports import Backend
 from bluegreen.ports.functions import MetricSource
 
 log = logging.getLogger("bluegreen")
@@ -79,27 +75,23 @@ def promote(
         raise CommandError("the revision to promote is empty: check that the earlier job has released one")
 
     async def work(store: RolloutStore, stop: StopSignal) -> list[ReleaseReport]:
-        store = await store.containing(_name_of(name))
-        handle = await find_any(store, _name_of(name))
-        rollout = await _stored_rollout(handle, name)
-        order = OperatorCommand("promote", await revision_id(handle, wanted), by=by)
-        record = await record_of(handle)
+        _, client = await _open(store, name)
+        command = Command("promote", await revision_id(client.handle, wanted), by=by)
+        rollout = await _rollout_of(client, name)
+        record = await client.record()
         if signal := take_remembered_signal() or stop.caught:
             return [unapplied_report(rollout, signal)]
-        # The abort of a rollback would leave the traffic on the revision that is being undone.
-        own_options = evolve(options, abort_on_stop=False) if record and record.is_return else options
-        is_needed = record is None or not _is_promoted(record, order.revision)
-        if handle.is_controlled:
-            from bluegreen.client.controlled.command_job import follow_command  # slow to import
+        if record and not _is_promoted(record, command.revision):
+            command.apply(rollout, record, Clock().now())  # refuse before this process supervises, and starts replicas
+        job = Job(client, rollout, options, LoggedProgress())
 
-            send = partial(send_command, handle, order.name, order.revision, by=by) if is_needed else None
-            ending, report = await follow_command(store, handle, rollout, order.revision, send, own_options, stop)
-            finished = FinishedRelease(ending, report, handle)
-        else:
-            if record and is_needed:  # refuse before this process becomes the supervisor, which starts replicas
-                order.apply(rollout, record, Clock().now())
-            finished = await _promote_stored(handle, rollout, order, own_options, stop)
-        return [await final_report(store, finished, options, stop)]
+        async def send() -> None:
+            before = await client.record()
+            if not (before and _is_promoted(before, command.revision)):
+                await client.send(command)
+            job.note_request(before, command.revision)
+
+        return [final_report(await finish(client, job, await job.run(stop, send)))]
 
     return run_blocking(lambda: run_call(target, options, timeout_s, work), "promote")[0]
 
@@ -129,27 +121,17 @@ def undo(
     options = job_options(by, until, Until.HEALTHY, False, ROLLBACK_TIMEOUT_S)
 
     async def work(store: RolloutStore, stop: StopSignal) -> list[ReleaseReport]:
-        store = await store.containing(_name_of(name))
-        handle = await find_any(store, _name_of(name))
-        plan = await plan_undo(handle, None if to_revision is None else str(to_revision).strip())
-        log.info("%s: %s", handle.name, plan.headline)
+        store, client = await _open(store, name)
+        plan = await plan_undo(client, None if to_revision is None else str(to_revision).strip())
+        log.info("%s: %s", client.handle.name, plan.headline)
         for warning in plan.warnings:
-            log.warning("%s: %s", handle.name, warning)
-        send = partial(send_undo, handle, plan, by)
-        rollout = await _stored_rollout(handle, name)
-        if handle.is_controlled:
-            from bluegreen.client.controlled.command_job import follow_command  # slow to import
-
-            ending, report = await follow_command(store, handle, rollout, plan.target, send, options, stop)
-            finished = FinishedRelease(ending, report, handle)
-        else:
-            await send()
-            job = job_for(handle, rollout.with_template(plan.undone.template), options)
-            job.follow_command(Stored("", plan.source.record, plan.source.rollout), plan.target)
-            job.evidence.applied = True
-            finished = await run_job(handle, job, None, LoggedProgress(), stop)
-        await search_dependents(store, handle, plan.target, log.warning)
-        return [await final_report(store, finished, options, stop)]
+            log.warning("%s: %s", client.handle.name, warning)
+        await plan.send(by)
+        job = Job(client, await _rollout_of(client, name), options, LoggedProgress())
+        job.note_request(plan.source.record, plan.target)
+        finished = await finish(client, job, await job.run(stop))
+        await search_dependents(store, client.handle, plan.target, log.warning)
+        return [final_report(finished)]
 
     return run_blocking(lambda: run_call(target, options, timeout_s, work), "undo")[0]
 
@@ -162,16 +144,17 @@ def _name_of(given: object) -> str:
     return given
 
 
-async def _stored_rollout(handle: RolloutHandle, given: str | Rollout) -> Rollout:
-    """Return the stored rollout, with the code of the gates in `given`."""
-    try:
-        stored = await handle.declared()
-    except BluegreenError:
-        if not handle.is_controlled:
-            raise
-        # A request to the controller needs neither a valid spec nor access to the policy.
-        return Rollout(handle.plain, BlueGreen("unknown", auto_promotion_enabled=False), {}, namespace=handle.namespace)
-    return with_code_of(given, stored) if isinstance(given, Rollout) else stored
+async def _open(store: RolloutStore, given: object) -> tuple[RolloutStore, Client]:
+    store = await store.containing(_name_of(given))
+    return store, client_of(await find_any(store, _name_of(given)))
+
+
+async def _rollout_of(client: Client, given: str | Rollout) -> Rollout:
+    """Return the rollout for the report. The client gets the code of the gates in `given`."""
+    rollout = await client.rollout(given if isinstance(given, Rollout) else None)
+    with suppress(BluegreenError):  # a request to a controller needs neither a valid spec nor access to the policy
+        return with_code_of(rollout, await client.handle.declared())
+    return rollout
 
 
 def _is_promoted(record: Record, revision: RevisionId) -> bool:
@@ -180,24 +163,3 @@ def _is_promoted(record: Record, revision: RevisionId) -> bool:
     if isinstance(phase, Promoting) and phase.reason is PauseReason.INCONCLUSIVE:
         return False  # the command runs the analysis again
     return record.current == revision and isinstance(phase, Promoting | Healthy)
-
-
-async def _promote_stored(
-    handle: RolloutHandle, rollout: Rollout, order: OperatorCommand, options: JobOptions, stop: StopSignal
-) -> FinishedRelease:
-    await handle.check_secrets(rollout)
-    job = job_for(handle, rollout, options)
-
-    async def save(engine: Engine) -> ReleaseJob:
-        await must_have_started(handle, engine, order, "")
-        # Without one of its metric functions, the analysis after the switch could not verify the live revision.
-        remaining = evolve(rollout, strategy=evolve(rollout.strategy, pre_promotion_analysis=None))
-        validate(remaining, engine.backend, running=engine.tasks.is_entered)
-        stored = await engine.backend.records.load()
-        job.follow_command(stored, order.revision)
-        if not (stored.record and _is_promoted(stored.record, order.revision)):
-            await save_command(handle, engine, order)
-        job.evidence.applied = True
-        return job
-
-    return await run_job(handle, job, save, LoggedProgress(), stop)

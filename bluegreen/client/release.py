@@ -4,20 +4,24 @@ from __future__ import annotations
 
 import os
 from collections.abc import Awaitable, Callable
-from contextlib import nullcontext
+from contextlib import AbstractAsyncContextManager, nullcontext
 from typing import Final
 
 from attrs import evolve
 
+from bluegreen.client.client import Judge, Request
 from bluegreen.client.job.check import require_arguments
-from bluegreen.client.job.job import ROLLBACK_TIMEOUT_S, STOP_GRACE_S, JobOptions, ReleaseJob, with_retries
+from bluegreen.client.job.job import ROLLBACK_TIMEOUT_S, STOP_GRACE_S, Job, JobOptions
 from bluegreen.client.job.report import ReleaseReport
+from bluegreen.client.output import LoggedProgress, ProgressOutput
 from bluegreen.client.signals import StopSignal, library_signals, remember_signal
 from bluegreen.client.state import RolloutState
-from bluegreen.client.stored.finish import Ending
+from bluegreen.client.stored.reading import StoredReading
+from bluegreen.client.stored.writer import RecordWriter
 from bluegreen.core.spec import RevisionId, Rollout
+from bluegreen.core.verdict import Ending, Goal
 from bluegreen.engine.engine import Engine, driver_of
-from bluegreen.engine.follow import EngineSource, follow
+from bluegreen.engine.follow import EngineSource, follow, with_retries
 from bluegreen.engine.status import supervisor_of
 
 _RECHECK_S: Final = 1.0
@@ -42,7 +46,8 @@ async def release(
     skipped in a first deployment, a fast-track rollback and after `promote --full`.
 
     With `abort_on_stop`, a timeout, a cancellation or SIGTERM aborts this call's attempt if it is not Healthy yet.
-    SIGTERM is caught only if the application has no handler for it. The wait for any rollback is limited to
+    SIGTERM is caught only if the application has no handler for it. Outside the main thread, the option raises
+    `CommandError`. The wait for any rollback is limited to
     `rollback_timeout_s` seconds.
 
     The call returns when the rollout is Healthy. The old revision is scaled down later, and `afterRetirement` hooks run
@@ -54,28 +59,41 @@ async def release(
     if check is not None:
         require_arguments(check, "revision")
     options = JobOptions(by, check, abort_on_stop, rollback_timeout_s)
-    job = ReleaseJob(rollout, options, lambda: nullcontext(engine), engine.clock)
-    job.wake = driver_of(engine).wake.set
-
-    async def judge(state: RolloutState | None) -> Ending | None:
-        return job.ending(state).if_final() if state else None
-
-    async def wait(stop: StopSignal) -> Ending:
-        if job.needs_apply:
-            await with_retries(lambda: job.apply(engine))
-        source = EngineSource(driver_of(engine), lambda: with_retries(lambda: _observe(engine)), _RECHECK_S)
-        return await follow(source, judge, stop) or Ending(stop.received)
-
+    job = Job(_EngineClient(engine), rollout, options, LoggedProgress(), engine.clock)
     with StopSignal(timeout_s, library_signals(sigterm=abort_on_stop)) as stop:
-        await job.run(wait, stop, STOP_GRACE_S if abort_on_stop else 0.0)
-    if job.check_error is not None:
-        raise job.check_error
+        await job.run(stop, job.apply, STOP_GRACE_S if abort_on_stop else 0.0)
+    if job.check.error is not None:
+        raise job.check.error
     if engine.last_error and not job.evidence.last_error:
         job.evidence.last_error = f"the last reconcile step failed: {engine.last_error}"
     report = job.report()
     if stop.caught and report.ok:
         remember_signal(stop.caught)
     return evolve(report, stopped=stop.caught is not None)
+
+
+class _EngineClient(RecordWriter):
+    """Saves through the caller's engine, and never starts or stops it."""
+
+    def __init__(self, engine: Engine) -> None:
+        self._engine = engine
+
+    def _connect(self) -> AbstractAsyncContextManager[Engine]:
+        return nullcontext(self._engine)
+
+    def _wake(self) -> None:
+        driver_of(self._engine).wake.set()
+
+    async def follow(
+        self, goal: Goal, judge: Judge, output: ProgressOutput, stop: StopSignal, request: Request | None
+    ) -> Ending:
+        async def judge_state(state: RolloutState | None) -> Ending | None:
+            return (await judge(StoredReading.of(state))).if_final() if state else None
+
+        if request is not None:
+            await with_retries(request)
+        source = EngineSource(driver_of(self._engine), lambda: _observe(self._engine), _RECHECK_S)
+        return await follow(source, judge_state, stop) or Ending(stop.received)
 
 
 async def _observe(engine: Engine) -> RolloutState | None:

@@ -8,15 +8,15 @@ from contextlib import closing
 
 from bluegreen.backends.local.state import restarts
 from bluegreen.backends.local.state.store import StateStore
+from bluegreen.client.client import Reading
 from bluegreen.client.output import ProgressOutput
 from bluegreen.client.signals import StopSignal
-from bluegreen.client.state import RolloutState
-from bluegreen.client.stored.finish import NOT_DONE, Ending
-from bluegreen.client.stored.supervise import run_or_follow
+from bluegreen.client.stored.supervise import CommandSession
 from bluegreen.client.stores.base import RolloutHandle
 from bluegreen.client.stores.local import LocalRollout
 from bluegreen.core.exit_code import Exit
 from bluegreen.core.spec import Rollout
+from bluegreen.core.verdict import NOT_DONE, Ending
 from bluegreen.errors import CommandError, driver_words
 
 
@@ -26,10 +26,11 @@ class RestartGoal:
     def __init__(self, store: StateStore) -> None:
         self._store = store
 
-    def ending(self, state: RolloutState) -> Ending:
+    async def ending(self, reading: Reading) -> Ending:
         """Return the exit code and its reason. The code is None while the restart is in progress."""
+        assert reading.state is not None  # this process observes a local rollout
         restart = restarts.load(self._store)
-        due = _due_restart_at(state.observation.rollout)
+        due = _due_restart_at(reading.state.observation.rollout)
         if (restart.pending and not restart.accepted) or due not in ("", restart.restart_at):
             return NOT_DONE
         replicas = self._store.replicas()
@@ -82,7 +83,7 @@ async def await_restart_at(handle: RolloutHandle, progress: ProgressOutput, stop
 
 
 async def _follow(handle: LocalRollout, store: StateStore, progress: ProgressOutput, stop: StopSignal) -> Ending:
-    ending = await run_or_follow(handle, await handle.declared(), progress, stop, RestartGoal(store))
+    ending = await CommandSession(handle, progress, stop, RestartGoal(store).ending).run(await handle.declared())
     if stop.received is None or not await handle.exists() or not restarts.load(store).pending:
         return ending
     revision = restarts.load(store).pending[:1]

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import logging
 import os
 import signal
 import threading
@@ -12,8 +11,7 @@ from types import TracebackType
 from typing import Any, Final, Self
 
 from bluegreen.core.exit_code import Exit
-
-log = logging.getLogger("bluegreen")
+from bluegreen.errors import CommandError
 
 _CODES: Final = {signal.SIGINT: Exit.INTERRUPTED, signal.SIGTERM: Exit.TERMINATED}
 
@@ -96,12 +94,14 @@ class StopSignal:
 def library_signals(*, sigterm: bool) -> tuple[signal.Signals, ...]:
     """Return the signals that a library call may catch without replacing a handler of the application.
 
-    These are the signals that an enclosing call catches, and with `sigterm` also SIGTERM if it has no handler.
+    These are the signals that an enclosing call catches, and with `sigterm` also SIGTERM if it has no handler. Raises
+    `CommandError` for `sigterm` outside the main thread.
     """
     if sigterm and threading.current_thread() is not threading.main_thread():
-        log.warning(
-            "signals cannot be caught in a thread, so SIGTERM would end this process without a rollback: "
-            "release from the main thread, and use deploy_all() for several rollouts"
+        raise CommandError(
+            "abort_on_stop needs the main thread, because no other can catch SIGTERM; nothing was changed: release "
+            "from the main thread, with deploy_all() for several rollouts or deploy_async() in its event loop, or "
+            "pass abort_on_stop=False if another process supervises the rollout"
         )
     unhandled = sigterm and signal.getsignal(signal.SIGTERM) == signal.SIG_DFL
     return tuple({*_listeners, *([signal.SIGTERM] if unhandled else [])})

@@ -4,16 +4,16 @@ from __future__ import annotations
 
 import asyncio
 import shlex
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from contextlib import suppress
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from attrs import evolve, field, frozen
 
-from bluegreen.client.commands import record_of
-from bluegreen.client.operator_command import user
+from bluegreen.client.author import user
+from bluegreen.client.client import Client, UndoSource
 from bluegreen.client.stores.base import RolloutHandle
-from bluegreen.client.stores.observe import RolloutReader, read_state
+from bluegreen.client.stores.observe import read_state
 from bluegreen.core import commands
 from bluegreen.core.decide import Waits, predict_waits
 from bluegreen.core.gate_names import APPROVAL_GATE_PREFIX
@@ -30,21 +30,13 @@ from bluegreen.core.undo import (
     fallback_of,
     is_exempt,
     is_return,
-    refusal,
     rolled_back,
     stale_undo,
     undone_revisions,
     was_undone,
-    with_undo,
 )
 from bluegreen.engine.clock import Clock
-from bluegreen.engine.engine import Engine, declare_undo
-from bluegreen.engine.observation import Observation
 from bluegreen.errors import BluegreenError, IllegalCommand
-
-if TYPE_CHECKING:
-    from bluegreen.client.controlled.receipt import Receipt
-    from bluegreen.client.controlled.undo import ObjectSource
 
 READ_S: Final = 3.0
 """How long, in seconds, a read that only improves a refusal may delay a command."""
@@ -61,7 +53,7 @@ class UndoPlan:
     headline: str
     warnings: tuple[str, ...]
     undone: Rollout
-    source: StoredSource | ObjectSource = field(repr=False)
+    source: UndoSource = field(repr=False)
     to_revision: int | str | None = None
 
     @property
@@ -75,15 +67,20 @@ class UndoPlan:
         if is_changed or choose_undo(record, self.source.workloads, self.to_revision).revision.id != self.target:
             raise stale_undo(self.undone)
 
+    async def send(self, by: str = "") -> None:
+        """Store the undo and declare its revision. Raises `StaleCommand` if the declaration has changed since."""
+        await self.source.declare(self.undone, self.target, self.confirm, by)
+
 
 async def plan_undo(
-    handle: RolloutHandle, to_revision: int | str | None = None, *, force: bool = False, flags: str = ""
+    client: Client, to_revision: int | str | None = None, *, force: bool = False, flags: str = ""
 ) -> UndoPlan:
     """Choose the revision, and predict its release. This changes nothing. Raises `IllegalCommand` for a refusal.
 
     `flags` is appended to the commands that the texts suggest.
     """
-    source = await _read(handle, flags, needs_latest_record=to_revision is None)
+    handle = client.handle
+    source = await client.undo_source(flags, needs_latest_record=to_revision is None)
     record = source.record
     try:
         choice = choose_undo(record, source.workloads, to_revision)
@@ -141,26 +138,18 @@ def _headline(choice: UndoChoice, waits: Waits, name: str, flags: str, *, is_sta
     return f"{wait}. Live traffic does not wait for a hook" if is_stable and waits.unskipped else wait
 
 
-async def send_undo(handle: RolloutHandle, plan: UndoPlan, by: str = "") -> Receipt | None:
-    """Store the undo, declare its revision, and return at once. A controller's Rollout gives a receipt.
-
-    Raises `StaleCommand` if the declaration has changed since the plan was made.
-    """
-    return await plan.source.declare(plan.undone, plan.target, plan.confirm, by)
-
-
-async def must_not_be_returning(handle: RolloutHandle, flags: str) -> None:
+async def must_not_be_returning(client: Client, flags: str) -> None:
     """Raise `IllegalCommand` if a return to an earlier revision is declared or in progress."""
-    record = await record_of(handle)
+    handle = client.handle
+    record = await client.record()
     if record is None or record.current is None:
         return
     workloads = WorkloadsState(record.queued or record.current)
-    if handle.is_controlled:  # elsewhere, an abort waits until the declared revision is the current one
-        with suppress(BluegreenError, TimeoutError):  # an abort must work with the smallest role, and an invalid spec
-            async with asyncio.timeout(READ_S):
-                source = await _read(handle, flags, needs_latest_record=False)
-                record = source.record
-                workloads = source.workloads
+    with suppress(BluegreenError, TimeoutError):  # an abort must work with the smallest role, and an invalid spec
+        async with asyncio.timeout(READ_S):
+            source = await client.undo_source(flags, needs_latest_record=False)
+            record = source.record
+            workloads = source.workloads
     declared = workloads.template
     if declared == record.current and record.is_return:
         commands.abort(record, declared, user(), Clock().now())  # this refuses a return that has completed
@@ -172,54 +161,3 @@ async def must_not_be_returning(handle: RolloutHandle, flags: str) -> None:
             f"status {name}{flags}. To abort revision {record.current} anyway: bluegreen abort {name} "
             f"--revision {record.current}{flags}"
         )
-
-
-async def _read(handle: RolloutHandle, flags: str, *, needs_latest_record: bool) -> StoredSource | ObjectSource:
-    if handle.is_controlled:
-        from bluegreen.client.controlled.undo import ObjectSource  # slow to import
-
-        return await ObjectSource.read(handle, flags, needs_latest_record=needs_latest_record)
-    stored = await handle.stored()
-    if stored.rollout is None or stored.record is None:
-        raise IllegalCommand(f"cannot undo: {handle.name} has not been released yet")
-    async with handle.connect(stored.rollout) as backend:
-        workloads = await backend.workloads.observe(stored.rollout)
-    return StoredSource(handle, stored.rollout, stored.record, workloads)
-
-
-@frozen
-class StoredSource:
-    """A stored declaration as it was read, with the record and the revisions of that moment."""
-
-    handle: RolloutHandle
-    rollout: Rollout
-    record: Record
-    workloads: WorkloadsState
-
-    async def try_out(self, undone: Rollout, target: RevisionId, flags: str) -> tuple[Observation, list[str]]:
-        """Return what the engine would observe once `undone` is declared, and warnings.
-
-        Refuses a revision that cannot start any more, unless its running replicas can take the traffic.
-        """
-        async with self.handle.connect(undone) as backend:
-            observation = await RolloutReader(self.handle, undone, backend).preview(self.record)
-        problem = await self.handle.start_problem(undone, self.rollout)
-        if not problem:
-            return observation, []
-        state = next(state for state in self.workloads.revisions if state.id == target)
-        if state.available < (1 if target == self.record.stable else undone.replicas):
-            cause = f"cannot roll back to {described(state)}, because its replicas cannot start: {problem}"
-            raise refusal(f"{cause}. Restore that if you can", self.record, self.workloads)
-        return observation, [f"revision {target} is still running, but its replicas cannot restart: {problem}"]
-
-    async def declare(self, undone: Rollout, target: RevisionId, confirm: Callable[..., None], by: str) -> None:
-        """Save the pod template of `undone`, unless `confirm` raises an error for the version that it replaces."""
-
-        def change(now: Rollout) -> Rollout:
-            if now.template != undone.template:  # otherwise another operator has sent the same undo
-                confirm(now.template, record)
-            return with_undo(now, self.rollout, undone)
-
-        async with self.handle.connect(self.rollout) as backend:
-            record = (await backend.records.load()).record or self.record
-            await declare_undo(Engine(self.rollout, backend), change, target, record, self.workloads, by or user())

@@ -43,7 +43,7 @@ async def warn_of_set_image(
     with suppress(BluegreenError, OSError):
         async with asyncio.timeout(SEARCH_S):
             before = await handle.declared()
-            if before.workload_ref and handle.is_controlled:
+            if before.workload_ref:
                 async with handle.connect(before) as backend:
                     template = (await backend.workloads.observe(before)).referenced_template
                 before = evolve(before, template=template or {}, workload_ref=None)

@@ -199,17 +199,22 @@ def abort(record: Record, revision: RevisionId, by: str, now: datetime, *, why: 
 
 
 def interrupt(record: Record, revision: RevisionId, by: str, now: datetime, *, why: str = "") -> Record:
-    """Return the record with the attempt aborted by a job that was stopped. That rejects nothing.
+    """Do what `give_up` does, for a job that was stopped. That rejects nothing."""
+    if revision == record.queued:  # the hook that it waits for may outlast the job
+        return abort_queued(record, revision, by, interrupted=True)
+    aborted = give_up(record, revision, by, now, why=why)
+    return record if aborted is record else evolve(aborted, interrupted=True, rejections=record.rejections)
+
+
+def give_up(record: Record, revision: RevisionId, by: str, now: datetime, *, why: str = "") -> Record:
+    """Return the record with an unfinished attempt aborted by its job.
 
     A revision that is queued behind the attempt is another job's, and is left alone. So is an operator's `undo`.
     """
-    if revision == record.queued:  # the hook that it waits for may outlast the job
-        return abort_queued(record, revision, by, interrupted=True)
     _must_be_current(record, revision, "abort")
     if has_ended(record) or is_undo_target(record, revision):
         return record
-    aborted = abort(record, revision, by, now, why=why)
-    return evolve(aborted, interrupted=True, called_off=record.called_off, rejections=record.rejections)
+    return evolve(abort(record, revision, by, now, why=why), called_off=record.called_off)
 
 
 def marked_failed(record: Record, revision: RevisionId, *, by: str = "", crashed: bool = False) -> Record:

@@ -79,3 +79,13 @@ def preview_results(record: Record) -> tuple[tuple[str, ...], tuple[str, ...]]:
     started = (*record.asked, *(outcome.key for outcome in record.outcomes))
     may_be_undone = any(point_of(key.run) is HookPoint.ON_ABORT for key in started)
     return () if may_be_undone else tuple(passed), tuple(failed)
+
+
+def is_holding_gate(gate: str, record: Record | None) -> bool:
+    """Return True for the gate of a hook, or an on-abort gate that is due. The next attempt may be waiting for it."""
+    return point_of(gate) is not None or (record is not None and gate in due_abort_gates(record))
+
+
+def runs_abort_hooks(record: Record) -> bool:
+    """Return True if a hook of an aborted attempt is running, is being stopped, or has yet to start."""
+    return is_given_up(record) and (record.findings.hooks_due or any(point_of(key.run) for key in record.asked))

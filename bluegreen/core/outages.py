@@ -10,8 +10,9 @@ from attrs import evolve
 
 from bluegreen.core.actions import router_names
 from bluegreen.core.record import Record
-from bluegreen.core.snapshot import Everything, Observed, RevisionState, Shown, Snapshot
+from bluegreen.core.snapshot import Everything, Observed, RevisionState, Shown, Snapshot, WorkloadsState
 from bluegreen.core.spec import RevisionId, Rollout
+from bluegreen.core.units import plural
 
 UNKNOWN_REPLICAS_NOTE: Final = "the live replicas are not in the stored state"
 """Part of a router's `note` while its active route reaches running replicas that the workloads do not report."""
@@ -177,3 +178,37 @@ def with_unready_reasons(message: str, record: Record, snapshot: Snapshot) -> st
         if reason not in message
     )
     return "; ".join(filter(None, (message, *reasons)))
+
+
+def is_stopping(revision: RevisionState) -> bool:
+    """Return True if the revision is scaled down, but still has replicas."""
+    return not revision.replicas and bool(revision.available or revision.reasons)
+
+
+def replica_shortfall(rollout: Rollout, record: Record | None, snapshot: Snapshot) -> str:
+    """Describe each active revision that has fewer available replicas than desired. Return "" if there is none.
+
+    If a router cannot be observed, the stable revision is assumed to be active on it.
+    """
+    if not isinstance(snapshot.workloads, Observed):
+        return ""
+    if rollout.replicas and (unknown := unknown_live_revision(snapshot)):
+        return unknown_replicas_text(unknown)
+    state = snapshot.workloads.value
+    stable = record.stable if record else None
+    active = {layer.seen.value.active for layer in snapshot.layers if isinstance(layer.seen, Observed)}
+    unobserved = any(not isinstance(layer.seen, Observed) for layer in snapshot.layers)
+    available = {revision.id: revision.available for revision in state.revisions}
+    targets = active | {stable} if unobserved else active
+    return "; ".join(
+        f"{name_of(state, revision)} {'has' if revision in active else 'should have'} live traffic, but has "
+        f"{'only ' if count else ''}{count} of {plural(rollout.replicas, 'replica')} available"
+        for revision in sorted({target for target in targets if isinstance(target, str)})
+        if (count := available.get(revision, 0)) < rollout.replicas
+    )
+
+
+def name_of(state: WorkloadsState, revision: RevisionId) -> str:
+    """Return a revision's display name: `revision 2 (3f2a91c0de)`."""
+    known = next((candidate for candidate in state.revisions if candidate.id == revision), None)
+    return f"revision {known.ordinal} ({known.id})" if known else f"revision {revision}"

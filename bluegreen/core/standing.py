@@ -30,7 +30,7 @@ class Standing(Enum):
     CHECKING = auto()
     """The attempt is at a gate, and a measurement or a hook is running."""
     TIMED_PAUSE = auto()
-    """The attempt is at a gate whose wait has a known end."""
+    """The attempt is at a gate whose wait ends by itself: at a known time, or when a dependency has finished."""
     APPROVED = auto()
     """The attempt is at a gate that an operator has approved, but the gate has not passed yet."""
     WAITING = auto()
@@ -67,21 +67,20 @@ FAILED: Final = GIVEN_UP | {Standing.STALLED, Standing.FROZEN}
 
 @frozen
 class Serving:
-    """The state of live traffic, from a snapshot or from the status of a Rollout object.
+    """The state of live traffic. `live` is the revision that every router is confirmed to route to."""
 
-    `live` is the revision that every router is confirmed to route to. The defaults are for a caller that has only the
-    record, which confirms neither a release nor a rollback.
-    """
-
-    live: str | None = None
+    live: RevisionId | None = None
     is_scaled_to_zero: bool = False
     lacks_replicas: bool = False
     has_unread_parts: bool = False
 
 
-def standing_of(record: Record, serving: Serving | None = None) -> Standing:
+UNKNOWN: Final = Serving()
+"""For a caller that has only the record, which confirms neither a release nor a rollback."""
+
+
+def standing_of(record: Record, serving: Serving = UNKNOWN) -> Standing:
     """Return where the record's current attempt stands. In each phase, the first case that applies decides."""
-    serving = serving or Serving()
     phase = record.phase
     if isinstance(phase, Degraded):
         return _after_failure(record, serving)
@@ -96,7 +95,7 @@ def standing_of(record: Record, serving: Serving | None = None) -> Standing:
         return Standing.RUNNING
     if record.asked:
         return Standing.CHECKING
-    if phase.until is not None:
+    if phase.until is not None or record.findings.clears_in_s is not None:
         return Standing.TIMED_PAUSE
     return Standing.APPROVED if record.approved(phase.gate) else Standing.WAITING
 

@@ -32,8 +32,10 @@ from bluegreen.backends.kubernetes.client.kinds import (
 )
 from bluegreen.backends.kubernetes.configmap_records import RECORD_LABEL, stored_in
 from bluegreen.backends.kubernetes.rollout_client import has_controller, is_written_by_argo
+from bluegreen.client.controlled.inspection import ControllerCheck
 from bluegreen.client.stores.base import RolloutHandle
 from bluegreen.client.stores.cluster import ClusterRollout, ClusterRolloutStore, ControlledRollout
+from bluegreen.controller.declaration.object_names import stored_names
 from bluegreen.controller.status.parser import status_in
 from bluegreen.controller.status.record_condition import record_in
 from bluegreen.core.gate_names import APPROVAL_GATE_PREFIX, WINDOW_GATE
@@ -51,6 +53,7 @@ from bluegreen.views.rollout import images_of
 from bluegreen.views.text import with_request
 
 _NOT_MANAGED: Final = "not managed by the bluegreen controller"
+_LEASE_S: Final = 2.0
 _REVIEW_CACHE_S: Final = 30.0
 _REVIEW_TIMEOUT_S: Final = 2.0
 _REVIEW: Final = Kind(
@@ -68,6 +71,8 @@ class _WatchedRollout:
     """When the controller reported the current outage, if there is one."""
     needs_replicas: bool = False
     """Whether it is an outage if the live revision has no ReplicaSet with replicas."""
+    lease: str = ""
+    """The Lease of its controller, if it has one."""
 
 
 @frozen
@@ -94,6 +99,7 @@ async def watch_cluster(
         api = (await store.connection()).api
         source = ClusterSource(store, api, context or api.server_url(), namespace)
         tasks = [asyncio.create_task(watch.run()) for watch in source.watches]
+        tasks.append(asyncio.create_task(source.check_controllers()))
         try:
             with suppress(TimeoutError):  # the page then reports that the API server has not responded
                 async with asyncio.timeout(READ_TIMEOUT_S):
@@ -124,7 +130,8 @@ class ClusterSource(RolloutSource):
         self._revisions = KindWatch(api, REPLICA_SET, _of_replicaset, labels=ROLLOUT_LABEL, **scope)
         self._calendars = KindWatch(api, RELEASE_CALENDAR, _of_calendar, namespace="", fallback="")
         self.watches: tuple[KindWatch[Any], ...] = (*self._rollouts, self._revisions, self._calendars)
-        self._changes = -1
+        self._controllers = defaultdict[str, ControllerCheck](ControllerCheck)
+        self._changes: object = None
         self._rows: tuple[RolloutRow, ...] = ()
 
     @property
@@ -135,6 +142,17 @@ class ClusterSource(RolloutSource):
     def _namespace(self) -> str:
         """The only namespace that is shown, or an empty string."""
         return min(watch.namespace for watch in self._rollouts)
+
+    async def check_controllers(self) -> None:
+        """Read the Lease of each controller until cancelled. A dead controller leaves every status as it was."""
+        while True:
+            for lease in {item.lease for watch in self._rollouts for item in watch.items.values() if item.lease}:
+                await self._controllers[lease].update(self._api, lease)
+            await asyncio.sleep(_LEASE_S)
+
+    def silence(self, handle: RolloutHandle) -> str:
+        items = (watch.items.get((handle.namespace, handle.plain)) for watch in self._rollouts)
+        return next((self._controllers[item.lease].cause for item in items if item and item.lease), "")
 
     async def listing(self) -> RolloutListing:
         now = datetime.now(UTC)
@@ -182,7 +200,8 @@ class ClusterSource(RolloutSource):
         return await with_measurements(self._api, handle.namespace, handle.plain, record)
 
     def _latest_rows(self) -> tuple[RolloutRow, ...]:
-        if (changes := sum(watch.changes for watch in self.watches)) != self._changes:
+        silent = {lease: check.cause for lease, check in self._controllers.items() if check.cause}
+        if (changes := (sum(watch.changes for watch in self.watches), silent)) != self._changes:
             self._rows = self._build_rows()
             self._changes = changes
         return self._rows
@@ -196,10 +215,11 @@ class ClusterSource(RolloutSource):
             for watch in reversed(self._rollouts)
             for item in watch.items.values()
         }
-        return tuple(
-            _with_revisions(item, revisions[key], is_complete=self._revisions.covers(item.row.namespace))
-            for key, item in rollouts.items()
-        )
+        rows = list[RolloutRow]()
+        for key, item in rollouts.items():
+            row = _with_revisions(item, revisions[key], is_complete=self._revisions.covers(item.row.namespace))
+            rows.append(row.with_silence(self._controllers[item.lease].cause))
+        return tuple(rows)
 
 
 class Permissions:
@@ -286,7 +306,7 @@ def _of_rollout_object(body: Object) -> _WatchedRollout:
         spec = body["spec"]
         replicas = 0 if "deletionTimestamp" in body["metadata"] else spec.get("replicas", 1)
         needs_replicas = _needs_replicas(record, replicas, has_workload_ref=bool(spec.get("workloadRef")))
-        return _WatchedRollout(row, _serving(record), outage_saved_at(record), needs_replicas)
+        return _WatchedRollout(row, _serving(record), outage_saved_at(record), needs_replicas, stored_names(body).lease)
     except Exception as error:  # one rollout must not hide the others
         return _WatchedRollout(unreadable_row(namespace, name, error))
 

@@ -4,26 +4,25 @@ from __future__ import annotations
 
 import asyncio
 from contextlib import suppress
-from functools import partial
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from attrs import evolve, frozen
 
-from bluegreen.client.commands import record_of, send_command
+from bluegreen.client.client import Client
 from bluegreen.client.dependents import report_dependents
-from bluegreen.client.stored.finish import Goal
+from bluegreen.client.opening import client_of
+from bluegreen.client.output import LoggedProgress
+from bluegreen.client.signals import StopSignal
 from bluegreen.client.stores.base import RolloutHandle
-from bluegreen.client.undo import UndoPlan, plan_undo, send_undo
+from bluegreen.client.undo import UndoPlan, plan_undo
+from bluegreen.core.operator_command import Command
 from bluegreen.core.spec import RevisionId
+from bluegreen.core.verdict import Goal
 from bluegreen.dashboard.buttons import UNDO_PREFIX, buttons_for
 from bluegreen.dashboard.rows import error_message
 from bluegreen.dashboard.source import READ_TIMEOUT_S, RolloutSource
 from bluegreen.dashboard.supervisor import FallbackSupervisor
-from bluegreen.engine.follow import Countdown, PolledSource, follow
 from bluegreen.errors import BackendError, BluegreenError, CommandError, StaleCommand
-
-if TYPE_CHECKING:
-    from bluegreen.client.controlled.receipt import Receipt
 
 CONFIRM_S: Final = 5.0
 """Seconds to wait for a controller to record a request."""
@@ -79,11 +78,11 @@ async def press(
     Raises `StaleCommand` if the release has changed, or no longer has this button. The second check matters because
     the effect of a command depends on the phase: `promote` repeats an inconclusive analysis, but ends a pause.
     It is also raised if the button needs a confirmation that the page did not ask for. Raises `CommandError` if a
-    required reason is missing. Otherwise raises the errors of `send_command`, or `TimeoutError`.
+    required reason is missing. Otherwise raises the errors of `Client.send`, or `TimeoutError`.
     """
     async with asyncio.timeout(2 * READ_TIMEOUT_S):
-        handle = await _find(source, namespace, name)
-        record = await record_of(handle)
+        client = client_of(await _find(source, namespace, name))
+        record = await client.record()
         if record is not None and (record.current, record.attempt) != (revision, attempt):
             raise StaleCommand(
                 f"the page showed revision {revision}, attempt {attempt}, but {name} is now at revision "
@@ -97,12 +96,8 @@ async def press(
         if button.needs_reason and not reason:
             raise CommandError(f"{button.label} needs a reason, which is recorded in the history.")
         goal = Goal(revision=revision, rollback=button.command == "abort")
-        if not goal.rollback and not handle.is_controlled:  # a missing secret must not block a rollback
-            await handle.check_secrets(await handle.declared())
-        receipt = await send_command(
-            handle, button.command, revision, attempt=attempt, gate=button.gate, reason=reason, flags=flags
-        )
-    result = await _carry_out(supervisor, handle, goal, receipt, _SENT[button.name])
+        await client.send(Command(button.command, revision, attempt, button.gate, reason), flags)
+    result = await _carry_out(supervisor, client, goal, _SENT[button.name])
     result = evolve(result, brief=_SENT[button.name])
     if button.name == "promote" and source.holds(namespace):
         cancel = "" if record and record.is_return else " To cancel it, use Abort on the rollout's page."
@@ -114,7 +109,7 @@ async def plan_of(source: RolloutSource, namespace: str, name: str, number: int,
     """Plan the rollback to the revision with this number. Raises `StaleCommand` if it is declared already."""
     async with asyncio.timeout(2 * READ_TIMEOUT_S):
         handle = await _find(source, namespace, name)
-        plan = await plan_undo(handle, number, flags=flags)
+        plan = await plan_undo(client_of(handle), number, flags=flags)
     if plan.choice.revision.id == plan.source.workloads.template:  # an undo would retry it if it fails meanwhile
         raise StaleCommand(f"revision {number} of {name} is declared already.")
     warnings = list(plan.warnings)
@@ -139,13 +134,13 @@ async def press_undo(
     """Send a confirmed undo. Raises `StaleCommand` unless the declared revision and the attempt are still the same."""
     target = RevisionId(button_id.removeprefix(UNDO_PREFIX))
     async with asyncio.timeout(2 * READ_TIMEOUT_S):
-        handle = await _find(source, namespace, name)
-        plan = await plan_undo(handle, target, flags=flags)
+        client = client_of(await _find(source, namespace, name))
+        plan = await plan_undo(client, target, flags=flags)
         if (plan.source.workloads.template, plan.source.record.attempt) != (declared, attempt):
             raise StaleCommand(f"another release or rollback of {name} has started since the page was shown.")
-        receipt = await send_undo(handle, plan)
+        await plan.send()
     sent = " Warning: ".join(f"{text}." for text in (plan.headline, *plan.warnings))
-    result = await _carry_out(supervisor, handle, Goal(revision=target), receipt, sent)
+    result = await _carry_out(supervisor, client, Goal(revision=target), sent)
     return evolve(result, brief=_SENT["rollback"])
 
 
@@ -157,33 +152,20 @@ async def _find(source: RolloutSource, namespace: str, name: str) -> RolloutHand
     return handle
 
 
-async def _carry_out(
-    supervisor: FallbackSupervisor, handle: RolloutHandle, goal: Goal, receipt: Receipt | None, sent: str
-) -> PressResult:
+async def _carry_out(supervisor: FallbackSupervisor, client: Client, goal: Goal, sent: str) -> PressResult:
     """Wait for the controller to record a saved command, or run the rollout if nothing else does."""
     try:
         async with asyncio.timeout(READ_TIMEOUT_S):
-            if receipt is not None:
-                return await _confirmation(handle, receipt, sent)
-            task = await supervisor.run_if_needed(handle, goal)
+            with StopSignal(CONFIRM_S, signals=()) as limit:
+                confirmed = await client.confirmation(LoggedProgress(), limit)
+            if confirmed.code:
+                return PressResult(confirmed.reason, True)
+            task = await supervisor.run_if_needed(client.handle, goal)
     except (BackendError, TimeoutError) as error:  # the command is saved in any case
         return PressResult(f"{sent} It may have had no effect yet: {error_message(error)}", True)
     if task is None:
-        return PressResult(sent)
+        return PressResult(f"{sent} {confirmed.reason}".strip())
     await asyncio.wait([task], timeout=START_S)
     if task.done() and (problem := task.result()):
         return PressResult(f"{sent} No supervisor is running, and the dashboard cannot carry it out: {problem}", True)
     return PressResult(f"{sent} No other supervisor was running, so the dashboard carries it out.")
-
-
-async def _confirmation(handle: RolloutHandle, receipt: Receipt, sent: str) -> PressResult:
-    from bluegreen.client.controlled.rollout_object import RolloutObject
-
-    answer = Countdown(CONFIRM_S)
-
-    async def judge(current: RolloutObject) -> PressResult | None:
-        if (confirmation := await receipt.confirmation(current)) is not None:
-            return PressResult(f"{sent} {confirmation}".strip())
-        return PressResult(receipt.delay_notice(current), True) if answer.is_over else None
-
-    return await follow(PolledSource(partial(RolloutObject.read, handle), interval_s=0.2), judge)

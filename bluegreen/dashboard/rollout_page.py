@@ -8,6 +8,7 @@ from xml.etree.ElementTree import Element
 
 from attrs import evolve
 
+from bluegreen.client.opening import inspection_of
 from bluegreen.client.stores.base import RolloutHandle
 from bluegreen.client.stores.observe import read_state
 from bluegreen.core.gate_names import WINDOW_GATE
@@ -98,8 +99,9 @@ class RolloutPage:
         return notice("missing", "bad", problems[0] if problems else text)
 
     async def _observe(self, handle: RolloutHandle) -> list[Fragment]:
-        state = await read_state(handle)
-        view = state.view()
+        inspection = inspection_of(handle)
+        state = await read_state(inspection.handle)
+        view = evolve(inspection.completed(state.view()), not_responding=self._source.silence(handle))
         record = state.observation.stored.record
         self._is_finished = record is not None and _has_finished(record)
         notices = hold_notices(self._source.holds(handle.namespace))
@@ -122,7 +124,7 @@ class RolloutPage:
             outline = evolve(outline, history=evolve(history, rows=history.rows[::-1]))
         sections = Element("div", id="sections")
         add_sections(sections, outline)
-        row = self._source.outages.dated(row_of_view(view, record, is_controlled=handle.is_controlled), view.at)
+        row = self._source.outages.dated(row_of_view(view, record), view.at)
         buttons = [
             evolve(button, refusal=button.refusal or await self._source.refusal(handle, button))
             for button in row.buttons

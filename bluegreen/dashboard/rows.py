@@ -27,7 +27,7 @@ from bluegreen.core.retirement import failed_hook
 from bluegreen.core.standing import AT_GATE, COMPLETED, FAILED, Standing, standing_of
 from bluegreen.dashboard.buttons import Button, buttons_for
 from bluegreen.errors import BluegreenError
-from bluegreen.views.rollout import RolloutView, outage_notice, unstarted_notice
+from bluegreen.views.rollout import CONTROLLER, RolloutView, outage_notice, silence_notice, unstarted_notice
 
 
 class RowGroup(StrEnum):
@@ -79,6 +79,11 @@ class RolloutRow:
         group = _GROUPS.get(phase, RowGroup.PROGRESS)
         return evolve(self, group=group, status=phase, message=message, brief="", since=None)
 
+    def with_silence(self, cause: str) -> RolloutRow:
+        """Return the row as Unknown if its controller is not responding for this `cause`. An outage stays one."""
+        is_unknown = cause and self.group is not RowGroup.DOWN
+        return self.observed_as("Unknown", f"{silence_notice(cause)}.") if is_unknown else self
+
     def down(self, outage: str, cause: str, since: datetime | None) -> RolloutRow:
         """Return the row of a rollout whose live traffic has reached no replica since `since`, if that is known."""
         message = "; ".join(filter(None, (outage, cause)))
@@ -124,13 +129,13 @@ def row_of_record(namespace: str, name: str, record: Record | None, images: Mapp
     )
 
 
-def row_of_view(view: RolloutView, record: Record | None, *, is_controlled: bool = False) -> RolloutRow:
+def row_of_view(view: RolloutView, record: Record | None) -> RolloutRow:
     """Return the row for a complete observation, which can be worse than the record."""
     images = {revision.id: " ".join(revision.images) for revision in view.revisions}
     row = row_of_record(view.namespace, view.name, record, images)
     message = view.numbered(view.activity or (record and _inconclusive_text(record)) or "") or view.message_text()
     row = evolve(row, message=message, brief=view.numbered(row.brief))
-    refusal = "" if is_controlled else unstarted_notice(view)  # `deployment.unstarted` would refuse the command
+    refusal = "" if view.driver == CONTROLLER else unstarted_notice(view)  # `StoredClient.send` would refuse
     buttons = tuple(evolve(button, refusal=refusal) for button in buttons_for(record, view))
     row = evolve(row, buttons=buttons, lacks_supervisor=view.driver is None)
     if view.driver is None and view.gate.startswith(AFTER_GATE_PREFIX):  # no process would notice that it passes
@@ -138,9 +143,9 @@ def row_of_view(view: RolloutView, record: Record | None, *, is_controlled: bool
     if notice := outage_notice(view):
         cause = message if view._is_lost else view.cause  # no button offers the remedies that this message names
         return row.down(notice.removeprefix("Down: "), cause, outage_saved_at(record) if view.driver else None)
-    if record is not None and view.phase != type(record.phase).__name__:
-        return row.observed_as(view.phase, row.message)
-    return row
+    if view.phase != (type(record.phase).__name__ if record else "Unknown"):
+        row = row.observed_as(view.phase, row.message)
+    return row.with_silence(view.not_responding)
 
 
 def unreadable_row(namespace: str, name: str, error: Exception) -> RolloutRow:

@@ -55,6 +55,10 @@ class RolloutSource(Protocol):
         """Return the rollout's row if it is known without a request. It needs fewer permissions than an observation."""
         return None
 
+    def silence(self, handle: RolloutHandle) -> str:
+        """Return why the rollout's controller is not responding, or an empty string."""
+        return ""
+
     async def refusal(self, handle: RolloutHandle, button: Button) -> str:
         """Return why the user may not use a button, or an empty string if that is allowed or unknown."""
         return ""

@@ -5,12 +5,13 @@ from __future__ import annotations
 import asyncio
 import logging
 
+from bluegreen.client.job.job import Job, JobOptions
+from bluegreen.client.opening import client_of
 from bluegreen.client.output import LoggedProgress
 from bluegreen.client.signals import StopSignal
-from bluegreen.client.stored.finish import Goal
-from bluegreen.client.stored.supervise import run_or_follow
 from bluegreen.client.stores.base import RolloutHandle
 from bluegreen.core.exit_code import Exit
+from bluegreen.core.verdict import Goal
 from bluegreen.dashboard.rows import error_message
 
 log = logging.getLogger("bluegreen")
@@ -43,7 +44,9 @@ class FallbackSupervisor:
         if earlier is not None:
             await earlier  # it acts on the new command too, but may reach its own goal first
         try:
-            ending = await run_or_follow(handle, await handle.declared(), LoggedProgress(), self._stop, goal)
+            client = client_of(handle)
+            options = JobOptions(rollback_timeout_s=None, goal=goal)
+            ending = await Job(client, await client.rollout(), options, LoggedProgress()).run(self._stop)
         except Exception as error:
             log.warning("cannot run %s: %s", handle.name, error_message(error))
             return error_message(error)

@@ -12,6 +12,7 @@ from attrs import evolve, frozen
 
 from bluegreen.core.actions import Measure, RunHook
 from bluegreen.core.decide import Decision, decide
+from bluegreen.core.progress import awaits_calendars
 from bluegreen.core.record import Healthy, Record
 from bluegreen.core.snapshot import ActionFailure, Observed, Outcome
 from bluegreen.core.spec import RevisionId, Rollout
@@ -32,7 +33,7 @@ from bluegreen.engine.events import (
     Transition,
 )
 from bluegreen.engine.idleness import IDLE_RESYNC_S, Idleness
-from bluegreen.engine.observation import LOOK_TIMEOUT_S, Observation, WorldReader, awaits_calendars
+from bluegreen.engine.observation import LOOK_TIMEOUT_S, Observation, WorldReader
 from bluegreen.engine.observers import EventDispatcher, LazyNotifier
 from bluegreen.engine.release_log import ReleaseLog
 from bluegreen.engine.save_pace import SavePace

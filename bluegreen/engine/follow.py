@@ -13,6 +13,8 @@ from typing import TYPE_CHECKING, Final, Protocol, overload
 
 from attrs import define, field
 
+from bluegreen.errors import BackendError
+
 if TYPE_CHECKING:  # commands that only read do not load the engine
     from bluegreen.engine.driver import Driver
 
@@ -21,6 +23,8 @@ FOLLOW_S: Final = 0.5
 """Seconds between two reads by a command that follows another process or a controller."""
 POLL_INTERVAL_S: Final = 0.2
 """Seconds between two reads by an engine that is not running."""
+RETRY_DELAY_S: Final = 0.5
+"""Seconds before retrying a transient backend error that does not specify its own delay."""
 
 
 class ViewSource[V](Protocol):
@@ -34,7 +38,7 @@ class ViewSource[V](Protocol):
 
 
 class Stop(Protocol):
-    """The part of `StopSignal` that `follow` uses."""
+    """The part of `StopSignal` that this module uses."""
 
     @property
     def received(self) -> object:
@@ -43,20 +47,51 @@ class Stop(Protocol):
     async def or_[V](self, other: asyncio.Future[V]) -> object:
         """Wait until `other` is done or the wait must stop."""
 
+    async def sleep(self, seconds: float) -> object:
+        """Sleep, and return None. Return a true value at once if the wait must stop."""
+
+
+type ErrorReport = Callable[[BackendError], None]
+
+
+async def with_retries[T](
+    call: Callable[[], Awaitable[T]], report: ErrorReport | None = None, stop: Stop | None = None
+) -> T:
+    """Await `call()` and return its result. After a transient backend error, `report` it and try again.
+
+    That error is raised if `stop` comes first.
+    """
+    while True:
+        try:
+            return await call()
+        except BackendError as error:
+            if error.permanent:
+                raise
+            if report is not None:
+                report(error)
+            if await (stop or asyncio).sleep(error.retry_after_s or RETRY_DELAY_S):
+                raise
+
 
 @overload
 async def follow[V, R](source: ViewSource[V], judge: Callable[[V], Awaitable[R | None]]) -> R: ...
 @overload
-async def follow[V, R](source: ViewSource[V], judge: Callable[[V], Awaitable[R | None]], stop: Stop) -> R | None: ...
+async def follow[V, R](
+    source: ViewSource[V], judge: Callable[[V], Awaitable[R | None]], stop: Stop, report: ErrorReport | None = None
+) -> R | None: ...
 
 
 async def follow[V, R](
-    source: ViewSource[V], judge: Callable[[V], Awaitable[R | None]], stop: Stop | None = None
+    source: ViewSource[V],
+    judge: Callable[[V], Awaitable[R | None]],
+    stop: Stop | None = None,
+    report: ErrorReport | None = None,
 ) -> R | None:
     """Pass each view to `judge`, and return its first result that is not None. Return None if `stop` comes first.
 
     A stop interrupts a read, but never `judge`, which may be writing. A view that the source already has is judged
-    even after a stop. Errors from the source and from `judge` propagate.
+    even after a stop. A wait that can be stopped outlasts transient errors of the source, and passes them to `report`.
+    Other errors propagate.
     """
 
     async def next_view() -> V:
@@ -68,7 +103,7 @@ async def follow[V, R](
         if stop is None:
             view = await read()  # in this task, so that no step of an engine can slip in between
         else:
-            reading = asyncio.create_task(read())
+            reading = asyncio.create_task(with_retries(read, report))
             try:
                 await stop.or_(reading)
             finally:

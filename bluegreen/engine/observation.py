@@ -59,11 +59,6 @@ def may_be_restricted(record: Record | None, template: RevisionId | None, layers
     return not has_ended(record)
 
 
-def awaits_calendars(snapshot: Snapshot) -> bool:
-    """Return True if the calendars could not be read, but the next try may succeed."""
-    return isinstance(snapshot.calendars, Unobserved) and not snapshot.calendars.permanent
-
-
 @frozen
 class Observation:
     """The inputs of one decision: the stored record, the rollout in effect, and the snapshot."""

@@ -12,18 +12,14 @@ from contextlib import suppress
 from difflib import get_close_matches
 from typing import Any, Final
 
-from bluegreen.core.gate_names import UNFIT_GATE
-from bluegreen.core.gate_order import gates_of, window_name
-from bluegreen.core.gates import PROMOTION, Stage
-from bluegreen.core.hook_runs import point_of
+from bluegreen.core.gates import Stage
 from bluegreen.core.placeholders import filled, unfilled
 from bluegreen.core.python_gates import FunctionGate
-from bluegreen.core.record import Record
 from bluegreen.core.spec import Analysis, Metric, OnDeadline, Rollout
 from bluegreen.core.spec.check import POST_ANALYSIS, PRE_ANALYSIS
 from bluegreen.core.spec.identity import unverifiable_approvals
 from bluegreen.engine.providers import FUNCTION, ProviderMissing, find_provider
-from bluegreen.errors import IllegalCommand, Problem, SpecError, StaleCommand, did_you_mean
+from bluegreen.errors import Problem, SpecError, did_you_mean
 from bluegreen.plugins import METRICS, NoSuchPlugin, find, installed
 from bluegreen.ports import Backend, Stored
 from bluegreen.ports.abilities import ListProvider, check_of, has_ability
@@ -229,25 +225,3 @@ def _condition_problems(metric: Metric, *, gives_list: bool) -> Iterator[Problem
         if gives_list and program.list_fault and not metric.both and not metric.dry_run:
             message = "the query returns a list, but the condition expects a single value"
             yield Problem((key,), message, "write result[0] instead of result")
-
-
-def must_be_in_attempt(record: Record, revision: str, attempt: int | None) -> None:
-    """Raise `StaleCommand` if `revision` is the current one, but `attempt` is given and is not its current attempt."""
-    if revision == record.current and attempt not in (None, record.attempt):
-        raise StaleCommand(
-            f"the command is for attempt {attempt} of revision {revision}, but the current attempt is "
-            f"{record.attempt}; check the status and try again"
-        )
-
-
-def must_have_gate(rollout: Rollout, gate: str, record: Record | None = None) -> None:
-    """Raise `IllegalCommand` if the rollout has no gate with this name.
-
-    Any rollout may get `window` or `unfit`. `record` adds the hooks that the policy no longer shows.
-    """
-    known = [candidate.name for stage in Stage for candidate in gates_of(rollout, stage)]
-    running = [*record.preview_hooks, *(hook.gate for hook in record.gates if point_of(hook.gate))] if record else []
-    if gate not in (*known, *running, PROMOTION, UNFIT_GATE, window_name(rollout)):
-        near = get_close_matches(gate, known, 1)
-        hint = f"did you mean {near[0]}?" if near else f"available gates: {', '.join(known) or 'none'}"
-        raise IllegalCommand(f"the rollout has no gate {gate!r}; {hint}")

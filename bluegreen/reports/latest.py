@@ -6,7 +6,7 @@ from attrs import evolve
 
 from bluegreen.core.record import Degraded, Healthy, Record
 from bluegreen.core.spec import RevisionId, Rollout
-from bluegreen.core.standing import Serving, Standing, standing_of
+from bluegreen.core.standing import Standing, standing_of
 from bluegreen.reports.outline import IN_PROGRESS, attempt_entries
 from bluegreen.views.report_content import ReportContent
 from bluegreen.views.results import result_of
@@ -20,8 +20,11 @@ def latest_attempt(rollout: Rollout, record: Record | None, status: RolloutView)
     success of the release before it would pass for its own.
     """
     declared = status.declared or status.current
-    if record is None or record.current is None or record.current != declared:
-        record = None
+    is_started = record is not None and record.current is not None and record.current == declared
+    record = record if is_started else None
+    if status._progress.spec_error:
+        outcome = ("late", "stalled", status.message_text())
+    elif record is None:
         outcome = ("late", IN_PROGRESS, "the release of the declared revision has not started")
     else:
         outcome = _outcome(record, status)
@@ -46,12 +49,7 @@ def latest_attempt(rollout: Rollout, record: Record | None, status: RolloutView)
 
 def _outcome(record: Record, status: RolloutView) -> tuple[str, str, str]:
     """Return the result, the reason and the explanation of the record's attempt."""
-    targets = {layer.active if layer.converged and not layer.error else None for layer in status.layers}
-    serving = Serving(
-        live=targets.pop() if len(targets) == 1 else None,
-        is_scaled_to_zero=not status.wanted,
-        lacks_replicas=status.phase != Healthy.__name__,
-    )
+    serving = status._progress.serving
     standing = standing_of(evolve(record, request=None), serving)  # a retry has nothing to report until it starts
     why = status.message_text()
     if standing is Standing.RELEASED and record.waived():

@@ -96,6 +96,8 @@ def arguments(command: str) -> list[str]:
     words += [f"--report={report}" for report in report_files()]
     if choice("abort-on-stop", "true", "false") == "true":
         words += ["--abort-on-stop", *options("rollback-timeout")]
+    else:
+        words.append("--no-abort-on-stop")
     return [*words, "--", text("name")] if text("name") else words
 
 

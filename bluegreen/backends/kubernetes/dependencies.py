@@ -6,7 +6,6 @@ template is taken from a Rollout's spec, so its policies and AnalysisTemplates n
 
 from __future__ import annotations
 
-import math
 from collections import defaultdict
 from contextlib import suppress
 from typing import Final
@@ -30,8 +29,8 @@ from bluegreen.backends.kubernetes.workloads.replicasets import ReplicaSets
 from bluegreen.backends.kubernetes.workloads.terminating import TerminatingPods
 from bluegreen.backends.kubernetes.workloads.workload_ref import KINDS
 from bluegreen.codec import load_record
-from bluegreen.core.record import Degraded, Healthy, Paused, Promoting, Record
-from bluegreen.core.restrictions.dependencies import dependency_state
+from bluegreen.core.record import Healthy, Record
+from bluegreen.core.restrictions.dependencies import clears_in_s, dependency_state
 from bluegreen.core.snapshot import DependencyState, WorkloadsState
 from bluegreen.core.spec import BlueGreen, Rollout, ScaleDown, WorkloadRef
 from bluegreen.errors import BackendError, RecordError
@@ -72,9 +71,9 @@ class ClusterDependencies:
         state = dependency_state(name, namespace, stored.record, workloads)
         if not state.obstacle or stored.record is None:
             return state
-        clears_in_s = _clears_in_s(stored.record, workloads)
-        if clears_in_s is None or _only_terminates(stored.record, workloads) or await self._is_driven(name, namespace):
-            return evolve(state, clears_in_s=clears_in_s)
+        delay_s = clears_in_s(stored.record, workloads)
+        if delay_s is None or _only_terminates(stored.record, workloads) or await self._is_driven(name, namespace):
+            return evolve(state, clears_in_s=delay_s)
         return state
 
     async def _is_driven(self, name: str, namespace: str) -> bool:
@@ -104,7 +103,7 @@ class ClusterDependencies:
         state = dependency_state(name, namespace, record, workloads)
         if _INVALID_SPEC in conditions:
             return evolve(state, obstacle=f"is Degraded ({_INVALID_SPEC})")
-        return evolve(state, clears_in_s=_clears_in_s(record, workloads)) if state.obstacle else state
+        return evolve(state, clears_in_s=clears_in_s(record, workloads)) if state.obstacle else state
 
     async def _get_object(self, name: str, namespace: str) -> Object | None:
         refusal = None
@@ -127,19 +126,6 @@ class ClusterDependencies:
 
 class _ObjectsForbidden(BackendError):
     """The account may not read a kind of Rollout, and the other kind has no such object."""
-
-
-def _clears_in_s(record: Record, workloads: WorkloadsState) -> float | None:
-    """Return `DependencyState.clears_in_s` for a rollout that a process or the controller runs."""
-    phase = record.phase
-    if workloads.template != record.current or record.request:  # the next attempt is about to start
-        return 0.0
-    if isinstance(phase, Degraded) or (isinstance(phase, Paused | Promoting) and phase.reason and not phase.until):
-        return None
-    if not isinstance(phase, Healthy):
-        return math.inf
-    delays_s = [old.delay_s for old in record.retained]
-    return None if None in delays_s else max(filter(None, delays_s), default=0.0)
 
 
 def _only_terminates(record: Record, workloads: WorkloadsState) -> bool:

@@ -5,14 +5,16 @@ from __future__ import annotations
 from contextlib import closing
 from pathlib import Path
 
+from attrs import evolve
+
 from bluegreen.backends.dependencies import missing, unreadable
 from bluegreen.backends.local.records import LocalRecords
 from bluegreen.backends.local.state.faults import permission_error
-from bluegreen.backends.local.state.lock import is_doomed
+from bluegreen.backends.local.state.lock import DriverLock, is_doomed
 from bluegreen.backends.local.state.state_dir import Place, has_state
 from bluegreen.backends.local.state.store import StateStore
 from bluegreen.backends.local.workloads import observe_store
-from bluegreen.core.restrictions.dependencies import dependency_state
+from bluegreen.core.restrictions.dependencies import clears_in_s, dependency_state
 from bluegreen.core.snapshot import DependencyState
 
 
@@ -29,4 +31,8 @@ async def read_dependency(state_dir: Path, name: str, namespace: str) -> Depende
     if stored.rollout is None:
         return missing(name, namespace)
     with closing(StateStore(place)) as store:
-        return dependency_state(name, namespace, stored.record, observe_store(store, stored.rollout))
+        workloads = observe_store(store, stored.rollout)
+    state = dependency_state(name, namespace, stored.record, workloads)
+    if state.obstacle and stored.record and DriverLock(place).holder() is not None:
+        return evolve(state, clears_in_s=clears_in_s(stored.record, workloads))
+    return state

@@ -9,21 +9,19 @@ import click
 from attrs import evolve
 
 from bluegreen.cli.exit_codes import Exit
-from bluegreen.cli.lookup import backend_line, store_of
+from bluegreen.cli.lookup import store_of
 from bluegreen.cli.options import CommonOptions, command
 from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.dependents import warn_of_dependents
-from bluegreen.cli.release.release_command import follow_saved, release_command, save_and_follow
+from bluegreen.cli.release.release_command import abort_option, follow_request, release_command
 from bluegreen.client.lookup import find, find_all, find_any
-from bluegreen.client.operator_command import user
-from bluegreen.client.stored.finish import Goal, Until
+from bluegreen.client.opening import client_of
+from bluegreen.client.signals import StopSignal
 from bluegreen.client.stores.base import NoSuchRollout, RolloutHandle
-from bluegreen.client.undo import plan_undo, send_undo
+from bluegreen.client.undo import plan_undo
 from bluegreen.client.version_label import warn_of_set_image
-from bluegreen.core import commands
 from bluegreen.core.actions import router_names
-from bluegreen.core.spec import RevisionId, Rollout
-from bluegreen.engine import Engine
+from bluegreen.core.verdict import Goal, Until
 from bluegreen.errors import BluegreenError, CommandError, PermanentBackendError
 from bluegreen.views.rollout import images_of
 
@@ -60,24 +58,17 @@ async def undo(
 
     Example: bluegreen undo shop
     """
-    handle = await find_any(store_of(common), name)
-    plan = await plan_undo(handle, to_revision, force=force, flags=common.flags)
-    receipt = await send_undo(handle, plan)  # before any output, so that a refusal is the first line too
-    screen.echo(plan.headline)
-    screen.echo(f"Images: {' '.join(images_of(plan.choice.revision.template))}")
-    for warning in plan.warnings:
-        screen.echo(f"warning: {warning}")
-    goal = Goal(Until(until), plan.target)
-    if receipt is None:
-        screen.attempt = plan.source.record.attempt
-        screen.echo(backend_line(common))
-        code = await follow_saved(common, screen, handle, "Undo requested", goal, timeout_s)
-    else:
-        from bluegreen.cli.release.controlled import follow_change  # slow to import
-
-        is_forced = plan.undone.forced_revision is not None
-        code = await follow_change(common, screen, handle, receipt, goal, timeout_s, is_forced=is_forced)
-    await warn_of_dependents(common, handle, plan.target)
+    client = client_of(await find_any(store_of(common), name))
+    plan = await plan_undo(client, to_revision, force=force, flags=common.flags)
+    with StopSignal(timeout_s) as stop:
+        await plan.send()  # before any output, so that a refusal is the first line too
+        screen.echo(plan.headline)
+        screen.echo(f"Images: {' '.join(images_of(plan.choice.revision.template))}")
+        for warning in plan.warnings:
+            screen.echo(f"warning: {warning}")
+        goal = Goal(Until(until), plan.target)
+        code = await follow_request(common, screen, client, goal, stop, plan.source.record, "Undo requested")
+    await warn_of_dependents(common, client.handle, plan.target)
     return code
 
 
@@ -88,9 +79,15 @@ def set_() -> None:
 
 @set_.command("image")
 @click.argument("words", metavar="[NAME] [CONTAINER=]IMAGE", nargs=-1, required=True)
+@abort_option
 @release_command
 async def set_image(
-    common: CommonOptions, screen: Screen, words: tuple[str, ...], until: str, timeout_s: float | None
+    common: CommonOptions,
+    screen: Screen,
+    words: tuple[str, ...],
+    abort_on_stop: bool,
+    until: str,
+    timeout_s: float | None,
 ) -> Exit:
     """Release a different image.
 
@@ -106,23 +103,14 @@ async def set_image(
     handle = await find_any(store_of(common), words[0] if len(words) == 2 else None)
     container, equals, image = words[-1].rpartition("=")
     await warn_of_set_image(store_of(common), handle, image, container if equals else None, screen.echo)
-    if handle.is_controlled:
-        from bluegreen.cli.release.controlled import follow_change  # slow to import
-        from bluegreen.client.controlled import spec
-
-        receipt = await spec.set_image(handle, image, container if equals else None)
-        return await follow_change(common, screen, handle, receipt, Goal(Until(until), receipt.revision), timeout_s)
-
-    def with_image(rollout: Rollout) -> Rollout:
-        return commands.set_image(rollout, image, container if equals else None)
-
-    async def save(engine: Engine) -> RevisionId:
-        await store_of(common).compare((), with_image(engine.rollout), lambda _: None)  # its notes are about files
-        if with_image(engine.rollout).template == engine.rollout.template:
-            await handle.warn_of_changes(engine.rollout)
-        return await engine.change(with_image, by=user())
-
-    return await save_and_follow(common, screen, handle, save, "Image updated", Goal(Until(until)), timeout_s)
+    client = client_of(handle)
+    before = await client.record()
+    with StopSignal(timeout_s) as stop:
+        revision, notices = await client.set_image(store_of(common), image, container if equals else None)
+        goal = Goal(Until(until), revision)
+        return await follow_request(
+            common, screen, client, goal, stop, before, "Image updated", notices, abort_on_stop=abort_on_stop
+        )
 
 
 async def _reject_rollout_name(common: CommonOptions, argument: str) -> None:

@@ -8,7 +8,7 @@ from __future__ import annotations
 import shlex
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from typing import TYPE_CHECKING
+from functools import partial
 
 import click
 from attrs import evolve
@@ -21,16 +21,17 @@ from bluegreen.cli.output.plain import echo
 from bluegreen.cli.output.progress import no_supervisor_notice
 from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.next_steps import print_how_to_continue
-from bluegreen.cli.release.retirement_notices import hook_notices
 from bluegreen.client.lookup import all_rollouts, find, find_any
+from bluegreen.client.opening import client_of, inspection_of
+from bluegreen.client.output import show_retry
 from bluegreen.client.signals import StopSignal
 from bluegreen.client.state import RolloutState
-from bluegreen.client.stored.finish import release_failed, status_ending
-from bluegreen.client.stores.base import NoSuchRollout, RolloutHandle
-from bluegreen.client.stores.observe import RolloutReader, read_state
+from bluegreen.client.stores.base import RolloutHandle
+from bluegreen.client.stores.observe import Inspection, RolloutReader
 from bluegreen.core.gate_names import APPROVAL_GATE_PREFIX, WINDOW_GATE
-from bluegreen.core.spec import JSON, Rollout
-from bluegreen.engine.follow import Countdown, PolledSource, follow
+from bluegreen.core.spec import JSON
+from bluegreen.core.verdict import Goal
+from bluegreen.engine.follow import PolledSource, follow
 from bluegreen.errors import BluegreenError, SpecError
 from bluegreen.views.history import history_rows, history_table
 from bluegreen.views.rollout import (
@@ -43,14 +44,9 @@ from bluegreen.views.rollout import (
     silence_notice,
     unstarted_notice,
 )
-from bluegreen.views.text import one_line, serve_command
-
-if TYPE_CHECKING:
-    from bluegreen.cli.inspection import InspectedRollout
+from bluegreen.views.text import one_line
 
 name_argument = click.argument("name", required=False)
-UNSUPERVISED_S = 0.5
-"""Without a supervisor, `status` reads once more after `settleSeconds` plus this many seconds, and then gives up."""
 _ROLLOUT_KINDS = ("rollout", "rollouts", "ro")
 """The words that Argo Rollouts' kubectl plugin accepts between `get` and the name."""
 
@@ -82,7 +78,7 @@ async def get(
     screen.no_supervisor = copy_notice(common, handle) or no_supervisor_notice(words, local=common.backend == LOCAL)
     if watch:
         return await _watch(handle, screen)
-    view = await _read_view(handle, _inspected(handle))
+    view = await inspection_of(handle).view()
     if screen.output is not OutputFormat.TEXT:
         screen.result(view)
         return Exit.OK
@@ -96,34 +92,16 @@ async def get(
     return Exit.OK
 
 
-def _inspected(handle: RolloutHandle) -> InspectedRollout | None:
-    if not handle.is_controlled:
-        return None
-    from bluegreen.cli.inspection import InspectedRollout  # slow to import
-
-    return InspectedRollout(handle)
-
-
-async def _read_view(handle: RolloutHandle, inspected: InspectedRollout | None) -> RolloutView:
-    """Observe the rollout once. Before that, give its controller a moment to answer."""
-    if inspected is None:
-        return (await read_state(handle)).view()
-    await inspected.check_controller(wait=True)
-    return inspected.completed((await read_state(inspected)).view())
-
-
 async def _watch(handle: RolloutHandle, screen: Screen) -> Exit:
-    inspected = _inspected(handle)
-    handle = inspected or handle
+    inspection = inspection_of(handle)
+    handle = inspection.handle
     rollout = await handle.declared()
     shown: RolloutView | None = None
 
     async def show(state: RolloutState) -> None:
         nonlocal shown
-        view = state.view()
-        if inspected:
-            await inspected.check_controller(wait=False)
-            view = inspected.completed(view)
+        await inspection.check_controller(wait=False)
+        view = inspection.completed(state.view())
         if screen.output is OutputFormat.TEXT:
             screen.show(view)
         elif shown is None or evolve(view, at=shown.at) != shown:
@@ -133,7 +111,9 @@ async def _watch(handle: RolloutHandle, screen: Screen) -> Exit:
     with StopSignal() as stop, screen:
         async with handle.connect(rollout) as backend:
             try:
-                await follow(PolledSource(RolloutReader(handle, rollout, backend).read), show, stop)
+                await follow(
+                    PolledSource(RolloutReader(handle, rollout, backend).read), show, stop, partial(show_retry, screen)
+                )
             except BluegreenError:
                 if await handle.exists():
                     raise
@@ -158,11 +138,11 @@ async def list_(common: CommonOptions, screen: Screen) -> Exit:
     handles, incomplete = await all_rollouts(store_of(common))
     if incomplete:
         echo(incomplete, err=True)
-    inspections = [_inspected(handle) for handle in handles]
-    for inspected in filter(None, inspections):  # start all waits for a controller now, so that they overlap
+    inspections = [inspection_of(handle) for handle in handles]
+    for inspection in inspections:  # start all waits for a controller now, so that they overlap
         with suppress(BluegreenError):  # its row reports it
-            await inspected.check_controller(wait=False)
-    views = [await _view_or_error(handle, inspected) for handle, inspected in zip(handles, inspections, strict=True)]
+            await inspection.check_controller(wait=False)
+    views = [await _view_or_error(inspection) for inspection in inspections]
     rows = [await _row(handle, view) for handle, view in zip(handles, views, strict=True)]
     if screen.output is not OutputFormat.TEXT:
         screen.data(rows)
@@ -220,9 +200,9 @@ def _cells(row: Mapping[str, JSON]) -> list[str]:
     return [one_line(str(cell or "-")) for cell in cells]
 
 
-async def _view_or_error(handle: RolloutHandle, inspected: InspectedRollout | None) -> RolloutView | BluegreenError:
+async def _view_or_error(inspection: Inspection) -> RolloutView | BluegreenError:
     try:
-        return await _read_view(handle, inspected)
+        return await inspection.view()
     except BluegreenError as error:
         return error
 
@@ -231,7 +211,7 @@ async def _row(handle: RolloutHandle, view: RolloutView | BluegreenError) -> dic
     """Return the `list` row for a rollout. `view` is the error if the rollout cannot be read."""
     row: dict[str, JSON] = {"name": handle.name, "driver": await handle.driver()}
     if isinstance(view, BluegreenError):
-        is_invalid = handle.is_controlled and isinstance(view, SpecError)  # and has no earlier spec to fall back on
+        is_invalid = isinstance(view, SpecError)  # a Rollout object that has no earlier spec to fall back on
         phase, reason = ("Degraded", "InvalidSpec") if is_invalid else ("Unknown", "")
         unknown = {"phase": phase, "current": None, "stable": None, "image": None, "message": str(view)}
         return {**row, **unknown, "reason": reason, "not_responding": "", **_availability(None)}
@@ -281,65 +261,16 @@ async def status(common: CommonOptions, screen: Screen, name: str | None, timeou
 
     Example: bluegreen status shop --timeout 300
     """
-    handle = await find_any(store_of(common), name)
-    if handle.is_controlled:
-        from bluegreen.cli.release.controlled import report_status  # slow to import
+    from bluegreen.cli.release.result import print_result  # the other commands here need no job
+    from bluegreen.client.job.job import Job, JobOptions
 
-        return await report_status(common, screen, handle, timeout_s)
-    rollout = await handle.declared()
-    try:
-        state, code = await _wait_for_result(handle, rollout, timeout_s)
-    except NoSuchRollout as deleted:
-        screen.echo(str(deleted))
-        screen.result(None)
-        return Exit.DEGRADED
-    driver = state.driver
-    view = state.view(decided=status_ending(state).code is not None)
-    Screen(common.output).summary(view)
-    if code is Exit.PAUSED or view.gate == WINDOW_GATE:
-        print_how_to_continue(common, screen, handle.name, view)
-    if record := state.observation.stored.record:
-        for notice in hook_notices(common, handle.name, state.observation.rollout, record, driver):
-            screen.echo(notice)
-    if driver is None and (code is Exit.TIMED_OUT or outage(view)):
-        serve = serve_command(handle.name, common.flags)
-        cause = lost_notice(view) or "No supervisor process is running, so the rollout cannot make progress"
-        screen.echo(copy_notice(common, handle) or f"{cause}. Start one with {serve}")
-    return code
-
-
-async def _wait_for_result(
-    handle: RolloutHandle, rollout: Rollout, timeout_s: float | None
-) -> tuple[RolloutState, Exit]:
-    """Return the last observation and the exit code of `status`. There is always one observation, however slow."""
+    client = client_of(await find_any(store_of(common), name))
+    job = Job(client, await client.rollout(), JobOptions(rollback_timeout_s=None, goal=Goal(only_reads=True)), screen)
     with StopSignal(timeout_s) as stop:
-        async with handle.connect(rollout) as backend:
-            reader = RolloutReader(handle, rollout, backend)
-            first = await reader.read()
-            unsupervised = Countdown(first.observation.rollout.policy.settle_seconds + UNSUPERVISED_S)
-            is_last = False
-
-            async def judge(state: RolloutState) -> Exit | None:
-                nonlocal is_last
-                if (code := status_ending(state).code) is not None:
-                    return code
-                if state.driver is not None:
-                    unsupervised.restart()
-                elif is_last:
-                    return Exit.TIMED_OUT
-                is_last = unsupervised.is_over  # only a read that begins after the limit shows a settled router
-                return None
-
-            source = PolledSource(reader.read, first)
-            code = await follow(source, judge, stop)
-    last = source.last or first
-    if code is not None:
-        return last, code
-    has_failed = last.decision is not None and release_failed(last.decision.record, last.observation.snapshot)
-    is_supervised = last.driver is not None  # otherwise the code says that the rollback cannot finish
-    if stop.received is Exit.TIMED_OUT and has_failed and is_supervised:
-        return last, Exit.DEGRADED
-    return last, stop.received or Exit.TIMED_OUT
+        ending = await job.run(stop, grace_s=None)
+    await print_result(common, screen, client, job, ending)
+    screen.result(screen.last)
+    return ending.code or Exit.OK
 
 
 @click.command("history")

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable
+from contextlib import suppress
 from functools import partial
 
 import click
@@ -14,21 +15,21 @@ from bluegreen.cli.lookup import backend_line, store_of
 from bluegreen.cli.options import CommonOptions, reconciling_command, timeout_option, verbose_option
 from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.dependents import warn_of_dependents
-from bluegreen.cli.release.release_command import release_command, save_and_follow
-from bluegreen.client.commands import record_of, save_command
+from bluegreen.cli.release.release_command import abort_option, follow_request, release_command
+from bluegreen.client.client import Client
 from bluegreen.client.lookup import find_any, revision_id
-from bluegreen.client.operator_command import OperatorCommand, user
-from bluegreen.client.stored.finish import Goal, Until, is_holding_gate
-from bluegreen.client.stores.base import RolloutHandle
-from bluegreen.client.stores.observe import RolloutReader
+from bluegreen.client.opening import client_of, inspection_of
+from bluegreen.client.signals import StopSignal
+from bluegreen.client.stores.observe import read_state
 from bluegreen.client.undo import must_not_be_returning
-from bluegreen.client.unstarted import current_revision, must_have_started
-from bluegreen.core import commands
+from bluegreen.client.unstarted import current_revision
+from bluegreen.core.gate_names import APPROVAL_GATE_PREFIX, WINDOW_GATE
+from bluegreen.core.hook_runs import is_holding_gate
+from bluegreen.core.operator_command import Command
 from bluegreen.core.retirement import failed_hook
-from bluegreen.core.spec import RevisionId, revision_name
-from bluegreen.engine import Engine
-from bluegreen.engine.clock import Clock
-from bluegreen.errors import CommandError
+from bluegreen.core.spec import RevisionId
+from bluegreen.core.verdict import Goal, Until
+from bluegreen.errors import BluegreenError
 from bluegreen.views.rollout import summary
 
 name_argument = click.argument("name", required=False)
@@ -42,6 +43,7 @@ why_option = click.option("--why", default="", metavar="TEXT", help="Reason to r
 @name_argument
 @revision_option
 @click.option("--full", is_flag=True, help="Skip this attempt's gates, except approvals, dependencies and windows.")
+@abort_option
 @release_command
 async def promote(
     common: CommonOptions,
@@ -49,6 +51,7 @@ async def promote(
     name: str | None,
     revision: str | None,
     full: bool,
+    abort_on_stop: bool,
     until: str,
     timeout_s: float | None,
 ) -> Exit:
@@ -61,9 +64,19 @@ async def promote(
 
     Example: bluegreen promote shop
     """
-    handle = await find_any(store_of(common), name)
-    order = partial(OperatorCommand, "promote-full" if full else "promote")
-    return await _act(common, screen, handle, revision, order, "Promotion requested", Goal(Until(until)), timeout_s)
+    client = client_of(await find_any(store_of(common), name))
+    command_for = partial(Command, "promote-full" if full else "promote")
+    return await _act(
+        common,
+        screen,
+        client,
+        revision,
+        command_for,
+        "Promotion requested",
+        Goal(Until(until)),
+        timeout_s,
+        abort_on_stop=abort_on_stop,
+    )
 
 
 @click.command("approve")
@@ -95,15 +108,23 @@ async def approve(
 
     Example: bluegreen approve shop --gate prePromotionAnalysis
     """
-    handle = await find_any(store_of(common), name)
-    record = await record_of(handle)
+    client = client_of(await find_any(store_of(common), name))
+    record = await client.record()
     follows_next = is_holding_gate(gate, record)  # a newer revision may be waiting for the gate
     if follows_next and record and not revision:
         revision = record.current
-    order = partial(OperatorCommand, "reject" if reject else "approve", gate=gate, reason=why)
-    goal = Goal(Until(until))
+    command_for = partial(Command, "reject" if reject else "approve", gate=gate, reason=why)
+    goal = Goal(Until(until), rollback=reject and gate.removeprefix(APPROVAL_GATE_PREFIX) != WINDOW_GATE)
     return await _act(
-        common, screen, handle, revision, order, f"Gate {gate} approved", goal, timeout_s, follows_next=follows_next
+        common,
+        screen,
+        client,
+        revision,
+        command_for,
+        f"Gate {gate} approved",
+        goal,
+        timeout_s,
+        follows_next=follows_next,
     )
 
 
@@ -128,17 +149,26 @@ async def abort(
 
     Example: bluegreen abort shop --why "errors at the checkout"
     """
-    handle = await find_any(store_of(common), name)
-    order = partial(OperatorCommand, "abort", reason=why)
-    return await _act(common, screen, handle, revision, order, "Abort requested", Goal(rollback=True), timeout_s)
+    client = client_of(await find_any(store_of(common), name))
+    command_for = partial(Command, "abort", reason=why)
+    code = await _act(common, screen, client, revision, command_for, "Abort requested", Goal(rollback=True), timeout_s)
+    await warn_of_dependents(common, client.handle)
+    return code
 
 
 @click.command("retry")
 @name_argument
 @revision_option
+@abort_option
 @release_command
 async def retry(
-    common: CommonOptions, screen: Screen, name: str | None, revision: str | None, until: str, timeout_s: float | None
+    common: CommonOptions,
+    screen: Screen,
+    name: str | None,
+    revision: str | None,
+    abort_on_stop: bool,
+    until: str,
+    timeout_s: float | None,
 ) -> Exit:
     """Retry an aborted release, or a failed afterRetirement hook.
 
@@ -148,11 +178,13 @@ async def retry(
 
     Example: bluegreen retry shop
     """
-    handle = await find_any(store_of(common), name)
-    record = await record_of(handle)
-    goal = Goal(Until.RETIRED if record and failed_hook(record) else Until(until), is_retry=True)
-    order = partial(OperatorCommand, "retry")
-    return await _act(common, screen, handle, revision, order, "Retry requested", goal, timeout_s)
+    client = client_of(await find_any(store_of(common), name))
+    record = await client.record()
+    goal = Goal(Until.RETIRED if record and failed_hook(record) else Until(until))
+    command_for = partial(Command, "retry")
+    return await _act(
+        common, screen, client, revision, command_for, "Retry requested", goal, timeout_s, abort_on_stop=abort_on_stop
+    )
 
 
 @click.command("pause")
@@ -166,23 +198,20 @@ async def pause(common: CommonOptions, screen: Screen, name: str | None) -> Exit
 
     Example: bluegreen pause shop
     """
-    handle = await find_any(store_of(common), name)
-    hint = f"To allow promotions again: bluegreen resume {shlex.quote(handle.name)}{common.flags}"
-    if handle.is_controlled:
-        if (code := await _set_paused(common, screen, handle, None, None)) is Exit.OK:
-            screen.echo(f"Paused. No new promotion will start.\n{hint}")
-        return code
-    rollout = await handle.declared()
-    screen.echo(backend_line(common))
-    async with handle.connect(rollout) as backend:
-        await Engine(rollout, backend).change(commands.pause, by=user())
-        # A supervisor saves its decision to promote by compare-and-swap, so no promotion can start after this save.
-        screen.echo("Paused. No new promotion will start.")
-        view = (await RolloutReader(handle, rollout, backend).read()).view()
-    screen.echo(summary(view))
-    screen.echo(hint)
-    screen.result(view)
-    return Exit.OK
+    client = client_of(await find_any(store_of(common), name))
+    notices = await client.set_paused(True)
+    for line in (*notices, backend_line(common, client.handle)):
+        screen.echo(line)
+    with StopSignal() as stop:
+        ending = await client.confirmation(screen, stop)
+    screen.echo(ending.reason if ending.code else "Paused. No new promotion will start.")
+    with suppress(BluegreenError):  # the user may be unable to read more than a Rollout's status
+        inspection = inspection_of(client.handle)
+        screen.last = inspection.completed((await read_state(inspection.handle)).view())
+        screen.echo(summary(screen.last))
+    screen.echo(f"To allow promotions again: bluegreen resume {shlex.quote(client.handle.name)}{common.flags}")
+    screen.result(screen.last)
+    return ending.code or Exit.OK
 
 
 @click.command("resume")
@@ -193,90 +222,41 @@ async def resume(common: CommonOptions, screen: Screen, name: str | None, until:
 
     Example: bluegreen resume shop
     """
-    handle = await find_any(store_of(common), name)
-    goal = Goal(Until(until))
-    if handle.is_controlled:
-        return await _set_paused(common, screen, handle, goal, timeout_s)
-
-    def save(engine: Engine) -> Awaitable[RevisionId]:
-        return engine.change(commands.resume, by=user())
-
-    return await save_and_follow(common, screen, handle, save, "Resumed", goal, timeout_s, may_be_refused=False)
-
-
-async def _set_paused(
-    common: CommonOptions, screen: Screen, handle: RolloutHandle, goal: Goal | None, timeout_s: float | None
-) -> Exit:
-    """Pause a controller's Rollout, or resume it and follow its release until `goal`."""
-    from bluegreen.cli.release.controlled import follow_change  # slow to import
-    from bluegreen.client.controlled.spec import set_paused
-
-    return await follow_change(common, screen, handle, await set_paused(handle, goal is None), goal, timeout_s)
+    client = client_of(await find_any(store_of(common), name))
+    before = await client.record()
+    with StopSignal(timeout_s) as stop:
+        notices = await client.set_paused(False)
+        return await follow_request(common, screen, client, Goal(Until(until)), stop, before, "Resumed", notices)
 
 
 async def _act(
     common: CommonOptions,
     screen: Screen,
-    handle: RolloutHandle,
+    client: Client,
     revision: str | None,
-    order_for: Callable[[RevisionId], OperatorCommand],
+    command_for: Callable[[RevisionId], Command],
     confirmation: str,
     goal: Goal,
     timeout_s: float | None,
     *,
+    abort_on_stop: bool = False,
     follows_next: bool = False,
 ) -> Exit:
-    """Carry out a command such as promote or abort, follow the release until `goal`, and return the exit code.
+    """Send a command such as promote or abort, follow the release until `goal`, and return the exit code.
 
-    `order_for` returns the command for `revision`, or for the revision being released if that is None.
+    `command_for` returns the command for `revision`, or for the revision being released if that is None.
     `confirmation` is printed once the command is saved. With `follows_next`, the declared revision is followed.
     """
-    target = await revision_id(handle, revision) if revision else None
-    order: OperatorCommand | None = None
-
-    async def save(engine: Engine) -> RevisionId:
-        nonlocal order
-        order = order_for(target or await current_revision(handle, engine, common.flags, aborts=goal.rollback))
-        if target:
-            await must_have_started(handle, engine, order, common.flags)
-        elif goal.rollback:
-            await must_not_be_returning(handle, common.flags)
-        await save_command(handle, engine, order)
-        if follows_next:
-            return (await engine.backend.workloads.observe(engine.rollout)).template
-        return order.revision
-
-    if handle.is_controlled:
-        from bluegreen.cli.release.controlled import released_revision, request_and_follow  # slow to import
-
-        order = order_for(target or await released_revision(handle, goal, common.flags))
-        if goal.rollback and not target:
-            await must_not_be_returning(handle, common.flags)
-        followed = evolve(goal, revision=None if follows_next else order.revision)
-        code = await request_and_follow(common, screen, handle, order, followed, timeout_s)
+    if revision:
+        command = command_for(await revision_id(client.handle, revision))
     else:
-        doubtful = not await _is_accepted(handle, order_for, target)
-        code = await save_and_follow(
-            common, screen, handle, save, confirmation, goal, timeout_s, may_be_refused=doubtful
+        command = command_for(await current_revision(client, common.flags, aborts=goal.rollback))
+        if command.name == "abort":
+            await must_not_be_returning(client, common.flags)
+    goal = evolve(goal, revision=None if follows_next else command.revision)
+    before = await client.record()
+    with StopSignal(timeout_s) as stop:
+        notices = await client.send(command, common.flags)
+        return await follow_request(
+            common, screen, client, goal, stop, before, confirmation, notices, abort_on_stop=abort_on_stop
         )
-    if order is not None and order.name == "abort":
-        await warn_of_dependents(common, handle)
-    return code
-
-
-async def _is_accepted(
-    handle: RolloutHandle, order_for: Callable[[RevisionId], OperatorCommand], target: RevisionId | None
-) -> bool:
-    """Return True if the stored record accepts the command. This saves nothing, and does not open the backend."""
-    stored = await handle.stored()
-    if stored.rollout is None or stored.record is None or stored.record.current is None:
-        return False
-    if target is None and stored.record.is_return:
-        return False  # an abort would be refused
-    if revision_name(stored.rollout.template) != stored.record.current:
-        return False  # the template's release has not started, or the backend has its own names for revisions
-    try:
-        order_for(target or stored.record.current).apply(stored.rollout, stored.record, Clock().now())
-    except CommandError:
-        return False
-    return True

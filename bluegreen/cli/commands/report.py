@@ -12,6 +12,7 @@ from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.plain import echo, without_runner_commands
 from bluegreen.cli.output.screen import Screen
 from bluegreen.client.lookup import find
+from bluegreen.client.opening import inspection_of
 from bluegreen.client.stores.observe import read_state
 from bluegreen.core.record import Record
 from bluegreen.core.spec import Rollout
@@ -55,12 +56,13 @@ async def report(
     if prints and screen.output is not OutputFormat.TEXT:
         raise CommandError(f"a report cannot be printed as {screen.output.value}; use --format, or add --to FILE")
     controlled = await store_of(common).controlled(name) if name else None
-    state = await read_state(controlled or await find(store_of(common), name))
+    inspection = inspection_of(controlled or await find(store_of(common), name))
+    state = await read_state(inspection.handle)
     rollout = state.observation.rollout
     record = state.observation.stored.record
     if controlled and record:
         record = await _with_measurements(common, rollout, record)
-    content = latest_attempt(rollout, record, state.view())
+    content = latest_attempt(rollout, record, inspection.completed(state.view()))
     failures = list[str]()
     for file, file_format in formats.items():
         try:

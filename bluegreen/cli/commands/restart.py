@@ -12,8 +12,8 @@ from bluegreen.cli.output.plain import echo
 from bluegreen.cli.output.screen import Screen
 from bluegreen.client.lookup import find
 from bluegreen.client.signals import StopSignal
-from bluegreen.client.stored.finish import Ending
 from bluegreen.client.stores.base import RolloutHandle
+from bluegreen.core.verdict import Ending
 from bluegreen.errors import CommandError
 
 

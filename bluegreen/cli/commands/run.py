@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Collection
+from functools import partial
 
 import click
-from click.core import ParameterSource
 
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.lookup import backend_line, store_of
@@ -20,20 +20,22 @@ from bluegreen.cli.options import (
     verbose_option,
 )
 from bluegreen.cli.output.screen import Screen
-from bluegreen.cli.release.release_command import until_option
+from bluegreen.cli.release.release_command import abort_option, until_option
 from bluegreen.cli.release.report_files import ReportFiles
 from bluegreen.cli.release.start import release
+from bluegreen.client.author import user
 from bluegreen.client.job.job import ROLLBACK_TIMEOUT_S, JobOptions
 from bluegreen.client.lookup import find_all, names_of
 from bluegreen.client.manifest import only_rollout, read_manifest, select_rollouts, show_warnings, with_image
-from bluegreen.client.operator_command import user
+from bluegreen.client.output import show_retry
 from bluegreen.client.signals import StopSignal
-from bluegreen.client.stored.finish import Until
-from bluegreen.client.stored.supervise import run_or_follow
+from bluegreen.client.stored.supervise import CommandSession
 from bluegreen.client.stores.base import RolloutHandle
 from bluegreen.client.version_label import warn_of_image_option
 from bluegreen.core.units import backoff_s
-from bluegreen.errors import PermanentBackendError
+from bluegreen.core.verdict import Goal, Until
+from bluegreen.engine.follow import with_retries
+from bluegreen.errors import BackendError, PermanentBackendError
 from bluegreen.io.descriptors import DescriptorLimit
 from bluegreen.io.file_watch import FileWatch
 from bluegreen.io.processes import Process, zombies
@@ -47,30 +49,21 @@ REAP_S = 2.0
 """Seconds that a supervisor has to read the exit code of its process, before `serve` reaps it."""
 
 
-def _if_explicit(context: click.Context, option: click.Parameter, value: str) -> str | None:
-    """Return an option's value, or None if it is the default because the user has not passed the option."""
-    return None if context.get_parameter_source(str(option.name)) is ParameterSource.DEFAULT else value
-
-
 @click.command("run")
 @click.argument("name", required=False)
 @manifest_option
 @click.option("--image", metavar="IMAGE", help="Release this image instead of the one in the manifest.")
 @click.option("--container", metavar="NAME", help="The container that gets --image, if the pod has several.")
-@until_option(Until.RETIRED, callback=_if_explicit)
+@until_option(Until.RETIRED)
 @timeout_option
 @verbose_option
-@click.option(
-    "--abort-on-stop",
-    is_flag=True,
-    help="On SIGTERM, Ctrl-C or --timeout, abort the release unless it is Healthy, and wait for the rollback.",
-)
+@abort_option
 @click.option(
     "--rollback-timeout",
     "rollback_timeout_s",
     type=seconds,
     metavar="DURATION",
-    help=f"Maximum time to wait for a rollback. Default: {ROLLBACK_TIMEOUT_S:g}s with --abort-on-stop, else no limit.",
+    help=f"Maximum time to wait for a rollback. Default: {ROLLBACK_TIMEOUT_S:g}s, or none with --no-abort-on-stop.",
 )
 @click.option(
     "--report",
@@ -87,7 +80,7 @@ async def run(
     name: str | None,
     image: str | None,
     container: str | None,
-    until: str | None,
+    until: str,
     timeout_s: float | None,
     abort_on_stop: bool,
     rollback_timeout_s: float | None,
@@ -101,15 +94,13 @@ async def run(
     follows that process's progress.
 
     --until can make the command exit earlier. The old revision then keeps running until another process scales it
-    down, so use --until only if `bluegreen serve` is running. If you pass `--until retired` explicitly, a failed
-    `afterRetirement` hook gives exit code 3 instead of only a warning.
+    down, so use --until only if `bluegreen serve` is running.
 
     Several rollouts are released concurrently, except that each starts only when those in its `after` list are released
     and their old revisions are gone. Pass NAME to release only one.
 
-    Example, in a CI job: bluegreen run -f shop.yaml --timeout 600 --abort-on-stop --image shop:v2
+    Example, in a CI job: bluegreen run -f shop.yaml --timeout 600 --image shop:v2
     """
-    requires_hooks = until == Until.RETIRED
     reports = ReportFiles(report_files, screen)
     with reports.on_error(name or files[0], common.namespace):
         loaded = read_manifest(store_of(common), files, common.namespace, name)
@@ -122,8 +113,7 @@ async def run(
         DescriptorLimit(screen.echo).make_room(len(rollouts))
     if abort_on_stop and rollback_timeout_s is None:
         rollback_timeout_s = ROLLBACK_TIMEOUT_S
-    stage = Until(until or Until.RETIRED)
-    options = JobOptions(user(), None, abort_on_stop, rollback_timeout_s, stage, requires_hooks=requires_hooks)
+    options = JobOptions(user(), None, abort_on_stop, rollback_timeout_s, Goal(Until(until)))
     with StopSignal(timeout_s) as stop:
         if image is not None:
             await warn_of_image_option(store_of(common), rollouts[0], loaded.rollouts, screen.echo)
@@ -155,7 +145,14 @@ async def serve(common: CommonOptions, screen: Screen, names: tuple[str, ...]) -
         async with shared_notify_queue(), asyncio.TaskGroup() as group:
             while stop.received is None:
                 with FileWatch(store.watched_paths()) as files:
-                    selected = await find_all(store, names)
+                    try:
+                        selected = await with_retries(
+                            partial(find_all, store, names), partial(show_retry, screen), stop
+                        )
+                    except BackendError as error:
+                        if error.permanent:
+                            raise
+                        break  # it was stopped
                     served = {name: task for name, task in served.items() if not task.done()}
                     new = [handle for handle in selected if handle.name not in served]
                     if store.backend == "local":
@@ -208,7 +205,7 @@ async def _serve(screen: Screen, handle: RolloutHandle, stop: StopSignal) -> Non
                     await handle.check_secrets(rollout)
                 except PermanentBackendError as error:  # Replicas and aborts still need a supervisor.
                     screen.failure(f"{handle.name}: {error_text(error)}")
-                ending = await run_or_follow(handle, rollout, screen, stop, None)
+                ending = await CommandSession(handle, screen, stop, None).run(rollout)
                 if ending.code is Exit.DEGRADED:
                     screen.echo(ending.reason)
         except Exception as error:  # A failure in one rollout must not stop the supervision of the others.

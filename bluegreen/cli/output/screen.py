@@ -59,6 +59,8 @@ class Screen:
         self.output = output
         self.brief = brief
         self.last: RolloutView | None = None
+        self.partial: JSON = None
+        """The data to print in place of a view, if only a part of the status can be read."""
         self.attempt: int | None = None
         """The release's attempt number before the command ran, or None if unknown."""
         self.no_supervisor = ""
@@ -193,7 +195,7 @@ class Screen:
         a rich renderable, unless it is None.
         """
         if self.output is not OutputFormat.TEXT:
-            self.data(view.data() if view else None)
+            self.data(view.data() if view else self.partial)
         elif printed is not None:
             self.draw(printed)
 

@@ -10,23 +10,26 @@ from contextlib import suppress
 from attrs import evolve
 
 from bluegreen.cli.exit_codes import Exit
+from bluegreen.cli.lookup import copy_notice
 from bluegreen.cli.options import LOCAL, CommonOptions
+from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.retirement_notices import hook_notices
-from bluegreen.client.stored.finish import Ending
+from bluegreen.client.state import RolloutState
 from bluegreen.client.stores.base import RolloutHandle
 from bluegreen.core.gate_names import AFTER_GATE_PREFIX, APPROVAL_GATE_PREFIX, UNFIT_GATE, WINDOW_GATE
 from bluegreen.core.gates import PROMOTION
 from bluegreen.core.hook_runs import due_abort_gates
 from bluegreen.core.python_gates import STAND_IN_NAMES, MissingGate
 from bluegreen.core.record import RECOVERING, Degraded, Paused, PauseReason, Reason, Record, WaiverKind
+from bluegreen.core.verdict import Ending
 from bluegreen.errors import BluegreenError, driver_words
 from bluegreen.ports import Stored
 from bluegreen.views.rollout import (
     RevisionView,
     RolloutView,
     is_deleted,
-    is_stopping,
+    lost_notice,
     outage,
     summary,
     unstarted_notice,
@@ -77,6 +80,27 @@ async def print_next_steps(
             if ending.code is Exit.DEGRADED:
                 _print_how_to_retry(common, screen, handle.name, view, ending)
     await _print_hook_notices(common, handle, screen, view, driver)
+
+
+def print_status(
+    common: CommonOptions, screen: Screen, handle: RolloutHandle, state: RolloutState | None, ending: Ending
+) -> None:
+    """Print the result of `status`, which has shown no progress."""
+    if state is None or ending.is_deleted:
+        screen.echo(ending.reason)
+        return
+    view = screen.last = state.view(decided=ending.code in (Exit.OK, Exit.DEGRADED, Exit.PAUSED))
+    if screen.output is OutputFormat.TEXT:
+        screen.summary(view)
+    if ending.code is Exit.PAUSED or view.gate == WINDOW_GATE:
+        print_how_to_continue(common, screen, handle.name, view)
+    if record := state.observation.stored.record:
+        for notice in hook_notices(common, handle.name, state.observation.rollout, record, state.driver):
+            screen.echo(notice)
+    if state.driver is None and (ending.code is Exit.TIMED_OUT or outage(view)):
+        serve = serve_command(handle.name, common.flags)
+        cause = lost_notice(view) or "No supervisor process is running, so the rollout cannot make progress"
+        screen.echo(copy_notice(common, handle) or f"{cause}. Start one with {serve}")
 
 
 async def _print_hook_notices(
@@ -130,7 +154,7 @@ def _scale_down_notices(view: RolloutView, serve: str, *, is_local: bool) -> Ite
         if (duration := _remaining_time(revision, view)) is not None:
             kind = "Aborted" if revision.id == view.current else "Old"
             yield f"{kind} {name} keeps running{duration}. {advice}"
-        elif is_stopping(revision) and is_local and not view.driver:
+        elif not revision.replicas and (revision.available or revision.reasons) and is_local and not view.driver:
             yield f"The replicas of {name} may still be running. To stop them: {serve}"
 
 

@@ -5,21 +5,12 @@ from __future__ import annotations
 import shlex
 from collections.abc import Iterator
 
-from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.options import CommonOptions
-from bluegreen.core.record import Healthy, Record
+from bluegreen.core.record import Record
 from bluegreen.core.retirement import due_hooks, failed_hook, unfinished_hooks
 from bluegreen.core.spec import Rollout
 from bluegreen.errors import driver_words
-from bluegreen.views.rollout import RolloutView
 from bluegreen.views.text import serve_command
-
-
-def hooks_exit_code(view: RolloutView | None) -> Exit:
-    """Return code 3 if a hook failed after the release had completed, and otherwise 0."""
-    if view is None or view.phase != Healthy.__name__:
-        return Exit.OK
-    return Exit.DEGRADED if any(gate.answer == "no" for gate in view.gates) else Exit.OK
 
 
 def failure_notices(common: CommonOptions, name: str, record: Record) -> Iterator[str]:

@@ -9,20 +9,17 @@ from bluegreen.cli.lookup import store_of
 from bluegreen.cli.options import CommonOptions, error_text
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.screen import Screen
-from bluegreen.cli.release.next_steps import print_next_steps
 from bluegreen.cli.release.report_files import ReportFiles
-from bluegreen.cli.release.retirement_notices import failure_notices
+from bluegreen.cli.release.result import print_result
 from bluegreen.client.job.job import JobOptions
 from bluegreen.client.job.report import ReleaseReport
 from bluegreen.client.manifest import objects_for
 from bluegreen.client.order import PlannedRelease, plan_releases, release_in_order
-from bluegreen.client.run import FinishedRelease, await_hooks, is_unchanged, release_manifest
+from bluegreen.client.run import FinishedRelease, is_unchanged, release_manifest
 from bluegreen.client.signals import StopSignal
-from bluegreen.client.stored.finish import Ending
 from bluegreen.core.spec import Rollout
 from bluegreen.errors import BluegreenError
 from bluegreen.manifests import Loaded
-from bluegreen.views.results import ReleaseResult
 
 
 async def release(
@@ -40,7 +37,7 @@ async def release(
     """
     store = store_of(common)
     several = len(rollouts) > 1
-    hook_codes = list[Exit]()
+    codes = list[Exit]()
 
     async def release_one(planned: PlannedRelease, output: Screen, files: ReportFiles) -> Exit:
         with files.on_error(planned.rollout.name, planned.rollout.namespace), output:
@@ -49,16 +46,15 @@ async def release(
                 store, rollout, planned.objects, planned.options, output, stop, several=several
             )
         files.write(finished.report)
-        code = await _conclude(common, output, finished)
-        if options.requires_hooks and code is Exit.OK:
-            hook_codes.append(await _hooks_code(common, output, finished, stop))
-        return code
+        await _conclude(common, output, finished)
+        codes.append(Exit(finished.report.exit_code))
+        return finished.code_for_dependents
 
     plan = [PlannedRelease(rollout, objects_for(store, rollout, loaded), options) for rollout in rollouts]
     if not several:
-        code = await release_one(plan[0], screen, reports)
+        await release_one(plan[0], screen, reports)
         screen.result(screen.last)
-        return worst([code, *hook_codes])
+        return codes[0]
 
     if any(rollout.policy.after for rollout in rollouts):  # otherwise a refusal stops only its own rollout
         with reports.on_error(", ".join(rollout.name for rollout in rollouts), common.namespace):
@@ -80,38 +76,15 @@ async def release(
     for planned in plan:
         if planned.after:
             screens[planned].echo(f"Starts after {', '.join(name for _, name in planned.after)}")
-    codes = await release_in_order(plan, guarded, skip, stop)
+    in_order = await release_in_order(plan, guarded, skip, stop)
     if common.output is not OutputFormat.TEXT:
         screen.data([output.last.data() if output.last else None for output in screens.values()])
-    return worst([*codes, *hook_codes])
+    return worst([*codes, *in_order])
 
 
-async def _hooks_code(common: CommonOptions, screen: Screen, finished: FinishedRelease, stop: StopSignal) -> Exit:
-    code, record = await await_hooks(store_of(common), finished, screen, stop)
-    if record and finished.job is None:  # otherwise the closing lines have named the failure
-        for notice in failure_notices(common, finished.handle.name, record):
-            screen.echo(notice)
-    return code
-
-
-async def _conclude(common: CommonOptions, screen: Screen, finished: FinishedRelease) -> Exit:
-    """Print the closing lines, and return the exit code."""
+async def _conclude(common: CommonOptions, screen: Screen, finished: FinishedRelease) -> None:
     job = finished.job
-    report = finished.report
-    ending = finished.ending
-    if job is None:
-        screen.last = report.status if report.status and report.status.current else None  # Argo keeps no record
-        if report.result is not ReleaseResult.RELEASED:
-            from bluegreen.cli.release.controlled import print_run_hints  # slow to import
-
-            await print_run_hints(common, screen, f"{finished.handle.namespace}/{finished.handle.plain}")
-        return ending.code or Exit.OK
-    if job.evidence.stopped is not None and job.options.abort_on_stop:
-        ending = Ending(Exit(report.exit_code), report.why if report.result is ReleaseResult.LATE else "")
-    if is_unchanged(job) and ending.code is Exit.OK:
+    if is_unchanged(job) and finished.ending.code is Exit.OK:
         screen.echo("Up to date")
-    screen.attempt = job.before.record.attempt if job.before and job.before.record else 0
-    aborted = report.result is ReleaseResult.REFUSED and ending.code is not Exit.DEGRADED and job.options.abort_on_stop
-    shown = Ending(Exit.DEGRADED) if aborted else ending
-    await print_next_steps(common, finished.handle, screen, shown, has_dependents=job.options.order.has_dependents)
-    return ending.code or Exit.OK
+    screen.attempt = job.applied.before.attempt if job.applied and job.applied.before else 0
+    await print_result(common, screen, finished.client, job, finished.ending)

@@ -11,19 +11,18 @@ from bluegreen.backends.kubernetes.client.errors import Forbidden, NotInstalled,
 from bluegreen.backends.kubernetes.client.kinds import ROLLOUT_APPROVAL, Kind
 from bluegreen.client.controlled.receipt import ApprovalReceipt
 from bluegreen.client.controlled.rollout_object import RolloutObject
-from bluegreen.client.operator_command import OperatorCommand
 from bluegreen.core import commands
 from bluegreen.core.gate_names import AFTER_GATE_PREFIX, APPROVAL_GATE_PREFIX, WINDOW_GATE
 from bluegreen.core.history import WHY_MAX
+from bluegreen.core.operator_command import Command, must_be_in_attempt
 from bluegreen.core.record import Healthy, Promoting, Record, has_failed
 from bluegreen.core.spec import ApprovalRule, Rollout
-from bluegreen.engine.validation import must_be_in_attempt
 from bluegreen.errors import IllegalCommand, PermanentBackendError
 
 _SELF_REVIEW: Final = Kind("authentication.k8s.io/v1", "SelfSubjectReview", "selfsubjectreviews", namespaced=False)
 
 
-def rule_for(order: OperatorCommand, rollout: Rollout | None, record: Record) -> ApprovalRule | None:
+def rule_for(order: Command, rollout: Rollout | None, record: Record) -> ApprovalRule | None:
     """Return the approval rule of the command's gate, or None if it is an ordinary gate.
 
     `rollout` is None if its policy cannot be read. Every gate that has not started as an ordinary one is then taken to
@@ -49,7 +48,7 @@ async def kubernetes_user(api: Api) -> str:
 
 
 async def create_approval(
-    current: RolloutObject, order: OperatorCommand, rule: ApprovalRule, *, is_declared: bool
+    current: RolloutObject, order: Command, rule: ApprovalRule, *, is_declared: bool
 ) -> ApprovalReceipt:
     """Create the RolloutApproval for the current attempt. `is_declared` is False if `rule` is only assumed."""
     _check_open(current, order, rule)
@@ -81,7 +80,7 @@ async def create_approval(
     return evolve(receipt, is_repeated=receipt.approved and approver in receipt.approvers(current.record))
 
 
-def _check_open(current: RolloutObject, order: OperatorCommand, rule: ApprovalRule) -> None:
+def _check_open(current: RolloutObject, order: Command, rule: ApprovalRule) -> None:
     """Raise `StaleCommand` or `IllegalCommand` if the decision could no longer count."""
     record = current.record
     commands._must_be_current(record, order.revision, f"{order.name} {rule.gate} for")

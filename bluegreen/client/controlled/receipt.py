@@ -30,6 +30,8 @@ class RequestReceipt:
     attempt: int
     id: str = ""
     no_effect: str = ""
+    notices: tuple[str, ...] = ()
+    """The lines that tell the user what was sent. Every kind of receipt has them."""
 
     async def confirmation(self, current: RolloutObject) -> str | None:
         """Return a sentence that confirms the request, or None while it waits. Raises `IllegalCommand` if ignored."""
@@ -67,6 +69,14 @@ class ApprovalReceipt:
     approved: bool
     needed: int | None
     is_repeated: bool = False
+
+    @property
+    def notices(self) -> tuple[str, ...]:
+        """The lines that tell the user what was sent."""
+        verb = "approves" if self.approved else "rejects"
+        created = f"Created RolloutApproval {self.name}: {self.approver} {verb} gate {self.gate}."
+        repeated = f"{self.approver} has already approved this gate in this attempt. Each user counts once."
+        return (created, repeated) if self.is_repeated else (created,)
 
     async def confirmation(self, current: RolloutObject) -> str | None:
         """Return a sentence that confirms the decision, or None while the controller has not counted it.
@@ -127,7 +137,7 @@ class SpecReceipt:
     generation: int
     is_workload: bool
     revision: RevisionId | None
-    warnings: tuple[str, ...] = ()
+    notices: tuple[str, ...] = ()
 
     async def confirmation(self, current: RolloutObject) -> str | None:
         """Return "" once the controller has acted on the change or holds it for a hook, and None until then."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from contextlib import suppress
 from datetime import UTC, datetime
-from typing import Any
+from functools import cached_property
 
 from attrs import evolve, frozen
 
@@ -16,16 +16,18 @@ from bluegreen.backends.kubernetes.rollout_client import (
     INVALID_SPEC,
     RolloutStatus,
     is_written_by_argo,
+    progress_in,
     reason_in,
     record_in,
-    record_text,
     referenced_workload,
 )
 from bluegreen.backends.kubernetes.workloads.revisions import ReplicaSetRevision, read_revisions
 from bluegreen.backends.kubernetes.workloads.template_match import TemplateMatch
+from bluegreen.client.controlled.argo import argo_release
 from bluegreen.client.stores.base import NoSuchRollout, RolloutHandle
 from bluegreen.client.stores.cluster import ControlledRollout
 from bluegreen.controller.status.client_requests import apply_client_requests
+from bluegreen.core.progress import Progress
 from bluegreen.core.record import Record, is_given_up
 from bluegreen.errors import BackendError, IllegalCommand
 
@@ -48,13 +50,12 @@ class RolloutObject:
     record: Record
     workload: Object | None = None
     revisions: Sequence[ReplicaSetRevision] = ()
+    argo_progress: Progress | None = None
+    """Set if Argo's controller has written the status. The record is then derived from that status too."""
 
     @staticmethod
-    async def read(handle: RolloutHandle, *, may_be_new: bool = False) -> RolloutObject:
-        """Fetch the object. Raises `NoSuchRollout` if it is deleted, and `NotManaged` if it has no current record.
-
-        With `may_be_new`, an object whose first release has not started gets the initial record instead.
-        """
+    async def read(handle: RolloutHandle, *, may_be_new: bool = False, may_be_argos: bool = False) -> RolloutObject:
+        """Fetch the object. Raises `NoSuchRollout` if it is deleted, and the error of `of`."""
         assert isinstance(handle, ControlledRollout)
         api = await handle.api()
         try:
@@ -65,35 +66,80 @@ class RolloutObject:
             body = None
         if body is None or "deletionTimestamp" in body["metadata"]:
             raise NoSuchRollout(f"Rollout {handle.name} was deleted")
-        record = record_in(body)
-        if record is None:
-            status = RolloutStatus.of(body)
-            is_invalid = status.reason == INVALID_SPEC  # the controller saves no record until the spec is valid
-            if may_be_new and (is_invalid or not status.phase):
-                record = Record.new(datetime.now(UTC))
-            elif is_invalid:
-                raise NotManaged(no_release_yet(handle, status))
-        if record is None or is_written_by_argo(body):
-            argo = ", or use kubectl argo rollouts if Argo's controller manages it" if handle.has_plugin else ""
-            problem = f"{handle.name} is a Rollout object that bluegreen's controller does not manage"
-            raise NotManaged(f"{problem}: start that controller{argo}")
-        current = RolloutObject(api, handle.kind, body, record, await watched_workload(api, body))
-        if record.current and body["spec"].get("template") and not current.status.seen:
+        workload = await watched_workload(api, body)
+        current = RolloutObject.of(handle, api, body, workload, may_be_new=may_be_new, may_be_argos=may_be_argos)
+        if current.record.current and body["spec"].get("template") and not (current.status.seen or may_be_argos):
             with suppress(BackendError):  # an abort must not depend on it
                 bodies, _ = await api.list(REPLICA_SET, handle.namespace, labels=f"{ROLLOUT_LABEL}={handle.plain}")
                 return evolve(current, revisions=read_revisions(bodies))
         return current
 
-    @property
+    @staticmethod
+    def of(
+        handle: ControlledRollout,
+        api: Api,
+        body: Object,
+        workload: Object | None,
+        *,
+        may_be_new: bool,
+        may_be_argos: bool,
+    ) -> RolloutObject:
+        """Return the object with its record. Raises `NotManaged` if it has no current one.
+
+        With `may_be_new`, an object whose first release has not started gets the initial record instead. With
+        `may_be_argos`, one that Argo's controller manages gets a derived record.
+        """
+        status = RolloutStatus.of(body, workload)
+        record = record_in(body)
+        now = datetime.now(UTC)
+        if record is not None and not is_written_by_argo(body):
+            return RolloutObject(api, handle.kind, body, record, workload)
+        is_invalid = (
+            record is None and status.reason == INVALID_SPEC
+        )  # the controller saves no record until it is valid
+        if may_be_new and (is_invalid or not status.phase):
+            return RolloutObject(api, handle.kind, body, Record.new(now), workload)
+        if may_be_argos:
+            record, progress = argo_release(body, status, now)
+            return RolloutObject(api, handle.kind, body, record, workload, argo_progress=progress)
+        if is_invalid:
+            raise NotManaged(no_release_yet(handle, status))
+        argo = ", or use kubectl argo rollouts if Argo's controller manages it" if handle.has_plugin else ""
+        problem = f"{handle.name} is a Rollout object that bluegreen's controller does not manage"
+        raise NotManaged(f"{problem}: start that controller{argo}")
+
+    @cached_property
     def status(self) -> RolloutStatus:
         """The status fields that Argo defines. The phase is `Unknown` until a controller has written one."""
         status = RolloutStatus.of(self.body, self.workload)
         return status if status.phase else evolve(status, phase="Unknown")
 
     @property
-    def is_new(self) -> bool:
-        """True if the controller has not saved a record yet."""
-        return not record_text(self.body)
+    def is_argos(self) -> bool:
+        """True if Argo's controller manages the object."""
+        return self.argo_progress is not None
+
+    @cached_property
+    def requested_record(self) -> Record:
+        """The record as the controller will have it once it has carried out the requests that wait."""
+        return self.record if self.is_argos else apply_client_requests(self.body, self.record, datetime.now(UTC))
+
+    @cached_property
+    def published(self) -> Progress | None:
+        """The progress in the status, if it describes the latest spec."""
+        if self.is_argos:
+            return self.argo_progress if self.status.seen else None
+        published = progress_in(self.body)
+        return published.progress if published and published.describes(self.body, self.workload) else None
+
+    @property
+    def progress(self) -> Progress | None:
+        """The progress, or None if the controller has yet to act on the latest spec or on a request."""
+        if self.requested_record is not self.record:
+            return None
+        if self.status.seen and self.status.reason == INVALID_SPEC:
+            return evolve(self.published or Progress(), spec_error=self.status.message)
+        return self.published
 
     @property
     def is_paused(self) -> bool:
@@ -101,15 +147,9 @@ class RolloutObject:
         return bool(self.body["spec"].get("paused"))
 
     @property
-    def is_up_to_date(self) -> bool:
-        """True if the controller has acted on the latest spec, and on any abort."""
-        return self.status.seen and not self.is_abort_pending
-
-    @property
     def is_abort_pending(self) -> bool:
         """True if a client has requested an abort that the controller has yet to record."""
-        requested = apply_client_requests(self.body, self.record, datetime.now(UTC))
-        return is_given_up(requested) and not is_given_up(self.record)
+        return is_given_up(self.requested_record) and not is_given_up(self.record)
 
     @property
     def is_template_recorded(self) -> bool:
@@ -123,7 +163,7 @@ class RolloutObject:
             )
         return False
 
-    async def patch_status(self, fields: dict[str, Any]) -> None:
+    async def patch_status(self, fields: Object) -> None:
         """Change status fields. Raises `Conflict` if the object has changed since it was read."""
         metadata = self.body["metadata"]
         patch = {"metadata": {"resourceVersion": metadata["resourceVersion"]}, "status": fields}

@@ -11,14 +11,15 @@ from typing import Any, Final
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import Forbidden, server_message
 from bluegreen.backends.kubernetes.rollout_client import conditions_in
+from bluegreen.client.author import user
 from bluegreen.client.controlled.approval import create_approval, kubernetes_user, rule_for
 from bluegreen.client.controlled.receipt import Receipt, RequestReceipt
 from bluegreen.client.controlled.rollout_object import RolloutObject
-from bluegreen.client.operator_command import OperatorCommand, cannot_reject, user
 from bluegreen.client.stores.base import RolloutHandle
 from bluegreen.controller.status.client_requests import carry_out_requests
 from bluegreen.controller.status.command_requests import UNDO, CommandRequest, argo_fields
 from bluegreen.core.history import WHY_MAX
+from bluegreen.core.operator_command import Command
 from bluegreen.core.record import Record, WaiverKind
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.errors import BluegreenError, Conflict, PermanentBackendError, SpecError
@@ -27,8 +28,8 @@ USER_NAME_S: Final = 1.0
 """How long, in seconds, a request waits for the Kubernetes user name."""
 
 
-async def send_to_controller(handle: RolloutHandle, order: OperatorCommand) -> Receipt:
-    """Validate the command as the controller will, and send it. See `send_command`."""
+async def send_to_controller(handle: RolloutHandle, order: Command) -> Receipt:
+    """Validate the command as the controller will, and send it. A gate with a rule gets a RolloutApproval."""
     rollout = None
     if order.name in ("approve", "reject"):
         with suppress(Forbidden, SpecError):  # an approver may be unable to read the policy
@@ -36,8 +37,6 @@ async def send_to_controller(handle: RolloutHandle, order: OperatorCommand) -> R
         current = await RolloutObject.read(handle)
         if rule := rule_for(order, rollout, current.record):
             return await create_approval(current, order, rule, is_declared=rollout is not None)
-        if order.name == "reject":
-            raise cannot_reject(order.gate)
     by = order.by or await _requester((await RolloutObject.read(handle)).api)
     while True:
         try:
@@ -71,7 +70,7 @@ async def _requester(api: Api) -> str:
     return user()
 
 
-def _no_effect(order: OperatorCommand, record: Record) -> str:
+def _no_effect(order: Command, record: Record) -> str:
     waiver = record.waived()
     if order.name != "promote-full" or waiver is None:
         return f"The {order.name} request has no effect, because the release is already in the requested state."
@@ -80,7 +79,7 @@ def _no_effect(order: OperatorCommand, record: Record) -> str:
     return f"The request has no effect: {attempt} already skips what --full does, and {kept}."
 
 
-async def _leave_request(current: RolloutObject, order: OperatorCommand, rollout: Rollout | None, by: str) -> Receipt:
+async def _leave_request(current: RolloutObject, order: Command, rollout: Rollout | None, by: str) -> Receipt:
     """Add the request to those that wait, unless it would have no effect. Raises `Conflict` if the object changed."""
     record = current.record
     now = datetime.now(UTC)
@@ -97,4 +96,6 @@ async def _leave_request(current: RolloutObject, order: OperatorCommand, rollout
         others_wait = any(other.changed for other in results)
         return RequestReceipt(attempt, no_effect="" if others_wait else _no_effect(order, record))
     await _write(current, request, change)
-    return RequestReceipt(attempt, request.id)
+    return RequestReceipt(
+        attempt, request.id, notices=(f"Sent the {order.name} request for revision {order.revision}.",)
+    )

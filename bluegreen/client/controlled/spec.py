@@ -117,7 +117,8 @@ class EditedObject:
     def receipt(self, revision: RevisionId | None, *warnings: str) -> SpecReceipt:
         """Return the receipt for this version, which declares `revision`."""
         generation = self.body["metadata"].get("generation", 0)
-        return SpecReceipt(self.current.record.attempt, generation, self.is_workload, revision, warnings)
+        notices = tuple(f"warning: {warning}" for warning in warnings)
+        return SpecReceipt(self.current.record.attempt, generation, self.is_workload, revision, notices)
 
     def sync_warnings(self, effect: str) -> list[str]:
         """Return a warning if Argo CD or Flux manages the object. `effect` says what its next sync will do."""
@@ -141,8 +142,8 @@ async def set_paused(handle: RolloutHandle, paused: bool) -> SpecReceipt:
             return edited.receipt(None, *edited.sync_warnings("reverse this if Git has another spec.paused"))
 
 
-async def set_image(handle: RolloutHandle, image: str, container: str | None) -> SpecReceipt:
-    """Change one image in the pod template."""
+async def set_image(handle: RolloutHandle, image: str, container: str | None) -> tuple[RevisionId, SpecReceipt]:
+    """Change one image in the pod template. Return the new revision, and the receipt."""
     while True:
         edited = await EditedObject.holding_template(await RolloutObject.read(handle))
         rollout = commands.set_image(
@@ -151,6 +152,5 @@ async def set_image(handle: RolloutHandle, image: str, container: str | None) ->
         with suppress(Conflict):
             edited = await edited.patch(edited.template_field(rollout.template))
             break
-    return edited.receipt(
-        (await edited.workloads(handle)).template, *edited.sync_warnings("reverse this if Git has another image")
-    )
+    revision = (await edited.workloads(handle)).template
+    return revision, edited.receipt(revision, *edited.sync_warnings("reverse this if Git has another image"))

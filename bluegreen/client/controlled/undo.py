@@ -12,6 +12,7 @@ from attrs import frozen
 
 from bluegreen.backends.kubernetes.client.errors import Forbidden
 from bluegreen.backends.kubernetes.rollout_client import INVALID_SPEC, RolloutStatus
+from bluegreen.client.client import Confirm
 from bluegreen.client.controlled.receipt import Receipt
 from bluegreen.client.controlled.rollout_object import RolloutObject
 from bluegreen.client.controlled.send import request_undo
@@ -21,7 +22,6 @@ from bluegreen.client.stores.observe import RolloutReader
 from bluegreen.controller.declaration.fallback_rollout import fallback_rollout
 from bluegreen.controller.declaration.spec_reader import SpecReader
 from bluegreen.controller.reconcilers.rollout.status_records import spec_in_effect
-from bluegreen.controller.status.client_requests import apply_client_requests
 from bluegreen.core import commands
 from bluegreen.core.record import Record, is_given_up
 from bluegreen.core.snapshot import Observed, Unobserved, WorkloadsState
@@ -35,6 +35,9 @@ from bluegreen.errors import CommandError, Conflict, IllegalCommand, SpecError
 CATCH_UP_S: Final = 3.0
 """How long, in seconds, a plain `undo` waits for the controller to act on the latest spec."""
 
+type OnSent = Callable[[Receipt, Rollout], None]
+"""Gets the receipt of an undo, and the rollout that it has declared."""
+
 
 @frozen
 class ObjectSource:
@@ -44,9 +47,10 @@ class ObjectSource:
     edited: EditedObject
     record: Record
     workloads: WorkloadsState
+    on_sent: OnSent
 
     @staticmethod
-    async def read(handle: RolloutHandle, flags: str, *, needs_latest_record: bool) -> ObjectSource:
+    async def read(handle: RolloutHandle, flags: str, on_sent: OnSent, *, needs_latest_record: bool) -> ObjectSource:
         """Read the object. With `needs_latest_record`, refuse if an outdated record could lead past the stable one."""
         catch_up = Countdown(CATCH_UP_S)
 
@@ -55,7 +59,9 @@ class ObjectSource:
                 edited = await EditedObject.holding_template(current)
             except NotEditable as error:
                 raise _refusal(handle, current.record, None, str(error), flags) from error
-            source = ObjectSource(handle, edited, _record_of(edited), await edited.workloads(handle))
+            source = ObjectSource(
+                handle, edited, edited.current.requested_record, await edited.workloads(handle), on_sent
+            )
             is_seen = RolloutStatus.of(current.body, edited.body if edited.is_workload else None).seen
             is_settled = source.workloads.template == source.record.stable == source.record.current
             if is_seen or not is_settled or not needs_latest_record:
@@ -100,16 +106,16 @@ class ObjectSource:
             raise refusal(f"the controller cannot move the traffic: {errors[0]}")
         return observation, warnings
 
-    async def declare(self, undone: Rollout, target: RevisionId, confirm: Callable[..., None], by: str) -> Receipt:
+    async def declare(self, undone: Rollout, target: RevisionId, confirm: Confirm, by: str) -> None:
         """Leave the undo in the status, and only then patch the pod template, which a sync may reverse at once."""
         receipt = await self._request(target, confirm, by)
         edited = await self._patch(undone, target, dry_run=False)
-        return receipt if self.workloads.template == target else edited.receipt(target)
+        self.on_sent(receipt if self.workloads.template == target else edited.receipt(target), undone)
 
-    async def _request(self, target: RevisionId, confirm: Callable[..., None], by: str) -> Receipt:
+    async def _request(self, target: RevisionId, confirm: Confirm, by: str) -> Receipt:
         while True:
             edited = await EditedObject.holding_template(await RolloutObject.read(self.handle))
-            record = _record_of(edited)
+            record = edited.current.requested_record
             if edited.template == self.edited.template or (await edited.workloads(self.handle)).template != target:
                 confirm(edited.outline.template, record)  # otherwise another operator has sent the same undo
             undone = undone_revisions(record, self.workloads, target)
@@ -126,11 +132,6 @@ class ObjectSource:
                 return edited
             with suppress(Conflict):
                 return await edited.patch(edited.template_field(undone.template), dry_run=dry_run)
-
-
-def _record_of(edited: EditedObject) -> Record:
-    """Return the record as the controller will have it once it has carried out the requests that wait."""
-    return apply_client_requests(edited.current.body, edited.current.record, Clock().now())
 
 
 async def _resolve(edited: EditedObject, record: Record) -> tuple[Rollout, str]:

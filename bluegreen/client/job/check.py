@@ -9,16 +9,21 @@ import re
 import threading
 from collections.abc import Awaitable, Callable
 from concurrent.futures import Executor, Future
+from contextlib import suppress
 from datetime import datetime
 from typing import Any
 
 from attrs import evolve
 
+from bluegreen.client.client import JobClient, Reading, RolloutGone
+from bluegreen.client.job.evidence import JobEvidence
 from bluegreen.core import commands
 from bluegreen.core.check_gate import CheckGate
+from bluegreen.core.gates import PROMOTION
 from bluegreen.core.python_values import is_boolean, type_name
-from bluegreen.core.record import Degraded, Paused, Progressing, Record, has_ended
-from bluegreen.core.spec import RevisionId
+from bluegreen.core.record import Degraded, Healthy, Paused, Progressing, Promoting, Record, has_ended, is_given_up
+from bluegreen.core.spec import RevisionId, Rollout
+from bluegreen.engine.follow import with_retries
 from bluegreen.ports.functions import signature_of
 
 _NO_LOOP = re.compile("no (running|current) event loop")
@@ -107,12 +112,69 @@ class _DaemonThreads(Executor):
         return future
 
 
-def is_open(record: Record, revision: RevisionId, attempt: int) -> bool:
-    """Return True if this attempt is the current one, and has neither completed nor failed."""
-    return (record.current, record.attempt) == (revision, attempt) and not has_ended(record)
+class CheckRunner:
+    """Runs a job's check when its release waits for it, and saves the result. `error` is what the check raised."""
+
+    def __init__(
+        self, check: Check | None, client: JobClient, evidence: JobEvidence, by: str, *, keeps_pause: bool
+    ) -> None:
+        self.error: Exception | None = None
+        self.tasks: dict[int, asyncio.Task[None]] = {}
+        """The run of the check in each attempt."""
+        self._check = check
+        self._client = client
+        self._evidence = evidence
+        self._by = by
+        self._keeps_pause = keeps_pause
+        self._promoted = False
+
+    def raise_error(self) -> None:
+        """Raise the error with which saving a result has failed, if any."""
+        for task in self.tasks.values():
+            if task.done() and not task.cancelled() and (error := task.exception()):
+                raise error
+
+    def is_awaited(self, reading: Reading) -> bool:
+        """Start the check if the release has reached it. Return True if the job must wait for the check's effect."""
+        revision = self._evidence.revision
+        seen = reading.state.observation if reading.state else None
+        record = seen.stored.record if seen else None
+        if self._check is None or seen is None or record is None or revision is None or record.current != revision:
+            return False
+        phase = record.phase
+        task = self.tasks.get(record.attempt)
+        if record.waived() or is_given_up(record):
+            if task is not None and record.waived():
+                task.cancel()
+            return False
+        gate = phase.gate if isinstance(phase, Paused) else ""
+        if task is not None:
+            return not task.done() or gate == CheckGate(revision).name or (gate == PROMOTION and self._promoted)
+        is_manual = not seen.rollout.strategy.auto_promotion_enabled
+        held = gate == CheckGate(revision).name or (gate == PROMOTION and is_manual)
+        # If the promotion had begun before this job could hold it, the revision is tested late.
+        if held or (isinstance(phase, Promoting | Healthy) and not self._evidence.is_verified):
+            self.tasks[record.attempt] = asyncio.create_task(self._run(self._check, revision, record.attempt))
+            return True
+        return False
+
+    async def _run(self, check: Check, revision: RevisionId, attempt: int) -> None:
+        why, self.error = await run_check(check, revision)
+        self._evidence.note_check(why)
+
+        def result(record: Record, rollout: Rollout, now: datetime) -> Record:
+            if (record.current, record.attempt) != (revision, attempt) or has_ended(record):
+                return record
+            if why:
+                return _failed(record, revision, self._by, now, why)
+            self._promoted = not (rollout.strategy.auto_promotion_enabled or self._keeps_pause)
+            return _passed(record, revision, self._by, now, promote=self._promoted)
+
+        with suppress(RolloutGone):
+            await with_retries(lambda: self._client.change_record(result))
 
 
-def passed(record: Record, revision: RevisionId, by: str, now: datetime, *, promote: bool) -> Record:
+def _passed(record: Record, revision: RevisionId, by: str, now: datetime, *, promote: bool) -> Record:
     """Return the record with the check gate approved. With `promote`, the manual pause is ended too."""
     if not isinstance(record.phase, Progressing | Paused | Degraded):
         return record
@@ -120,7 +182,7 @@ def passed(record: Record, revision: RevisionId, by: str, now: datetime, *, prom
     return commands.promote(record, revision, by, now) if promote else record
 
 
-def failed(record: Record, revision: RevisionId, by: str, now: datetime, why: str) -> Record:
+def _failed(record: Record, revision: RevisionId, by: str, now: datetime, why: str) -> Record:
     """Return the record with the check gate failed and the attempt aborted, unless an operator has waived its gates."""
     if record.waived():
         return record

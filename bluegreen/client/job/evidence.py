@@ -7,13 +7,13 @@ from typing import Final
 
 from attrs import define, evolve
 
+from bluegreen.client.client import Reading
 from bluegreen.client.job.outcome import (
     CHECK_FAILED,
     ROLLBACK_INCOMPLETE,
     STALLED,
     SUPERSEDED,
     JobOutcome,
-    check_gate_passed,
     is_rolling_back,
     outcome_of,
     traffic_text,
@@ -21,12 +21,14 @@ from bluegreen.client.job.outcome import (
 from bluegreen.client.job.report import ReleaseReport, UnwrittenReport
 from bluegreen.client.state import RolloutState
 from bluegreen.core.attempts import adopts
+from bluegreen.core.check_gate import CheckGate
 from bluegreen.core.exit_code import SIGNALLED, Exit
 from bluegreen.core.outages import with_unknown_replicas
+from bluegreen.core.progress import progress_of
 from bluegreen.core.record import Record
 from bluegreen.core.snapshot import Observed
 from bluegreen.core.spec import RevisionId, Rollout
-from bluegreen.core.standing import confirmed_live
+from bluegreen.core.verdict import Ending
 from bluegreen.views.analysis import gates_in
 from bluegreen.views.report_content import ReportContent
 from bluegreen.views.results import ReleaseResult
@@ -54,10 +56,11 @@ class JobEvidence:
     - `was_stable` is True if the revision was the stable one before the job began.
     - `failed_attempt` is the attempt that had failed before the job began, if the job requested no new one.
     - `stopped` is the exit code of the signal, cancellation or timeout that stopped the job.
-    - `stalled` is True if the job aborted its attempt because that made no progress.
-    - `abort_failed` is True if the abort could not be saved. `last_error` then says why.
-    - `deleted` is True if the rollout was deleted after the job had applied it.
-    - `state` is the latest observation, and `record` is the latest record in which the revision was the current one.
+    - `stalled` is why the attempt made no progress, if the job aborted it for that.
+    - `has_aborted` is True if the job has sent an abort. With `abort_failed`, `last_error` says why it could not.
+    - `ending` is how the job has ended. The report has its exit code.
+    - `reading` is the latest one, and `record` is the latest record in which the revision was the current one.
+    - `state` is the observation that the report shows.
     """
 
     rollout: Rollout
@@ -69,9 +72,11 @@ class JobEvidence:
     failed_attempt: int | None = None
     stopped: Exit | None = None
     timeout_s: float | None = None
-    stalled: bool = False
+    stalled: str = ""
+    has_aborted: bool = False
     abort_failed: bool = False
-    deleted: bool = False
+    ending: Ending | None = None
+    reading: Reading | None = None
     state: RolloutState | None = None
     record: Record | None = None
     last_error: str = ""
@@ -81,16 +86,30 @@ class JobEvidence:
     _was_released: bool = False
     """Whether the last observation before the stop showed the revision as stable, with its routes confirmed."""
 
-    def note(self, state: RolloutState, now: datetime) -> None:
-        """Remember an observation that is current at `now`."""
+    def note(self, reading: Reading, now: datetime) -> None:
+        """Remember a reading that is current at `now`."""
         self._noted_at = now
-        record = state.observation.stored.record
+        record = reading.record
         if self.stopped is None:
-            live = confirmed_live(state.observation.snapshot)
+            live = reading.progress.serving.live if reading.progress else None
             self._was_released = bool(record and live and live == record.stable == self.revision)
         elif self._was_released:  # a stopped job connects again, and has no time to repeat the routers' probes
-            state = _with_confirmed_routes(state, self.revision)
+            reading = _with_confirmed_routes(reading, self.revision)
+        self.reading = reading
+        self.state = reading.state
+        self._note_record(record)
+
+    def note_state(self, state: RolloutState) -> None:
+        """Remember an observation that only adds details to the report."""
         self.state = state
+        self._note_record(state.observation.stored.record)
+
+    def forget_reading(self) -> None:
+        """Drop the latest reading, because the rollout may have changed since."""
+        self.reading = None
+        self.state = None
+
+    def _note_record(self, record: Record | None) -> None:
         if record is not None and record.current == self.revision:
             self.record = record
             adopted = record.attempt == 1 and any(adopts(entry, self.revision) for entry in record.history)
@@ -102,17 +121,14 @@ class JobEvidence:
         self._check_failure = failure
 
     @property
-    def is_superseded(self) -> bool:
-        """Whether the latest observation shows that another revision is declared."""
-        workloads = self.state.observation.snapshot.workloads if self.state else None
-        return isinstance(workloads, Observed) and workloads.value.template != self.revision
-
-    @property
     def is_verified(self) -> bool:
         """Whether the revision passed the job's check, or needs none."""
         if not self.has_check or self.was_stable or self._check_passed or self._waiver:
             return True
-        return self.record is not None and self.revision is not None and check_gate_passed(self.revision, self.record)
+        if self.record is None or self.revision is None:
+            return False
+        passed = (CheckGate(self.revision).name, self.revision, self.record.attempt, "yes")
+        return any((gate.gate, gate.revision, gate.attempt, gate.answer) == passed for gate in self.record.gates)
 
     @property
     def _waiver(self) -> str:
@@ -121,24 +137,37 @@ class JobEvidence:
 
     def outcome(self) -> JobOutcome | None:
         """Return how the release has ended according to the latest observation, or None if it has not ended."""
-        observation = self.state.observation if self.state else None
-        if observation is None or observation.stored.record is None or self.revision is None:
+        reading = self.reading
+        if reading is None or reading.record is None or reading.progress is None or self.revision is None:
             return None
-        outcome = outcome_of(self.revision, observation.rollout, observation.stored.record, observation.snapshot)
+        outcome = outcome_of(self.revision, reading.record, reading.progress)
         if outcome is None or outcome.reason == SUPERSEDED:
             return outcome
         if self.stopped is not None and outcome.reason == "paused":
             return None  # the job did not end at the pause, for example because the active revision lacks replicas
         if outcome.result is ReleaseResult.RELEASED:
             return self._released(outcome)
-        outcome = evolve(outcome, why=with_unknown_replicas(outcome.why, observation.snapshot))
+        outcome = evolve(outcome, why=self._with_unknown_replicas(outcome.why))
+        if outcome.reason == STALLED and self.abort_failed:
+            return evolve(outcome, why=f"{outcome.why}; {self.last_error}")
         if outcome.reason != "aborted":
             return outcome
-        if self._check_failure or self.stalled:
-            return evolve(outcome, reason=CHECK_FAILED if self._check_failure else STALLED)
-        if self.stopped is not None and observation.stored.record.interrupted:
+        if self._check_failure:
+            return evolve(outcome, reason=CHECK_FAILED)
+        if self.stalled:
+            return evolve(outcome, reason=STALLED, why=outcome.why if self.stalled in outcome.why else self.stalled)
+        if self.stopped is not None and self._was_interrupted(reading.record):
             return evolve(outcome, reason=stop_reason(self.stopped), code=self.stopped)
         return outcome
+
+    def _was_interrupted(self, record: Record) -> bool:
+        """Return True if the job's stop has caused the abort. Argo's status does not say who has aborted a release."""
+        if record.called_off is not None and record.called_off.revision == self.revision:
+            return record.called_off.interrupted
+        return record.interrupted or (self.has_aborted and not record.history)
+
+    def _with_unknown_replicas(self, message: str) -> str:
+        return with_unknown_replicas(message, self.state.observation.snapshot) if self.state else message
 
     def _released(self, outcome: JobOutcome) -> JobOutcome | None:
         if not self.applied:  # the revision is live, but another one or another configuration may be declared
@@ -159,16 +188,18 @@ class JobEvidence:
 
     def _unfinished(self) -> JobOutcome:
         """Return the outcome of a job that ends while its release or rollback is still in progress."""
-        observation = self.state.observation if self.state else None
-        record = observation.stored.record if observation else None
+        record = self.reading.record if self.reading else None
+        progress = self.reading.progress if self.reading else None
         status = (
             "the rollout cannot be observed, so it is unknown where live traffic goes" if self.applied else _UNCONFIRMED
         )
-        if self.revision is None:
+        if self.revision is None and not self.applied:
             status = "nothing was applied"
-        elif observation is not None and record is not None:
-            traffic = traffic_text(observation.snapshot)
-            message = with_unknown_replicas(record.phase.message, observation.snapshot)
+        elif self.reading is not None and progress is None and record is not None:
+            status = "no controller has acted on the latest change"
+        elif self.revision is not None and record is not None and progress is not None:
+            traffic = traffic_text(progress)
+            message = self._with_unknown_replicas(record.phase.message)
             if is_rolling_back(self.revision, record):
                 why = f"the rollback has not finished: {traffic}; {message}"
                 return rollback_incomplete(why, self.stopped)
@@ -176,12 +207,14 @@ class JobEvidence:
             status = f"the rollout is {type(record.phase).__name__}{message}; {traffic}"
             if not self.applied:
                 status = f"{_UNCONFIRMED}; {status}"
-            elif record.called_off and record.called_off.revision == self.revision:
-                status += "; the revision stays declared, but is not released"
             elif record.current != self.revision or record.request:
                 status += "; the revision is declared, and is released as soon as an engine runs"
         if self.last_error:
             status += f"; {self.last_error}"
+        if self.stopped is None and self.ending is not None and self.ending.code is Exit.TIMED_OUT:
+            return JobOutcome(ReleaseResult.LATE, stop_reason(Exit.TIMED_OUT), self.ending.reason, Exit.TIMED_OUT)
+        if self.stopped is None and self.ending is not None and self.ending.code is Exit.PAUSED:
+            return JobOutcome(ReleaseResult.WAITING, "paused", status, Exit.PAUSED)  # a dependency is overdue
         if self.stopped is None:
             return JobOutcome(ReleaseResult.LATE, "unfinished", status, Exit.TIMED_OUT)
         prefix = (
@@ -189,18 +222,26 @@ class JobEvidence:
         )
         return JobOutcome(ReleaseResult.LATE, stop_reason(self.stopped), f"{prefix}; {status}", self.stopped)
 
+    def final_outcome(self, now: datetime) -> JobOutcome:
+        """Return the outcome of a job that ends at `now`."""
+        if self.reading is not None and (now - (self._noted_at or now)).total_seconds() > STALE_S:
+            self.forget_reading()
+        ending = self.ending
+        outcome = self.outcome()
+        if ending is not None and ending.is_deleted:
+            return JobOutcome(ReleaseResult.REFUSED, "deleted", "the rollout was deleted", Exit.DEGRADED)
+        if ending is not None and ending.is_superseded and self.revision is None:
+            return JobOutcome(ReleaseResult.REFUSED, SUPERSEDED, ending.reason, Exit.DEGRADED)
+        if outcome is not None and self.stopped is not None and outcome.reason == SUPERSEDED and not self.applied:
+            why = "the job was stopped, and its rollout is not applied"
+            return JobOutcome(outcome.result, stop_reason(self.stopped), why, self.stopped)
+        return outcome or self._unfinished()
+
     def report(self, now: datetime) -> ReleaseReport:
         """Return the report of a job that ends at `now`."""
-        if self.state is not None and (now - (self._noted_at or now)).total_seconds() > STALE_S:
-            self.state = None
-        outcome = self.outcome()
-        if self.deleted:
-            outcome = JobOutcome(ReleaseResult.REFUSED, "deleted", "the rollout was deleted", Exit.DEGRADED)
-        elif outcome is None:
-            outcome = self._unfinished()
-        elif self.stopped is not None and outcome.reason == SUPERSEDED and not self.applied:
-            why = "the job was stopped, and its rollout is not applied"
-            outcome = JobOutcome(outcome.result, stop_reason(self.stopped), why, self.stopped)
+        outcome = self.final_outcome(now)
+        if self.ending is not None and self.ending.code is not None:
+            outcome = evolve(outcome, code=self.ending.code)
         return self.report_of(outcome, now)
 
     def _is_old_failure(self, outcome: JobOutcome) -> bool:
@@ -209,12 +250,13 @@ class JobEvidence:
         is_failure = outcome.result is ReleaseResult.REFUSED and outcome.reason != SUPERSEDED
         return is_failure and record is not None and record.attempt == self.failed_attempt
 
-    def report_of(self, outcome: JobOutcome, now: datetime, live: RevisionId | None = None) -> ReleaseReport:
-        """Return the report with this outcome. `live` is the live revision, if it is known from another source."""
+    def report_of(self, outcome: JobOutcome, now: datetime) -> ReleaseReport:
+        """Return the report with this outcome."""
         revision = self.revision if self.applied or self.record else None
         if self._is_old_failure(outcome):
             outcome = evolve(outcome, why=f"{NOT_TRIED}: {outcome.why}")
-        status = self.state.view() if self.state else None
+        # The supervisor may not have saved a pause yet.
+        status = self.state.view(decided=outcome.result is ReleaseResult.WAITING) if self.state else None
         content = ReportContent(
             self.rollout.name,
             self.rollout.namespace,
@@ -236,7 +278,7 @@ class JobEvidence:
             reason=outcome.reason,
             exit_code=int(outcome.code),
             stopped=self.stopped in SIGNALLED or outcome.code in SIGNALLED,
-            live=live or (confirmed_live(self.state.observation.snapshot) if self.state else None),
+            live=self.reading.progress.serving.live if self.reading and self.reading.progress else None,
             gates=gates_in(self.record),
             status=status,
             started_at=self.started_at,
@@ -262,8 +304,11 @@ def rollback_incomplete(why: str, stopped: Exit | None) -> JobOutcome:
     return JobOutcome(ReleaseResult.LATE, ROLLBACK_INCOMPLETE, why, code)
 
 
-def _with_confirmed_routes(state: RolloutState, revision: RevisionId | None) -> RolloutState:
-    """Return the state with each router confirmed that still routes live traffic to `revision`."""
+def _with_confirmed_routes(reading: Reading, revision: RevisionId | None) -> Reading:
+    """Return the reading with each router confirmed that still routes live traffic to `revision`."""
+    state = reading.state
+    if state is None or reading.record is None:
+        return reading
     snapshot = state.observation.snapshot
     routers = tuple(
         evolve(router, seen=evolve(router.seen, value=evolve(router.seen.value, converged=True)))
@@ -271,4 +316,6 @@ def _with_confirmed_routes(state: RolloutState, revision: RevisionId | None) -> 
         else router
         for router in snapshot.layers
     )
-    return evolve(state, observation=evolve(state.observation, snapshot=evolve(snapshot, layers=routers)))
+    seen = evolve(state.observation, snapshot=evolve(snapshot, layers=routers))
+    progress = progress_of(seen.rollout, reading.record, seen.snapshot, state.at)
+    return evolve(reading, progress=progress, state=evolve(state, observation=seen))

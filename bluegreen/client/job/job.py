@@ -1,181 +1,168 @@
-"""`ReleaseJob`, which follows one revision from `apply` to its report."""
+"""`Job`, which makes one request of a rollout and follows it to its end. Every command and library call is one.
+
+A job that asks for a release leaves none to chance. Unless the user opts out, it aborts its own attempt when it is
+stopped, and before it reports a failure from which the attempt could recover.
+"""
 
 from __future__ import annotations
 
 import asyncio
-import json
-import os
-from collections.abc import Awaitable, Callable, Coroutine
-from contextlib import AbstractAsyncContextManager, suppress
-from datetime import datetime
+from collections.abc import Callable, Coroutine
+from contextlib import suppress
+from functools import partial
 from typing import Any, Final
 
-from attrs import evolve, field, frozen
+from attrs import evolve, frozen
 
-from bluegreen.client.job import check as checks
-from bluegreen.client.job.check import Check
+from bluegreen.client.client import Applied, JobClient, Reading, Request, RolloutGone
+from bluegreen.client.job.check import Check, CheckRunner
 from bluegreen.client.job.evidence import STOP_TEXTS, JobEvidence
-from bluegreen.client.job.order import PlaceInOrder
-from bluegreen.client.job.outcome import STALLED, SUPERSEDED, is_rolling_back, overruled_outcome
+from bluegreen.client.job.limits import WaitLimits
+from bluegreen.client.job.outcome import is_rolling_back
 from bluegreen.client.job.report import ReleaseReport
+from bluegreen.client.output import ProgressOutput, show_retry
 from bluegreen.client.signals import StopSignal
-from bluegreen.client.state import RolloutState
-from bluegreen.client.stored.finish import NOT_DONE, Ending, Goal, Until, queued_abort_ending, runs_abort_hooks
-from bluegreen.codec import dump_rollout
-from bluegreen.core import commands
-from bluegreen.core.check_gate import CheckGate, without_hold
-from bluegreen.core.exit_code import Exit
-from bluegreen.core.gates import PROMOTION
-from bluegreen.core.record import (
-    Degraded,
-    Healthy,
-    Paused,
-    Promoting,
-    Record,
-    is_undo_target,
-    owes_rollback,
-    waits_aborted,
-)
+from bluegreen.core.exit_code import SIGNALLED, Exit
+from bluegreen.core.operator_command import Command, CommandName
+from bluegreen.core.record import Degraded, Reason, Record, has_ended, is_undo_target, waits_aborted
 from bluegreen.core.spec import RevisionId, Rollout
+from bluegreen.core.standing import Standing, standing_of
+from bluegreen.core.verdict import NOT_DONE, Ending, Goal, Until
 from bluegreen.engine.clock import Clock
-from bluegreen.engine.declaration import revision_to_apply, run_command, update_stored
-from bluegreen.engine.engine import Engine, apply_with_hold, driver_of
-from bluegreen.engine.status import supervisor_of
+from bluegreen.engine.follow import with_retries
 from bluegreen.errors import BackendError, CommandError, error_text
-from bluegreen.ports import Stored
 
-RETRY_DELAY_S: Final = 0.5
-"""Seconds before retrying a transient backend error that does not specify its own delay."""
 ROLLBACK_TIMEOUT_S: Final = 300.0
 """The default limit, in seconds, of the wait for a rollback."""
 STOP_GRACE_S: Final = 10.0
 """Seconds that a stopped job allows for a write in progress."""
-
 LAST_READ_S: Final = 6.0
-"""The time limit, in seconds, for the observation that a stopped job makes for its report."""
+"""The time limit, in seconds, for the reading that a stopped job makes for its report."""
+_NOT_ABORTED: Final = (
+    "the release could not be aborted, because the controller or the backend did not answer. "
+    "It continues when they are back: use undo to withdraw it"
+)
+_UNFINISHED_ROLLBACK: Final = "timed out before the rollback and any onAbort hooks had finished"
+_UNCONFIRMED_ROLLBACK: Final = "live traffic may still be on the aborted revision"
 
 type Wait = Callable[[StopSignal], Coroutine[Any, Any, Ending]]
-"""Applies the rollout if needed, then passes observations to `ReleaseJob.ending` until the job ends or is stopped."""
-
-
-class RolloutGone(CommandError):
-    """Raised by a job's `connect` if the rollout is not stored."""
 
 
 @frozen
 class JobOptions:
     """How a job behaves. See `release` for `check`, `abort_on_stop`, `rollback_timeout_s` and `by`.
 
-    `until` is the point at which the job ends. If it is None, the job ends as soon as the outcome is known. With
-    `retry`, a revision that has failed or was rejected gets a new attempt. With `keeps_pause`, a passed check does not
-    end the manual pause. With `requires_hooks`, a failed `afterRetirement` hook gives exit code 3.
+    With `retry`, a revision that has failed or was rejected gets a new attempt. With `keeps_pause`, a passed check does
+    not end the manual pause. `goal` is what the job waits for. The job adds its revision.
     """
 
     by: str = ""
     check: Check | None = None
     abort_on_stop: bool = False
     rollback_timeout_s: float | None = ROLLBACK_TIMEOUT_S
-    until: Until | None = None
-    order: PlaceInOrder = field(factory=PlaceInOrder)
+    goal: Goal = Goal()  # noqa: RUF009 (it is frozen)
     retry: bool = False
     keeps_pause: bool = False
-    requires_hooks: bool = False
 
 
-class ReleaseJob:
-    """Applies a rollout, runs the caller's check when the release waits for it, and decides when the job is done.
+class Job:
+    """Follows a rollout through its client until the goal of `options`. `rollout` is what `apply` declares.
 
-    The job does not reconcile. The caller passes it observations, from an engine in this process or from the backend.
-    `connect` yields an engine through which the job saves its commands.
+    A job that sends another command calls `note_request`. Without either, it follows whichever revision is declared.
     """
 
     def __init__(
         self,
+        client: JobClient,
         rollout: Rollout,
         options: JobOptions,
-        connect: Callable[[], AbstractAsyncContextManager[Engine]],
-        clock: Clock,
+        output: ProgressOutput,
+        clock: Clock | None = None,
     ) -> None:
+        self._clock = clock or Clock()
         self.options = options
-        self.evidence = JobEvidence(rollout, clock.now(), has_check=options.check is not None)
-        self.check_error: Exception | None = None
-        """The exception that the check raised, if any."""
-        self.before: Stored | None = None
-        """The stored state before the rollout was applied."""
-        self.changed = False
-        """Whether `apply` changed the stored rollout, or the job follows a command."""
-        self.retried = ""
-        """Why `apply` requested a new attempt of a failed revision, or "" if it did not."""
-        self.wake: Callable[[], object] = lambda: None
-        """Wakes the engine that reconciles in this process. It may not notice a save through its own record store."""
-        self._connect = connect
-        self._clock = clock
-        self._attempt = 0
-        """The attempt that this job started or joined. A stopped job aborts no other."""
-        self._checks: dict[int, asyncio.Task[None]] = {}
+        self.goal = options.goal
+        self.evidence = JobEvidence(rollout, self._clock.now(), has_check=options.check is not None)
+        self.check = CheckRunner(options.check, client, self.evidence, self._by, keeps_pause=options.keeps_pause)
+        self.applied: Applied | None = None
+        """What the job's request has found and changed."""
+        self._client = client
+        self._output = output
+        self._limits = WaitLimits(options.rollback_timeout_s, self._clock)
+        self._may_retry = False
+        self._attempt: int | None = None
+        """The attempt that this job started or joined. It aborts no other."""
         self._abort: asyncio.Task[None] | None = None
         self._abort_sent = asyncio.Event()
-        self._promoted = False
-        self._rollback_since: datetime | None = None
-        self._ended = False
+        self._is_ended = False
 
-    # Starting and stopping.
+    @property
+    def _by(self) -> str:
+        return self.options.by or "release"
 
-    async def apply(self, engine: Engine) -> None:
-        """Store the rollout, with a hold if the job has a check."""
-        evidence = self.evidence
-        rollout = evidence.rollout
-        stored = await engine.backend.records.load()
-        # Note the revision first, so that a job that is stopped during the save still knows what to abort.
-        evidence.revision = await revision_to_apply(engine.backend, rollout, stored)
-        self._join(self.before or stored, evidence.revision)
-        declaration = await apply_with_hold(
-            engine, rollout, self.options.by, hold=evidence.has_check, retry=self.options.retry
+    # The request.
+
+    async def apply(self) -> None:
+        """Declare the rollout, with a hold if the job has a check."""
+        rollout = self.evidence.rollout
+        self._note(self.applied or await self._client.foresee(rollout))
+        applied = await self._client.apply(
+            rollout, self.options.by, hold=self.evidence.has_check, retry=self.options.retry
         )
-        revision = evidence.revision = declaration.revision
-        if declaration.rollout != declaration.before.rollout:  # otherwise an earlier try may have saved it
-            self._join(declaration.before, revision)
-        before = self.before or stored
-        self.changed = before.rollout is not None and _as_stored(before.rollout) != _as_stored(declaration.rollout)
-        failed = before.record if before.record and is_rolling_back(revision, before.record) else None
-        if failed is not None and failed.interrupted:
-            self.retried = "its last attempt was only interrupted"
-        elif failed is not None and self.options.retry:
-            self.retried = "a retry was requested"
-        elif failed is not None and failed.request is None:
-            evidence.failed_attempt = failed.attempt
-        if self.retried:
-            self._attempt += 1
-            await run_command(driver_of(engine), lambda record, now: self._retry(record, revision, now))
-        elif before.record and before.record.queued == revision:
-            await run_command(driver_of(engine), lambda record, _now: _queued_again(record, self.options.retry))
-        evidence.applied = True
+        self._note(applied)
+        self._may_retry = True
+        self.goal = evolve(self.goal, is_unchanged=not applied.is_changed)
+        if applied.revision is not None:
+            await self._retry_if_due(await self._client.record())
+        self.evidence.applied = True
 
-    def follow_command(self, before: Stored, revision: RevisionId) -> None:
-        """Follow the attempt that a command such as promote applies to, instead of applying the rollout."""
-        self._join(before, revision)
-        self.evidence.revision = revision
-        self.changed = True
+    def note_request(self, before: Record | None, revision: RevisionId) -> None:
+        """Follow the release of `revision`, for which a command was sent. `before` is the record before it."""
+        self._note(Applied(revision, before))
+        self.evidence.applied = True
 
-    def _retry(self, record: Record, revision: RevisionId, now: datetime) -> Record:
-        return commands.retry(record, revision, self._by, now) if is_rolling_back(revision, record) else record
+    def _note(self, applied: Applied) -> None:
+        self.applied = applied
+        self.goal = evolve(self.goal, revision=applied.revision)
+        self.evidence.revision = applied.revision
+        self.evidence.was_stable = applied.before is not None and applied.before.stable == applied.revision
 
-    def _join(self, before: Stored, revision: RevisionId) -> None:
-        record = before.record
-        self.before = before
-        continues = record is not None and record.current == revision and record.request is None
-        self._attempt = (record.attempt if record else 0) + (0 if continues else 1)
-        self.evidence.was_stable = record is not None and record.stable == revision
+    async def _retry_if_due(self, record: Record | None) -> bool:
+        """Request a new attempt if the revision had failed before this job. Return True if one was requested."""
+        revision = self.goal.revision
+        if not self._may_retry or record is None or revision is None or record.current != revision:
+            return False
+        before = self.applied.before if self.applied else None
+        had_failed = before is not None and is_rolling_back(revision, before) and before.attempt == record.attempt
+        is_rejected = isinstance(record.phase, Degraded) and record.phase.reason is Reason.REJECTED
+        is_failed = is_rolling_back(revision, record) and (had_failed or is_rejected)
+        is_due = is_failed and (record.interrupted or self.options.retry)
+        if is_due:
+            with suppress(CommandError):  # an operator was faster
+                await self._client.request(Command("retry", revision, by=self._by))
+            why = "its last attempt was only interrupted" if record.interrupted else "a retry was requested"
+            self._output.echo(f"Retrying revision {revision}, because {why}")
+            self.goal = evolve(self.goal, is_unchanged=False)
+        elif is_failed and had_failed:
+            self.evidence.failed_attempt = record.attempt
+            self._output.echo(f"Revision {revision} is not tried again without retry. Its last result follows")
+        self._may_retry = False
+        return is_due
 
-    async def run(self, wait: Wait, stop: StopSignal, grace_s: float = STOP_GRACE_S) -> Ending:
-        """Call `wait` until the job ends. If the job is stopped or cancelled first, abort as the options say.
+    # Running and stopping.
 
-        A stopped `wait` has `grace_s` seconds to return. A cancellation is raised again after the rollback. It has the
-        report's summary as a note, like any error that occurs after the rollout was applied.
+    async def run(
+        self, stop: StopSignal, request: Request | None = None, grace_s: float | None = STOP_GRACE_S
+    ) -> Ending:
+        """Make the request, and wait until the job ends. If it is stopped or cancelled first, abort as the options say.
+
+        A stopped wait has `grace_s` seconds to return. A cancellation is raised again after the rollback. It has the
+        report's summary as a note, like any error that occurs after the request.
         """
+        wait = partial(self._wait, request)
         try:
             try:
-                ending = await until_stopped(wait, stop, grace_s, lambda: self._note_stop(stop))
+                ending = await _until_stopped(wait, stop, grace_s, lambda: self._note_stop(stop))
             except asyncio.CancelledError:
                 await self._finish(wait, stop, grace_s)
                 raise
@@ -185,10 +172,40 @@ class ReleaseJob:
                 error.add_note(str(self.report()))
             raise
         finally:
-            if tasks := [*self._checks.values(), *filter(None, [self._abort])]:
+            if tasks := [*self.check.tasks.values(), *filter(None, [self._abort])]:
                 for task in tasks:
                     task.cancel()
                 await asyncio.wait(tasks, timeout=1.0)  # a check may ignore its cancellation
+        self.evidence.ending = self._final(ending)
+        return self.evidence.ending
+
+    def report(self) -> ReleaseReport:
+        """Return the report for the latest reading."""
+        return self.evidence.report(self._clock.now())
+
+    async def _wait(self, request: Request | None, stop: StopSignal) -> Ending:
+        evidence = self.evidence
+
+        def follow() -> Coroutine[Any, Any, Ending]:
+            is_due = not evidence.applied and evidence.stopped is None
+            return self._client.follow(self.goal, self._judge, self._output, stop, request if is_due else None)
+
+        def on_error(error: BackendError) -> None:
+            if request is not None and evidence.revision is None and not evidence.applied:
+                raise error  # until the first save, giving up is harmless
+            show_retry(self._output, error)
+
+        if request is not None and not evidence.applied and stop.received in SIGNALLED:
+            return Ending(stop.received)
+        try:
+            ending = await with_retries(follow, on_error, stop)
+        except BackendError as error:
+            if error.permanent or stop.received is None:
+                raise
+            return Ending(stop.received, str(error))
+        if ending.is_deleted or ending.is_superseded:  # a client may know that without a reading
+            evidence.ending = ending
+            self._is_ended = True
         return ending
 
     def _note_stop(self, stop: StopSignal) -> None:
@@ -197,187 +214,153 @@ class ReleaseJob:
             return
         self.evidence.stopped = stop.received
         self.evidence.timeout_s = stop.timeout_s
-        for task in self._checks.values():
+        self._may_retry = False
+        for task in self.check.tasks.values():
             task.cancel()
-        if self.options.abort_on_stop and self.evidence.revision is not None and self._abort is None:
-            self._abort = asyncio.create_task(self._abort_attempt(STOP_TEXTS[stop.received], interrupted=True))
-            self._ended = False  # a job that has just ended at a pause now has a rollback to wait for
+        has_asked = self.evidence.revision is not None or self.evidence.applied
+        if self.options.abort_on_stop and has_asked and self._abort is None:
+            self._start_abort("interrupt", STOP_TEXTS[stop.received])
+            self._is_ended = False  # a job that has just ended at a pause now has a rollback to wait for
 
-    async def _finish(self, wait: Wait, stop: StopSignal, grace_s: float) -> None:
-        """If the job has not reached its end, wait for any rollback, and then observe once more for the report."""
-        if self._ended:
+    async def _finish(self, wait: Wait, stop: StopSignal, grace_s: float | None) -> None:
+        """If the job was stopped before its end, wait for any rollback, and then read once more for the report."""
+        if self._is_ended or stop.received is None:
             return
         self._note_stop(stop)
         if self._abort is not None:
             with StopSignal(self.options.rollback_timeout_s, stop.signals) as limit:
                 with suppress(TimeoutError):
                     await asyncio.wait_for(self._abort_sent.wait(), STOP_GRACE_S)
-                await until_stopped(wait, limit, grace_s, lambda: None)
-        await self._observe_unless_ended()
+                await _until_stopped(wait, limit, grace_s, lambda: None)
+        await self._read_for_report()
 
-    async def _observe_unless_ended(self) -> None:
-        if self._ended or self.evidence.revision is None:
+    async def _read_for_report(self) -> None:
+        if self._is_ended or self.applied is None or self.goal.rollback:
             return
-        self.evidence.state = None
+        self.evidence.forget_reading()
         try:
-            async with asyncio.timeout(LAST_READ_S), self._connect() as engine:
-                driver = driver_of(engine)
-                observation = await driver.reader.observe()
-                state = RolloutState(observation, self._clock.now(), await supervisor_of(driver), None)
-            self.evidence.note(state, self._clock.now())
+            async with asyncio.timeout(LAST_READ_S):
+                self.evidence.note(await self._client.read(), self._clock.now())
         except RolloutGone:
-            self.evidence.deleted = self.evidence.applied
+            if self.evidence.applied:
+                self.evidence.ending = Ending(Exit.DEGRADED, "the rollout was deleted", is_deleted=True)
         except Exception as error:  # the report then says that the traffic is unknown
             self.evidence.last_error = error_text(error, LAST_READ_S)
+        record = self.evidence.reading.record if self.evidence.reading else None
+        if self._abort is not None and self.evidence.applied and (record is None or self._needs_abort(record)):
+            self.evidence.last_error = "; ".join(filter(None, (self.evidence.last_error, _NOT_ABORTED)))
 
-    @property
-    def needs_apply(self) -> bool:
-        """Whether `apply` still has to be called. A stopped job applies nothing."""
-        return not self.evidence.applied and self.evidence.stopped is None
+    def _final(self, ending: Ending) -> Ending:
+        """Return the ending of the job, given that of its first wait."""
+        evidence = self.evidence
+        if evidence.ending is not None and evidence.ending.is_deleted:
+            return evidence.ending
+        if evidence.stopped is None or (self._is_ended and self._abort is None):
+            outcome = evidence.outcome()
+            is_unchecked = ending.code is Exit.OK and outcome is not None and outcome.code is Exit.DEGRADED
+            return Ending(Exit.DEGRADED, outcome.why) if outcome and is_unchecked and evidence.has_check else ending
+        if self.applied is None or self.goal.rollback:
+            has_failed = evidence.reading is not None and evidence.reading.has_failed(self.goal)
+            code = Exit.DEGRADED if has_failed and evidence.stopped is Exit.TIMED_OUT else evidence.stopped
+            if self.goal.rollback:
+                unfinished = _UNFINISHED_ROLLBACK if code is Exit.DEGRADED else _UNCONFIRMED_ROLLBACK
+                return Ending(code, "; ".join(filter(None, (unfinished, ending.reason))))
+            return evolve(ending, code=code)
+        outcome = evidence.final_outcome(self._clock.now())
+        progress = evidence.reading.progress if evidence.reading else None
+        if outcome.code is Exit.OK and self.goal.until is Until.RETIRED and progress and progress.awaits_hooks:
+            return Ending(evidence.stopped, "the afterRetirement hooks have not finished")
+        if self._abort is None:
+            return evolve(ending, code=outcome.code, reason=ending.reason if outcome.code else "")
+        return Ending(outcome.code, outcome.why if outcome.is_late else "")
 
-    def report(self) -> ReleaseReport:
-        """Return the report for the latest observation."""
-        return self.evidence.report(self._clock.now())
+    # Judging.
 
-    # Following.
-
-    def ending(self, state: RolloutState) -> Ending:
-        """Take note of an observation, start the check if it is due, and return whether the job can end."""
-        for task in self._checks.values():
-            if task.done() and not task.cancelled() and (error := task.exception()):
-                raise error
-        self.evidence.note(state, self._clock.now())
-        ending = self._ending(state)
-        self._ended = ending.code is not None
-        if ending.code is Exit.PAUSED and state.decision:  # the supervisor may not have saved this pause yet
-            seen = state.observation
-            decided = RolloutState.after_step(seen.rollout, seen.snapshot, state.decision, state.at, state.driver)
-            self.evidence.note(decided, self._clock.now())
+    async def _judge(self, reading: Reading) -> Ending:
+        """Take note of a reading, act on it, and return whether the job can end."""
+        self.check.raise_error()
+        declared = reading.progress.declared if reading.progress else None
+        if self.applied is not None and self.applied.revision is None and declared is not None:
+            self._note(evolve(self.applied, revision=declared))
+        self.evidence.note(reading, self._clock.now())
+        ending = await self._ending(reading)
+        self._is_ended = ending.code is not None
         return ending
 
-    def _ending(self, state: RolloutState) -> Ending:
-        evidence = self.evidence
-        record = state.observation.stored.record
-        revision = evidence.revision
-        if record is None or revision is None:
+    async def _ending(self, reading: Reading) -> Ending:
+        record = reading.record
+        progress = reading.progress
+        stopped = self.evidence.stopped
+        if self.evidence.abort_failed:
+            return Ending(Exit.BACKEND if stopped else Exit.DEGRADED, self.evidence.last_error)
+        if record is None or progress is None:
             return NOT_DONE
-        outcome = evidence.outcome()
-        if refusal := overruled_outcome(revision, state.observation.rollout, record, state.observation.snapshot):
-            is_needed = state.driver == os.getpid() and evidence.stopped is None  # nothing else carries out the undo
-            return Ending(None if is_needed else refusal.code, refusal.why, has_failed=True)
-        if evidence.is_superseded and outcome is not None:
-            if outcome.code is Exit.OK and evidence.stopped is None and owes_rollback(record):
-                return NOT_DONE
-            return Ending(outcome.code, outcome.why if outcome.reason == SUPERSEDED else "")
-        if evidence.stopped is None and self._is_checking(state.observation.rollout, record, revision):
+        is_retry_awaited = self._may_retry and self.options.retry and progress.overruled
+        if is_retry_awaited or await self._retry_if_due(record):
             return NOT_DONE
-        if outcome is not None and outcome.reason == STALLED:
-            self._abort_stalled(record, revision)
-        if evidence.stopped is not None and waits_aborted(record, revision):
-            return queued_abort_ending(state, evidence.stopped)
-        is_unaborted = record.attempt < self._attempt or self._may_abort(record, revision)
-        if self._abort is not None and is_unaborted:
-            return Ending(Exit.BACKEND, evidence.last_error) if evidence.abort_failed else NOT_DONE
-        overdue = self._is_rollback_overdue(revision, record)
-        if outcome is None and overdue:
-            return Ending(Exit.DEGRADED, "the rollback has not finished")
-        if self.options.until is not None and evidence.stopped is None:
-            is_check_due = self.options.until is Until.PAUSED and not evidence.is_verified
-            until = Until.PROMOTED if is_check_due else self.options.until  # a pause before the check is no success
-            goal = Goal(until, revision, is_unchanged=not (self.changed or self.retried))
-            ending = goal.ending(state) if state.is_saved else NOT_DONE
-            return self.options.order.ending(ending, state)
-        if is_rolling_back(revision, record):  # wait for the routers, the onAbort hooks and the connections
-            is_busy = record.asked or runs_abort_hooks(record) or owes_rollback(record)
-            return Ending(outcome.code) if outcome is not None and (overdue or not is_busy) else NOT_DONE
-        if evidence.stopped is None and owes_rollback(record):
+        if self._attempt is None and record.current == self.goal.revision and not has_ended(record):
+            self._attempt = record.attempt if record.request is None else None
+        ending = reading.ending(self._current_goal())
+        if ending.is_superseded or (ending.code is not None and progress.overruled):
+            return ending
+        if stopped is None and self.check.is_awaited(reading):
             return NOT_DONE
-        return Ending(outcome.code if outcome is not None else evidence.stopped)
+        if ending.code is Exit.DEGRADED and standing_of(record) is Standing.STALLED:
+            self._give_up(record)
+        if self._abort is not None and self._needs_abort(record) and not (progress.overruled or progress.spec_error):
+            return NOT_DONE
+        revision = self.goal.revision
+        is_returning = revision is not None and (is_rolling_back(revision, record) or waits_aborted(record, revision))
+        if ending.code is None and stopped is not None and self._abort is not None and not is_returning:
+            return Ending(stopped, ending.reason)
+        is_unfinished = is_returning and not self.goal.rollback and self.evidence.outcome() is None
+        return ending.if_final() or self._limits.ending(record, is_rolling_back=is_unfinished) or ending
 
-    def _abort_stalled(self, record: Record, revision: RevisionId) -> None:
-        """With `abort_on_stop`, abort a stalled attempt. It could otherwise recover and go live after the job ends."""
-        if not self.options.abort_on_stop or self._abort is not None:
-            return
-        if isinstance(record.phase, Degraded) and self._may_abort(record, revision):
-            self.evidence.stalled = True
-            self._abort = asyncio.create_task(self._abort_attempt(record.phase.why, interrupted=False))
+    def _current_goal(self) -> Goal:
+        if self.evidence.stopped is not None and self._abort is not None:
+            return Goal(revision=self.goal.revision)  # the rollback, without any scale-down
+        is_check_due = self.goal.until is Until.PAUSED and not self.evidence.is_verified
+        return evolve(self.goal, until=Until.PROMOTED) if is_check_due else self.goal  # no success before the check
 
-    def _is_rollback_overdue(self, revision: RevisionId, record: Record) -> bool:
-        now = self._clock.now()
-        self._rollback_since = (self._rollback_since or now) if is_rolling_back(revision, record) else None
-        limit_s = self.options.rollback_timeout_s
-        if limit_s is None or self._rollback_since is None:
-            return False
-        return (now - self._rollback_since).total_seconds() >= limit_s
+    # Aborting.
 
-    # The check.
+    def _give_up(self, record: Record) -> None:
+        """Abort a stalled attempt. It could otherwise recover and go live after the job has reported its failure."""
+        assert isinstance(record.phase, Degraded)
+        if self.options.abort_on_stop and self._abort is None and self._needs_abort(record):
+            self.evidence.stalled = record.phase.why
+            self._start_abort("give-up", record.phase.why)
 
-    def _is_checking(self, rollout: Rollout, record: Record, revision: RevisionId) -> bool:
-        """Start the check if the release has reached it. Return True if the job must wait for the check's effect."""
-        check = self.options.check
-        phase = record.phase
-        if check is None or record.current != revision:
-            return False
-        task = self._checks.get(record.attempt)
-        if record.waived() or is_rolling_back(revision, record):
-            if task is not None and record.waived():
-                task.cancel()
-            return False
-        gate = phase.gate if isinstance(phase, Paused) else ""
-        if task is not None:
-            return not task.done() or gate == CheckGate(revision).name or (gate == PROMOTION and self._promoted)
-        held = gate == CheckGate(revision).name or (gate == PROMOTION and not rollout.strategy.auto_promotion_enabled)
-        # If the promotion had begun before this job could hold it, the revision is tested late.
-        if held or (isinstance(phase, Promoting | Healthy) and not self.evidence.is_verified):
-            self._checks[record.attempt] = asyncio.create_task(self._check(check, revision, record.attempt))
-            return True
-        return False
+    def _needs_abort(self, record: Record) -> bool:
+        """Return True if the job's release is unfinished, or has yet to start.
 
-    async def _check(self, check: Check, revision: RevisionId, attempt: int) -> None:
-        why, self.check_error = await checks.run_check(check, revision)
-        self.evidence.note_check(why)
-
-        def result(record: Record, rollout: Rollout, now: datetime) -> Record:
-            if not checks.is_open(record, revision, attempt):
-                return record
-            if why:
-                return checks.failed(record, revision, self._by, now, why)
-            self._promoted = not (rollout.strategy.auto_promotion_enabled or self.options.keeps_pause)
-            return checks.passed(record, revision, self._by, now, promote=self._promoted)
-
-        with suppress(RolloutGone):
-            await self._save(result)
-
-    # Commands.
-
-    def _may_abort(self, record: Record, revision: RevisionId) -> bool:
-        is_own = record.stable != revision and not is_undo_target(record, revision)
-        return is_own and checks.is_open(record, revision, self._attempt)
-
-    async def _abort_attempt(self, why: str, *, interrupted: bool) -> None:
-        """Abort this job's attempt. If the attempt has not started yet, wait until it has.
-
-        `interrupted` records that the revision is not at fault, so that the next job retries it.
+        A return is never aborted, because that would leave the traffic on the revision that is being undone.
         """
-        revision = self.evidence.revision
-        assert revision is not None  # checked by the callers
-        started = False
+        revision = self.goal.revision
+        if waits_aborted(record, revision) or is_undo_target(record, revision):
+            return False
+        if record.current != revision or record.request is not None:
+            return self._attempt is None
+        is_own = self._attempt in (None, record.attempt) and record.stable != revision and not record.is_return
+        return is_own and not has_ended(record)
 
-        def abort(record: Record, _rollout: Rollout, now: datetime) -> Record:
-            nonlocal started
-            started = record.attempt >= self._attempt
-            if record.queued != revision and not self._may_abort(record, revision):
-                return record
-            if interrupted:
-                return commands.interrupt(record, revision, self._by, now, why=why)
-            # A queued revision is another job's.
-            return evolve(commands.abort(record, revision, self._by, now, why=why), called_off=record.called_off)
+    def _start_abort(self, name: CommandName, why: str) -> None:
+        self._abort = asyncio.create_task(self._abort_attempt(name, why))
 
-        while not started:
+    async def _abort_attempt(self, name: CommandName, why: str) -> None:
+        """Abort this job's attempt whenever it needs that, until the job ends. It may not have started yet."""
+        while True:
             try:
-                await self._save(abort)
-            except RolloutGone:
-                pass  # the job's first save may still be in flight
+                record = await with_retries(self._client.record)
+                revision = self.goal.revision
+                if record and revision and self._needs_abort(record):
+                    has_started = record.current == revision and record.request is None
+                    if has_started or record.queued == revision:
+                        command = Command(name, revision, record.attempt, reason=why, by=self._by)
+                        await with_retries(partial(self._client.request, command))
+                        self.evidence.has_aborted = True
+            except CommandError:
+                pass  # the record has changed, or the job's first save is still in flight
             except Exception as error:
                 self.evidence.abort_failed = True
                 self.evidence.last_error = f"cannot abort the release: {error_text(error, 0)}"
@@ -386,36 +369,8 @@ class ReleaseJob:
                 self._abort_sent.set()
             await asyncio.sleep(0.2)
 
-    async def _save(self, command: Callable[[Record, Rollout, datetime], Record]) -> None:
-        async def save() -> None:
-            async with self._connect() as engine:
 
-                def change(stored: Stored) -> tuple[Record | None, Rollout | None]:
-                    rollout = stored.rollout or engine.rollout
-                    return stored.record and command(stored.record, rollout, engine.clock.now()), stored.rollout
-
-                await update_stored(driver_of(engine), change)
-
-        await with_retries(save)
-        self.wake()
-
-    @property
-    def _by(self) -> str:
-        return self.options.by or "release"
-
-
-def _queued_again(record: Record, retry: bool) -> Record:
-    """Return the record without the abort of the queued revision, with `retry` or if only a stopped job caused it."""
-    is_withdrawn = record.queued and record.called_off and (retry or record.called_off.interrupted)
-    return evolve(record, called_off=None) if is_withdrawn else record
-
-
-def _as_stored(rollout: Rollout) -> object:
-    """Return the stored form of a rollout as values, not as text, in which a manifest's 30 would differ from 30.0."""
-    return json.loads(dump_rollout(without_hold(rollout)))
-
-
-async def until_stopped(wait: Wait, stop: StopSignal, grace_s: float, on_stop: Callable[[], None]) -> Ending:
+async def _until_stopped(wait: Wait, stop: StopSignal, grace_s: float | None, on_stop: Callable[[], None]) -> Ending:
     """Return the result of `wait(stop)`. On a stop, call `on_stop`, and cancel `wait` after `grace_s` seconds."""
     task = asyncio.create_task(wait(stop))
     try:
@@ -432,14 +387,3 @@ async def until_stopped(wait: Wait, stop: StopSignal, grace_s: float, on_stop: C
             task.cancel()
             await asyncio.gather(task, return_exceptions=True)
     return Ending(stop.received) if task.cancelled() else task.result()
-
-
-async def with_retries[T](call: Callable[[], Awaitable[T]]) -> T:
-    """Await `call()` and return its result, trying again after each transient backend error."""
-    while True:
-        try:
-            return await call()
-        except BackendError as error:
-            if error.permanent:
-                raise
-            await asyncio.sleep(error.retry_after_s or RETRY_DELAY_S)

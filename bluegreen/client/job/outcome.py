@@ -1,4 +1,4 @@
-"""Decides what an observation means for a job that has applied a revision. It is pure."""
+"""Names the result of a release for its report, from the same facts as `verdict`. It is pure."""
 
 from __future__ import annotations
 
@@ -6,15 +6,13 @@ from typing import Final
 
 from attrs import frozen
 
-from bluegreen.core.check_gate import CheckGate
 from bluegreen.core.exit_code import Exit
-from bluegreen.core.record import Record, is_switching, is_undo_target, rejection_of
-from bluegreen.core.rejections import declared_rejection, is_overruled, rejection_text
-from bluegreen.core.snapshot import Observed, Snapshot
-from bluegreen.core.spec import RevisionId, Rollout
+from bluegreen.core.progress import Progress, Route
+from bluegreen.core.record import Record, waits_aborted
+from bluegreen.core.spec import RevisionId
 from bluegreen.core.standing import COMPLETED, GIVEN_UP, Standing, standing_of
+from bluegreen.core.verdict import is_superseded, keeps_traffic
 from bluegreen.views.results import ReleaseResult, result_of
-from bluegreen.views.rollout import serving_in
 
 SUPERSEDED: Final = "superseded"
 STALLED: Final = "stalled"
@@ -31,75 +29,56 @@ class JobOutcome:
     why: str
     code: Exit
 
+    @property
+    def is_late(self) -> bool:
+        """Whether the job ends before the attempt or its rollback does."""
+        return self.result is ReleaseResult.LATE
 
-def outcome_of(revision: RevisionId, rollout: Rollout, record: Record, snapshot: Snapshot) -> JobOutcome | None:
+
+def outcome_of(revision: RevisionId, record: Record, progress: Progress) -> JobOutcome | None:
     """Return how the release of `revision` has ended, or None if it is still in progress or is being rolled back."""
-    if not isinstance(snapshot.workloads, Observed):
+    if progress.spec_error:
+        return JobOutcome(ReleaseResult.LATE, STALLED, progress.spec_error, Exit.DEGRADED)
+    if progress.declared is None:
         return None
-    if refusal := overruled_outcome(revision, rollout, record, snapshot):
-        return refusal
-    declared = snapshot.workloads.value.template
-    if is_undo_target(record, revision):  # it completes whatever is declared meanwhile
-        declared = revision
-    serving = serving_in(rollout, record, snapshot)
-    standing = standing_of(record, serving)
-    why = record.phase.message
-    # The job has succeeded even if its revision is short of some replicas, or if the next one is declared already.
-    is_stable = record.stable == revision and not rejection_of(record, revision)
-    completed = is_stable and (declared != revision or standing in COMPLETED)
-    available = any(state.id == revision and state.available for state in snapshot.workloads.value.revisions)
-    has_traffic = serving.live == revision and not is_switching(record)
-    serves_as_declared = available or not rollout.replicas
-    if completed and has_traffic and serves_as_declared:
-        return outcome_for(Standing.RELEASED, record, why if declared == revision else "")
-    if declared != revision:
-        return _superseded(revision, declared, record, snapshot)
+    if progress.overruled and revision == progress.declared:
+        why = progress.overruled.why
+        if _may_have_traffic(progress.overruled.rejected, record, progress):
+            why += f"; its rollback has not finished: {traffic_text(progress)}"
+            return JobOutcome(ReleaseResult.LATE, ROLLBACK_INCOMPLETE, why, Exit.DEGRADED)
+        return JobOutcome(ReleaseResult.REFUSED, "aborted", why, Exit.DEGRADED)
+    if is_superseded(revision, record, progress):
+        return _superseded(revision, record, progress)
+    if waits_aborted(record, revision):
+        why = "the revision was aborted before its release started. It stays declared, but is not released"
+        return JobOutcome(ReleaseResult.REFUSED, "aborted", why, Exit.DEGRADED)
     if record.current != revision or record.request is not None:
         return None
-    if standing in GIVEN_UP and (is_switching(record) or serving.has_unread_parts):
-        return None  # the failed revision may have live traffic, or may still get it
-    if standing is Standing.ROLLING_BACK or standing in COMPLETED:
+    standing = standing_of(record, progress.serving)
+    if standing in GIVEN_UP | COMPLETED and (progress.is_switching or progress.serving.has_unread_parts):
+        return None  # another revision may have live traffic, or may still get it
+    if standing is Standing.ROLLING_BACK or standing in COMPLETED - {Standing.RELEASED}:
         return None
     if standing is Standing.SUSPENDED:
         standing = Standing.WAITING  # an operator must scale the rollout up
-    return outcome_for(standing, record, why)
-
-
-def overruled_outcome(revision: RevisionId, rollout: Rollout, record: Record, snapshot: Snapshot) -> JobOutcome | None:
-    """Return the refusal of the declared `revision`, if an `undo` in progress has rejected it. Otherwise None."""
-    seen = snapshot.workloads
-    if not isinstance(seen, Observed) or seen.value.template != revision:
-        return None
-    rejection = declared_rejection(record, rollout, seen.value) if is_overruled(record, rollout, seen.value) else None
-    if rejection is None:
-        return None
-    why = rejection_text(rejection, revision)
-    if _may_have_traffic(rejection.revision, record, snapshot):
-        why += f"; its rollback has not finished: {traffic_text(snapshot)}"
-        return JobOutcome(ReleaseResult.LATE, ROLLBACK_INCOMPLETE, why, Exit.DEGRADED)
-    return JobOutcome(ReleaseResult.REFUSED, "aborted", why, Exit.DEGRADED)
-
-
-def outcome_for(standing: Standing, record: Record | None, why: str) -> JobOutcome | None:
-    """Return the outcome of a job that ends at this standing, or None if the attempt continues by itself."""
     if (result := result_of(standing, record)) is None:
         return None
     code = {Standing.RELEASED: Exit.OK, Standing.WAITING: Exit.PAUSED}.get(standing, Exit.DEGRADED)
-    return JobOutcome(ReleaseResult(result[0]), result[1], why, code)
+    return JobOutcome(ReleaseResult(result[0]), result[1], record.phase.message, code)
 
 
-def traffic_text(snapshot: Snapshot) -> str:
+def traffic_text(progress: Progress) -> str:
     """Describe where each router sends live traffic."""
-    parts = []
-    for layer in snapshot.layers:
-        if not isinstance(layer.seen, Observed):
-            parts.append(f"router {layer.name} cannot be read")
-        elif isinstance(layer.seen.value.active, str):
-            unconfirmed = "" if layer.seen.value.converged else " (not confirmed yet)"
-            parts.append(f"router {layer.name} routes to revision {layer.seen.value.active}{unconfirmed}")
-        else:
-            parts.append(f"router {layer.name} routes to no single revision")
-    return ", ".join(parts)
+
+    def text(route: Route) -> str:
+        if route.error:
+            return f"router {route.router} cannot be read"
+        if route.revision is None:
+            return f"router {route.router} routes to no single revision"
+        unconfirmed = "" if route.is_confirmed else " (not confirmed yet)"
+        return f"router {route.router} routes to revision {route.revision}{unconfirmed}"
+
+    return ", ".join(map(text, progress.routes))
 
 
 def is_rolling_back(revision: RevisionId, record: Record) -> bool:
@@ -107,20 +86,15 @@ def is_rolling_back(revision: RevisionId, record: Record) -> bool:
     return record.current == revision and standing_of(record) in GIVEN_UP
 
 
-def check_gate_passed(revision: RevisionId, record: Record) -> bool:
-    """Return True if the check gate of `revision` has passed in the current attempt."""
-    key = (CheckGate(revision).name, revision, record.attempt, "yes")
-    return any((gate.gate, gate.revision, gate.attempt, gate.answer) == key for gate in record.gates)
+def _may_have_traffic(revision: RevisionId, record: Record, progress: Progress) -> bool:
+    is_unknown = any(route.error for route in progress.routes)
+    return is_unknown or progress.routes_to(revision) or revision in record.may_show
 
 
-def _may_have_traffic(revision: RevisionId, record: Record, snapshot: Snapshot) -> bool:
-    routes = (layer.seen for layer in snapshot.layers)
-    is_routed = any(not isinstance(route, Observed) or route.value.active == revision for route in routes)
-    return is_routed or revision in record.may_show
-
-
-def _superseded(revision: RevisionId, declared: RevisionId, record: Record, snapshot: Snapshot) -> JobOutcome:
-    why = f"revision {revision} was superseded by revision {declared}"
-    if _may_have_traffic(revision, record, snapshot):
-        return JobOutcome(ReleaseResult.LATE, SUPERSEDED, f"{why}; {traffic_text(snapshot)}", Exit.DEGRADED)
+def _superseded(revision: RevisionId, record: Record, progress: Progress) -> JobOutcome:
+    if keeps_traffic(revision, record, progress):
+        return JobOutcome(ReleaseResult.RELEASED, "released", "", Exit.OK)
+    why = f"revision {revision} was superseded by revision {progress.declared}"
+    if _may_have_traffic(revision, record, progress):
+        return JobOutcome(ReleaseResult.LATE, SUPERSEDED, f"{why}; {traffic_text(progress)}", Exit.DEGRADED)
     return JobOutcome(ReleaseResult.REFUSED, SUPERSEDED, why, Exit.DEGRADED)

@@ -6,17 +6,18 @@ import asyncio
 import os
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
+from functools import partial
 
 from attrs import define, evolve, field
 
 from bluegreen.client.backend_settings import backend_settings
+from bluegreen.client.client import Judge
 from bluegreen.client.file_calendars import JobCalendars
-from bluegreen.client.job.job import ReleaseJob
-from bluegreen.client.output import ProgressOutput
+from bluegreen.client.output import ProgressOutput, show_retry
 from bluegreen.client.program_routers import absent_routers, forget_routers, warn_of_removal
 from bluegreen.client.signals import StopSignal
 from bluegreen.client.state import RolloutState
-from bluegreen.client.stored.finish import NOT_DONE, UNFINISHED_ROLLBACK, EndCondition, Ending, Goal, release_failed
+from bluegreen.client.stored.reading import StoredReading
 from bluegreen.client.stores.base import NoSuchRollout, RolloutHandle
 from bluegreen.client.stores.given import GivenBackendRollout
 from bluegreen.client.stores.observe import RolloutReader
@@ -25,6 +26,7 @@ from bluegreen.core.exit_code import Exit
 from bluegreen.core.python_gates import with_code_of
 from bluegreen.core.spec import Rollout
 from bluegreen.core.spec.windows import Calendar
+from bluegreen.core.verdict import NOT_DONE, Ending
 from bluegreen.engine.clock import Clock
 from bluegreen.engine.engine import Engine, driver_of
 from bluegreen.engine.events import Acted, Decided, Event, Failed, Resting, Saved, SaveLost, SnapshotTaken
@@ -34,98 +36,72 @@ from bluegreen.io.file_watch import FileWatch
 from bluegreen.io.version import installation_problem
 from bluegreen.notifications.policy.notifier import shared_notify_queue
 
-_UNCONFIRMED_ROLLBACK = "live traffic may still be on the aborted revision"
-
-type SaveCommand = Callable[[Engine], Awaitable[EndCondition]]
-"""A function that saves a command and returns the goal to wait for."""
-
-
-@shared_notify_queue()
-async def run_or_follow(
-    handle: RolloutHandle,
-    rollout: Rollout,
-    screen: ProgressOutput,
-    stop: StopSignal,
-    goal: EndCondition | None,
-    *,
-    save: SaveCommand | None = None,
-    calendars: tuple[Calendar, ...] = (),
-) -> Ending:
-    """Reconcile the rollout until it reaches `goal`, and return the exit code with its reason.
-
-    If another process is already reconciling the rollout, only watch it, and take over if that process exits. A signal
-    or a timeout (`stop`) ends the wait early, with its own exit code. Without a goal, nothing else ends it but a
-    deletion.
-
-    `save` is an optional callback that is called once, at the start. It saves a user's command, such as promote, and
-    returns the goal to wait for. Connection errors other than `DriverBusy` propagate.
-
-    While this process reconciles, it obeys `calendars` in addition to the installed ones.
-    """
-    session = CommandSession(handle, screen, stop, goal, save, calendars)
-    while session.save is not None or await handle.exists():
-        session.ending = NOT_DONE
-        session.failed = False
-        reconciled = None
-        try:
-            reconciled = await session.reconcile(rollout)
-        except DriverBusy as busy:
-            if session.save is not None and await handle.is_being_deleted():
-                raise
-            await session.watch(rollout, busy.driver)
-        except RecordError:
-            if session.save is not None or await handle.exists():
-                raise
-            break
-        if await handle.is_being_deleted():
-            continue
-        stored = await handle.stored()
-        rollout = with_code_of(rollout, stored.rollout) if stored.rollout else rollout
-        # A command saved after the last observation must be handled before exiting, or nothing would act on it.
-        seen = reconciled.observation.stored if reconciled else None
-        unseen = seen is not None and (stored.record, rollout) != (seen.record, seen.rollout)
-        if session.ending.code is not None and not unseen:
-            return session.ending
-        is_abort = isinstance(session.goal, Goal) and session.goal.rollback
-        if stop.received is Exit.TIMED_OUT and session.failed:
-            return Ending(Exit.DEGRADED, session.ending.reason or (UNFINISHED_ROLLBACK if is_abort else ""))
-        if stop.received is not None:
-            return Ending(stop.received, session.ending.reason or (_UNCONFIRMED_ROLLBACK if is_abort else ""))
-    return Ending(Exit.DEGRADED, f"{handle.name} was deleted while this command was running", is_deleted=True)
-
 
 @define
 class CommandSession:
-    """The state of one CLI command while it waits for a release, whether it reconciles the rollout or only watches.
+    """Reconciles a rollout until `judge` ends the wait. Without a judge, only `stop` or a deletion does.
 
-    `ending` says whether the latest observation lets the command exit, and `failed` whether the release had failed.
+    If another process is already reconciling the rollout, this one only watches, and takes over if that exits. `save`
+    is called once, at the start, to save a command. While this process reconciles, it obeys `calendars` in addition to
+    the installed ones. `ending` is the result for the latest observation.
     """
 
     handle: RolloutHandle
     screen: ProgressOutput
     stop: StopSignal
-    goal: EndCondition | None
-    save: SaveCommand | None
+    judge: Judge | None
+    save: Callable[[Engine], Awaitable[None]] | None = None
     calendars: tuple[Calendar, ...] = ()
     ending: Ending = NOT_DONE
-    failed: bool = False
+    wake: Callable[[], object] = lambda: None
+    """Wakes the engine that this process runs, if there is one."""
     _watched: int | str | None = None
     _waits_for: str = ""
     _declared_routers: set[str] = field(factory=set[str])
+
+    @shared_notify_queue()
+    async def run(self, rollout: Rollout) -> Ending:
+        """Return the ending of the wait. Connection errors other than `DriverBusy` propagate."""
+        handle = self.handle
+        while self.save is not None or await handle.exists():
+            self.ending = NOT_DONE
+            reconciled = None
+            try:
+                reconciled = await self.reconcile(rollout)
+            except DriverBusy as busy:
+                if self.save is not None and await handle.is_being_deleted():
+                    raise
+                await self.watch(rollout, busy.driver)
+            except RecordError:
+                if self.save is not None or await handle.exists():
+                    raise
+                break
+            if await handle.is_being_deleted():
+                continue
+            stored = await handle.stored()
+            rollout = with_code_of(rollout, stored.rollout) if stored.rollout else rollout
+            # A command saved after the last observation must be handled before exiting, or nothing would act on it.
+            seen = reconciled.observation.stored if reconciled else None
+            unseen = seen is not None and (stored.record, rollout) != (seen.record, seen.rollout)
+            if self.ending.code is not None and not unseen:
+                return self.ending
+            if self.stop.received is not None:
+                return Ending(self.stop.received, self.ending.reason)
+        return Ending(Exit.DEGRADED, f"{handle.name} was deleted while this command was running", is_deleted=True)
 
     async def reconcile(self, rollout: Rollout) -> RolloutState | None:
         """Run the engine until the command is done or stopped, must connect again, or the rollout is being deleted.
 
         Returns the state after the engine's last step. Raises `DriverBusy` if another process reconciles the rollout.
         """
-        is_endless = self.goal is None and self.save is None
+        is_endless = self.judge is None and self.save is None
         steps = SupervisorSource(self.handle, rollout, self.screen, is_endless=is_endless)
 
         async def judge(state: RolloutState | None) -> Ending | None:
             if steps.is_outdated:
                 return NOT_DONE
             if state is not None:
-                self._note(state, is_shown=True)
+                await self._note(state, is_shown=True)
             return self.ending if await self.handle.is_being_deleted() else self.ending.if_final()
 
         async with self.handle.connect_as_driver(rollout) as opened:
@@ -146,14 +122,13 @@ class CommandSession:
             # This process takes the measurements, so `apply` checks that it has the providers.
             async with engine.tasks:
                 await self._save_once(engine)
-            if isinstance(self.goal, ReleaseJob):
-                self.goal.wake = driver_of(engine).wake.set
+            self.wake = driver_of(engine).wake.set
             if self.stop.received is not None:
                 return None
             async with engine:
                 await follow(steps, judge, self.stop)
             if self.ending.code is not None and steps.unread:  # a stopping engine finishes the step that it has begun
-                self._note(steps.unread, is_shown=True)
+                await self._note(steps.unread, is_shown=True)
             if steps.is_outdated:  # otherwise the next process would take a removed router for a program's
                 connected = {router.name for router in rollout.policy.routers}
                 await forget_routers(engine, connected - await _stored_routers(engine))
@@ -171,7 +146,7 @@ class CommandSession:
         async def judge(state: RolloutState | None) -> Ending | None:
             if state is None:
                 return NOT_DONE
-            self._note(state, is_shown=False)
+            await self._note(state, is_shown=False)
             return self.ending if state.driver is None else self.ending.if_final()
 
         async with self.handle.connect(rollout) as backend:
@@ -184,18 +159,18 @@ class CommandSession:
                 self._watched = driver
             reader = RolloutReader(self.handle, rollout, backend)
             with suppress(NoSuchRollout):  # the caller reports the deletion
-                await follow(PolledSource(read), judge, self.stop)
+                await follow(PolledSource(read), judge, self.stop, partial(show_retry, self.screen))
 
     async def _save_once(self, engine: Engine) -> None:
         if self.save is not None:
             routers = await _stored_routers(engine)
-            self.goal = await self.save(engine)
+            await self.save(engine)
             self.save = None
             warn_of_removal(self.screen, routers - {router.name for router in engine.rollout.policy.routers})
 
-    def _note(self, state: RolloutState, *, is_shown: bool) -> None:
-        """Update `ending` and `failed` from an observation, and print what the command waits for."""
-        ending = self.goal.ending(state) if self.goal is not None else NOT_DONE
+    async def _note(self, state: RolloutState, *, is_shown: bool) -> None:
+        """Update `ending` from an observation, and print what the command waits for."""
+        ending = await self.judge(StoredReading.of(state)) if self.judge is not None else NOT_DONE
         if ending.code is not None or not is_shown:
             self.screen.show(state.view(decided=ending.code is not None))
         if state.decision is None:
@@ -205,7 +180,6 @@ class CommandSession:
             self._waits_for = ending.reason
             self.screen.note(f"Waiting: {ending.reason}")
         self.ending = ending
-        self.failed = ending.has_failed or release_failed(state.decision.record, state.observation.snapshot)
 
 
 async def _stored_routers(engine: Engine) -> set[str]:

@@ -18,9 +18,7 @@ from bluegreen.core.undo import is_exempt
 from bluegreen.errors import CommandError
 from bluegreen.ports import Backend, Stored
 
-if TYPE_CHECKING:  # Most commands neither read manifests nor start a release.
-    from bluegreen.client.hand_over import HandOver
-    from bluegreen.client.job.job import JobOptions
+if TYPE_CHECKING:  # Most commands read no manifests.
     from bluegreen.manifests import Check, CheckAround
     from bluegreen.ports.functions import MetricSource
 
@@ -213,14 +211,12 @@ class RolloutStore(Protocol):
         """
         return
 
-    async def controller_for(
-        self, objects: Iterable[ManifestObject], rollout: Rollout, options: JobOptions
-    ) -> HandOver | None:
-        """If a Kubernetes controller manages this rollout, return the release through that controller. Otherwise None.
+    async def handle_to_release(self, rollout: Rollout) -> RolloutHandle:
+        """Return a handle to the rollout's Rollout object if it has one, and otherwise do what `handle_for` does.
 
-        Raises `CommandError` if the controller cannot do what `options` ask for.
+        Raises an error if the rollout could not be released that way.
         """
-        return None
+        return self.handle_for(rollout)
 
     async def calendars(self) -> CalendarStore | None:
         """Return the installed release calendars, or None if this store cannot have any."""

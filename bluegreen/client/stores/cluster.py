@@ -10,7 +10,6 @@ import re
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Collection, Iterable
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from datetime import UTC, datetime
-from functools import partial
 from pathlib import Path
 
 from attrs import evolve
@@ -45,12 +44,8 @@ from bluegreen.client.comparison.compare import compare
 from bluegreen.client.comparison.defaults import bypassed_approvals
 from bluegreen.client.comparison.revisions import Revisions
 from bluegreen.client.comparison.workload import released_template
-from bluegreen.client.hand_over import HandOver
-from bluegreen.client.job.job import JobOptions
-from bluegreen.client.state import RolloutState
 from bluegreen.client.stores.base import ManifestObject, NoSuchRollout, PrintedLine, RolloutHandle, RolloutStore
 from bluegreen.client.stores.cluster_calendars import ClusterCalendarStore
-from bluegreen.client.stores.observe import read_state
 from bluegreen.client.stores.secrets import check_secrets, secrets_in, warn_about_notify_secrets
 from bluegreen.core.snapshot import Key
 from bluegreen.core.spec import RevisionId, Rollout
@@ -201,7 +196,7 @@ class ClusterRolloutStore(RolloutStore):
         with suppress(Forbidden):  # a pipeline that hands releases to the controller needs no ConfigMaps
             if stored := (await records.load()).rollout:  # an abort would fail once a misspelled name is stored
                 await check_names(api, rollout, active_services(stored))
-        declared = next((document for document in objects if _is_declaration(document, rollout)), None)
+        declared = declaration_in(objects, rollout)
         reported = {warning.problem for warning in object_warnings(rollout, declared, objects)}
         warnings = []
         with suppress(BackendError):  # the router reports an Istio object that cannot be read
@@ -229,39 +224,14 @@ class ClusterRolloutStore(RolloutStore):
                 raise
             return {}  # a pipeline for the controller needs no ConfigMaps
 
-    async def controller_for(
-        self, objects: Iterable[ManifestObject], rollout: Rollout, options: JobOptions
-    ) -> HandOver | None:
-        client = RolloutClient((await self.connection()).api, rollout)
-        if not await client.exists():
-            if problems := unverifiable_approvals(rollout):
-                raise SpecError(problems)
-            await check_claims((await self.connection()).api, rollout, WITHOUT_CONTROLLER)
-            return None
-        managed = f"{rollout.name} is a Rollout object that a controller manages"
-        if options.check is not None:
-            remedy = "nothing was applied: move the test into prePromotionAnalysis, for example as a job metric"
-            raise CommandError(f"{managed}, so its release cannot be held for a check; {remedy}")
-        document = next((document for document in objects if _is_declaration(document, rollout)), None)
-        if document is None:
-            raise CommandError(f"{managed}: pass the path of its manifest instead of a Rollout")
-        if rollout.workload_ref is None:
-            document = {**document, "spec": {**document["spec"], "template": rollout.template}}  # with its new image
-        return HandOver(client, document, rollout, options, partial(self.observe_object, rollout))
-
-    async def observe_object(self, rollout: Rollout) -> RolloutState:
-        """Observe a Rollout object, with the measurements of its AnalysisRuns if those can be read."""
-        from bluegreen.controller.analysis_runs.measurements import with_measurements  # slow to import
-
-        handle = await self.controlled(f"{rollout.namespace}/{rollout.name}")
-        state = await read_state(handle or self.handle_for(rollout))
-        stored = state.observation.stored
-        if stored.record is not None:
-            with suppress(Forbidden):
-                api = (await self.connection()).api
-                record = await with_measurements(api, rollout.namespace, rollout.name, stored.record)
-                return evolve(state, observation=evolve(state.observation, stored=evolve(stored, record=record)))
-        return state
+    async def handle_to_release(self, rollout: Rollout) -> RolloutHandle:
+        api = (await self.connection()).api
+        if await (client := RolloutClient(api, rollout)).exists():
+            return ControlledRollout(self, client.kind, rollout.name, rollout.namespace)
+        if problems := unverifiable_approvals(rollout):
+            raise SpecError(problems)
+        await check_claims(api, rollout, WITHOUT_CONTROLLER)
+        return self.handle_for(rollout)
 
     async def calendars(self) -> ClusterCalendarStore:
         return ClusterCalendarStore((await self.connection()).api)
@@ -274,7 +244,7 @@ class ClusterRolloutStore(RolloutStore):
 
     async def with_replicas(self, objects: Iterable[ManifestObject], rollout: Rollout) -> Rollout:
         ref = rollout.workload_ref
-        document = next((document for document in objects if _is_declaration(document, rollout)), None)
+        document = declaration_in(objects, rollout)
         if ref is None or document is None or document["spec"].get("replicas") is not None:
             return rollout
         if stored := (await self.handle_for(rollout).stored()).rollout:  # the workload may have been scaled down since
@@ -392,7 +362,7 @@ class ClusterRollout(RolloutHandle):
 
     async def check_approvals(self, rollout: Rollout) -> None:
         api = (await self._cluster.connection()).api
-        if not self.is_controlled and (problems := await bypassed_approvals(api, rollout, (), lambda _: None)):
+        if problems := await bypassed_approvals(api, rollout, (), lambda _: None):
             raise CommandError(f"cannot release {rollout.name}, so nothing was changed: {problems[0]}")
 
     def hook_log_location(self, key: Key, incarnation: str = "") -> str:
@@ -411,8 +381,10 @@ class ClusterRollout(RolloutHandle):
             await kubernetes.delete(connection, self.plain, self.namespace)
 
 
-def _is_declaration(document: ManifestObject, rollout: Rollout) -> bool:
-    return document.get("kind") == "Rollout" and bool(document["metadata"]["name"] == rollout.name)
+def declaration_in(objects: Iterable[ManifestObject], rollout: Rollout) -> ManifestObject | None:
+    """Return the object that declares the rollout, or None."""
+    rollouts = (document for document in objects if document.get("kind") == "Rollout")
+    return next((document for document in rollouts if document["metadata"]["name"] == rollout.name), None)
 
 
 class ControlledRollout(ClusterRollout):
@@ -429,6 +401,9 @@ class ControlledRollout(ClusterRollout):
 
     async def driver(self) -> str:
         return CONTROLLER
+
+    async def check_approvals(self, rollout: Rollout) -> None:
+        """Check nothing: the controller enforces every approval rule."""
 
     @property
     def has_plugin(self) -> bool:

@@ -11,6 +11,7 @@ from bluegreen.engine.observation import Observation, WorldReader
 from bluegreen.engine.tasks import Tasks
 from bluegreen.errors import RecordError
 from bluegreen.ports import Backend, Stored
+from bluegreen.views.rollout import RolloutView
 
 
 class RolloutReader:
@@ -50,3 +51,22 @@ async def read_state(handle: RolloutHandle) -> RolloutState:
     rollout = await handle.declared()
     async with handle.connect(rollout) as backend:
         return await RolloutReader(handle, rollout, backend).read()
+
+
+class Inspection:
+    """Reads a rollout for display, through `handle`. A rollout without a controller needs no more than that."""
+
+    def __init__(self, handle: RolloutHandle) -> None:
+        self.handle = handle
+
+    async def check_controller(self, *, wait: bool) -> None:
+        """Find out if the controller is not responding. With `wait`, give it the time that it has to answer."""
+
+    def completed(self, view: RolloutView) -> RolloutView:
+        """Return the view with what only a controller shows."""
+        return view
+
+    async def view(self) -> RolloutView:
+        """Observe the rollout once. Before that, give its controller a moment to answer."""
+        await self.check_controller(wait=True)
+        return self.completed((await read_state(self.handle)).view())

@@ -11,12 +11,12 @@ from bluegreen.backends.kubernetes.cache.informer import CacheMiss
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import Forbidden, NotFound
 from bluegreen.backends.kubernetes.client.kinds import REPLICA_SET, ROLLOUT_LABEL, Kind, Object, annotations_of
+from bluegreen.backends.kubernetes.rollout_client import WORKLOAD_GENERATION
 from bluegreen.backends.kubernetes.workloads.adoption import claim_orphans
 from bluegreen.backends.kubernetes.workloads.restore_evidence import stable_mark
 from bluegreen.backends.kubernetes.workloads.revisions import ARGO_REVISION, ReplicaSetRevision, read_revisions
 from bluegreen.backends.kubernetes.workloads.workload_ref import KINDS
 from bluegreen.controller.argo.scale_down_deadline import deadline_annotations, with_edited_deadlines
-from bluegreen.controller.status import WORKLOAD_GENERATION
 from bluegreen.core.record import Record
 from bluegreen.core.spec import Rollout
 from bluegreen.errors import BackendError

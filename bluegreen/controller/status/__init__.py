@@ -20,6 +20,13 @@ from datetime import datetime
 from typing import Any, Final
 
 from bluegreen.backends.kubernetes.client.kinds import Object
+from bluegreen.backends.kubernetes.rollout_client import (
+    PROGRESS_CONDITION,
+    PublishedProgress,
+    generations_of,
+    progress_in,
+)
+from bluegreen.codec import dump_value
 from bluegreen.controller.status.client_requests import RequestFields
 from bluegreen.controller.status.command_requests import request_types
 from bluegreen.controller.status.conditions import (
@@ -39,14 +46,13 @@ from bluegreen.controller.status.phase import ArgoPhase, phase_status
 from bluegreen.controller.status.replica_counts import ReplicaCounts
 from bluegreen.core.gate_order import gates_of
 from bluegreen.core.gates import Stage
+from bluegreen.core.progress import Progress, progress_of
 from bluegreen.core.record import Degraded, Promoting, Record
 from bluegreen.core.runs import AnalysisRun
 from bluegreen.core.snapshot import Observed, Snapshot, Unobserved
 from bluegreen.core.spec import Rollout
 from bluegreen.core.spec.check import POST_ANALYSIS, PRE_ANALYSIS
 
-WORKLOAD_GENERATION: Final = "rollout.argoproj.io/workload-generation"
-"""The annotation in which Argo stores the generation of the workload that `workloadRef` refers to."""
 _RUN_SUFFIXES: Final = {PRE_ANALYSIS: "pre", POST_ANALYSIS: "post"}
 
 
@@ -71,7 +77,9 @@ def status_of(
     before = status_in(declared)
     requests = RequestFields.of(record)
     counts = ReplicaCounts.of(declared, rollout, record, snapshot)
-    phase = phase_status(rollout, record, requests, counts, snapshot, restarts=restarts(rollout, declared))
+    published = _published(declared, rollout, record, snapshot, now)
+    progress = published.progress if published else Progress()
+    phase = phase_status(rollout, record, requests, counts, snapshot, progress, restarts=restarts(rollout, declared))
     failure = replica_failure(snapshot)
     unreadable = _permanent_errors(snapshot)
     wrong = wrong or unreadable
@@ -81,6 +89,8 @@ def status_of(
     old_duration: Mapping[str, Any] = before.get("duration") or {}
     warning_conditions = [Condition(WARNINGS, "True", "Lint", warnings)] if warnings else []
     desired = (*conditions, *(failure or ()), *([_invalid_spec(wrong)] if wrong else []), *warning_conditions)
+    if published:
+        desired += (Condition(PROGRESS_CONDITION, "True", "Observed", dump_value(published)),)
     status = {
         "phase": str(phase.phase),
         "message": phase.message,
@@ -110,6 +120,14 @@ def status_of(
     return {name: value for name, value in status.items() if value or name in ("blueGreen", "canary")}
 
 
+def _published(
+    declared: Object, rollout: Rollout, record: Record, snapshot: Snapshot | None, now: datetime
+) -> PublishedProgress | None:
+    if snapshot is None:
+        return progress_in(declared)
+    return PublishedProgress(progress_of(rollout, record, snapshot, now), *generations_of(declared))
+
+
 def invalid(declared: Object, message: str, now: datetime) -> dict[str, Any]:
     """Return the status for a Rollout whose spec is invalid: phase Degraded and the condition InvalidSpec.
 
@@ -128,7 +146,7 @@ def _invalid_spec_fields(declared: Object, message: str) -> dict[str, Any]:
     return {
         "phase": str(ArgoPhase.DEGRADED),
         "message": f"{INVALID_SPEC}: {message}",
-        "observedGeneration": _generation(declared),
+        "observedGeneration": generations_of(declared)[0],
     }
 
 
@@ -191,13 +209,8 @@ def _observed_generations(declared: Object, record: Record, snapshot: Snapshot |
     workloads = snapshot.workloads if snapshot else None
     if not isinstance(workloads, Observed) or workloads.value.template != record.phase.revision:
         return {name: before.get(name) for name in ("observedGeneration", "workloadObservedGeneration")}
-    annotations: Mapping[str, str] = declared["metadata"].get("annotations") or {}
-    workload = annotations.get(WORKLOAD_GENERATION) if (declared.get("spec") or {}).get("workloadRef") else None
-    return {"observedGeneration": _generation(declared), "workloadObservedGeneration": workload}
-
-
-def _generation(declared: Object) -> str:
-    return str(declared["metadata"].get("generation", ""))
+    generation, workload = generations_of(declared)
+    return {"observedGeneration": generation, "workloadObservedGeneration": workload}
 
 
 def _scales_up(rollout: Rollout, record: Record) -> bool:

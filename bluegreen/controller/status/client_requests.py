@@ -17,7 +17,7 @@ from typing import Any, Final
 from attrs import frozen
 
 from bluegreen.backends.kubernetes.client.kinds import Object
-from bluegreen.controller.status.command_requests import INTERRUPT, UNDO, CommandRequest, argo_fields, requests_in
+from bluegreen.controller.status.command_requests import ABORTS, UNDO, CommandRequest, argo_fields, requests_in
 from bluegreen.controller.status.parser import status_in
 from bluegreen.core import commands
 from bluegreen.core.gate_names import APPROVAL_GATE_PREFIX, UNFIT_GATE
@@ -179,7 +179,7 @@ def _pending(declared: Object, record: Record, now: datetime, rollout: Rollout |
             request.command or "request",
             request.author,
             partial(request.apply, rollout=rollout, now=now),
-            request.command in ("abort", INTERRUPT),
+            request.command in ABORTS,
             request.id,
             leaves=request.command == UNDO and request.revision != record.current,
         )

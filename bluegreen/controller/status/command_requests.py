@@ -10,26 +10,22 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator
 from datetime import datetime
-from typing import Any, Final
+from typing import Any, Final, cast, get_args
 
 from attrs import asdict, frozen
 
 from bluegreen.backends.kubernetes.client.kinds import Object
 from bluegreen.controller.status.parser import conditions_in, format_time
 from bluegreen.core import commands
-from bluegreen.core.gate_names import WINDOW_GATE
-from bluegreen.core.gate_order import window_name
 from bluegreen.core.history import WHY_MAX
-from bluegreen.core.python_gates import STAND_IN_NAMES
+from bluegreen.core.operator_command import Command, CommandName
 from bluegreen.core.record import Record
 from bluegreen.core.spec import RevisionId, Rollout
-from bluegreen.engine.validation import must_be_in_attempt, must_have_gate
 from bluegreen.errors import IllegalCommand
 
 REQUEST_PREFIX: Final = "bluegreen.dev/Request-"
 """The start of the type of a request's condition. The rest is the request's ID."""
-INTERRUPT: Final = "interrupt"
-"""The command of a stopped job. Unlike `abort`, it rejects nothing, and stops no release but the job's own."""
+ABORTS: Final = ("abort", "interrupt", "give-up")
 UNDO: Final = "undo"
 """The command that precedes the spec edit of an `undo`. It holds in any attempt, so a push cannot make it stale."""
 _MALFORMED: Final = "the request is malformed, or is for a newer controller"
@@ -68,46 +64,16 @@ class CommandRequest:
         return (self.revision, self.attempt) == (record.current, record.attempt)
 
     def apply(self, record: Record, rollout: Rollout | None, now: datetime) -> Record:
-        """Return the record with the command applied. Raises `StaleCommand` or `IllegalCommand`.
-
-        Without `rollout`, the name of an ordinary gate is not checked.
-        """
+        """Return the record with the command applied. Raises `StaleCommand` or `IllegalCommand`."""
         revision = RevisionId(self.revision)
         if self.command == UNDO:
             if not revision or revision in self.undone or not all(self.undone):
                 raise IllegalCommand(_MALFORMED)
             return commands.store_undo(record, revision, self.undone, self.author, now)
-        if not (self.command == INTERRUPT and revision == record.queued):
-            must_be_in_attempt(record, revision, self.attempt)
-        match self.command:
-            case "interrupt":
-                return commands.interrupt(record, revision, self.author, now, why=self.reason)
-            case "promote":
-                return commands.promote(record, revision, self.author, now)
-            case "promote-full":
-                return commands.promote_full(record, revision, self.author, now)
-            case "abort":
-                return commands.abort(record, revision, self.author, now, why=self.reason)
-            case "retry":
-                return commands.retry(record, revision, self.author, now)
-            case "approve":
-                self._check_gate(rollout, record)
-                return commands.approve(record, revision, self.author, now, gate=self.gate, why=self.reason)
-            case _:
-                raise IllegalCommand(_MALFORMED)
-
-    def _check_gate(self, rollout: Rollout | None, record: Record) -> None:
-        if self.gate in STAND_IN_NAMES.values():
-            raise IllegalCommand(
-                f"gate {self.gate} stands for all gates that cannot be read, so it cannot be approved: "
-                "fix the cause that the status names, or use promote --full to skip them all"
-            )
-        if rollout is None:
-            return
-        has_rule = any(rule.gate == WINDOW_GATE for rule in rollout.policy.approvals)
-        if has_rule and self.gate == window_name(rollout):
-            raise IllegalCommand("only a RolloutApproval overrides the window: use bluegreen approve --gate window")
-        must_have_gate(rollout, self.gate, record)
+        if self.command not in get_args(CommandName.__value__):
+            raise IllegalCommand(_MALFORMED)
+        name = cast(CommandName, self.command)
+        return Command(name, revision, self.attempt, self.gate, self.reason, self.author).apply(rollout, record, now)
 
 
 def argo_fields(request: CommandRequest, record: Record) -> dict[str, bool]:
@@ -116,8 +82,8 @@ def argo_fields(request: CommandRequest, record: Record) -> dict[str, bool]:
     The controller gives priority to a Rollout whose `abort` is true. And unless a retry sets that field to false, a
     later abort by one of Argo's clients would not change the object.
     """
-    fields = {"abort": {"abort": True}, INTERRUPT: {"abort": True}, "retry": {"abort": False}}
-    return fields.get(request.command, {}) if request.is_for(record) else {}
+    has_field = request.is_for(record) and request.command in (*ABORTS, "retry")
+    return {"abort": request.command in ABORTS} if has_field else {}
 
 
 def requests_in(body: Object) -> Iterator[CommandRequest]:

@@ -17,10 +17,11 @@ from bluegreen.core.outages import (
     with_router_warnings,
     with_unready_reasons,
 )
+from bluegreen.core.progress import Progress
 from bluegreen.core.record import Degraded, Promoting, Reason, Record, has_ended, is_rollback
 from bluegreen.core.snapshot import Snapshot, Unobserved
 from bluegreen.core.spec import Rollout
-from bluegreen.core.standing import COMPLETED, FAILED, Serving, Standing, standing_of
+from bluegreen.core.standing import COMPLETED, FAILED, Standing, standing_of
 
 TIMED_OUT: Final = "ProgressDeadlineExceeded"
 FROZEN: Final = "RolloutFrozen"
@@ -57,6 +58,7 @@ def phase_status(
     requests: RequestFields,
     counts: ReplicaCounts,
     snapshot: Snapshot | None,
+    progress: Progress,
     *,
     restarts: bool,
 ) -> PhaseStatus:
@@ -67,8 +69,7 @@ def phase_status(
     exactly. The exceptions are approvals and the gate `unfit`, which Argo does not have.
     """
     missing = _missing_replicas(rollout, counts)
-    serving = Serving(counts.active, not rollout.replicas, lacks_replicas=bool(missing or counts.unserved))
-    standing = standing_of(record, serving)
+    standing = standing_of(record, progress.serving)
     detail = _detail(record, snapshot)
     if snapshot is not None:
         detail = with_deletion_warning(detail, rollout, record, snapshot)
@@ -135,7 +136,7 @@ def _missing_replicas(rollout: Rollout, counts: ReplicaCounts) -> str:
 def _waiting_for(rollout: Rollout, record: Record, standing: Standing, counts: ReplicaCounts) -> str:
     """Return Argo's text for a rollout that has all its replicas, but is not released."""
     has_traffic = counts.active == record.current
-    if has_traffic and standing is Standing.UNAVAILABLE:
+    if has_traffic and counts.unserved and standing is Standing.UNAVAILABLE:
         return unserved_text(counts.unserved)
     if has_traffic and isinstance(record.phase, Promoting):
         analysed = rollout.strategy.post_promotion_analysis is not None

@@ -39,6 +39,7 @@ from bluegreen.core.record import (
     waiver_kind,
 )
 from bluegreen.core.restrictions.approvals import ApprovalGate
+from bluegreen.core.restrictions.dependencies import Clearing
 from bluegreen.core.restrictions.windows import Opening
 from bluegreen.core.snapshot import Everything, Unobserved
 from bluegreen.core.spec import RevisionId
@@ -163,6 +164,7 @@ def _gates_passed(plan: Plan, stage: Stage, only: tuple[Gate, ...] | None = None
         case CannotSay(reason, _, pause):
             _pause(plan, pause, reason, gate.name)
             plan.found(approvals_unknown=isinstance(gate, ApprovalGate) and isinstance(gate.decisions, Unobserved))
+            plan.found(clears_in_s=answer.in_s if isinstance(answer, Clearing) else None)
         case _:
             assert_never(answer)
     return False

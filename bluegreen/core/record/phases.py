@@ -146,6 +146,7 @@ class Findings:
     - `needs_operator`: the release is stalled, and does not recover by itself.
     - `approvals_unknown`: the release waits for approvals that cannot be read or trusted.
     - `window_opens`: the release waits for a window that opens at the phase's `until`.
+    - `clears_in_s`: the release waits for a dependency that needs no operator, and this is the delay to expect.
     - `backend_retries`: the backend is retrying an update of the workloads.
     - `unmet_needs`: the dependencies that are missing, or older than a live revision needs.
     - `awaits_policy`: the next attempt is due, and waits for the version of the policy that the rollout names.
@@ -164,6 +165,7 @@ class Findings:
     hooks_due: bool = False
     awaits_policy: bool = False
     recreating: RevisionId | None = None
+    clears_in_s: float | None = None
 
 
 NO_FINDINGS: Final = Findings()

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from datetime import datetime
-from typing import ClassVar
+from typing import ClassVar, Final
 
 from attrs import frozen
 
@@ -18,6 +18,9 @@ from bluegreen.core.record import Degraded, Healthy, Paused, Promoting, Record, 
 from bluegreen.core.snapshot import DependencyState, RevisionState, Snapshot, Unobserved, WorkloadsState
 from bluegreen.core.spec import Dependency, RevisionId, Rollout
 from bluegreen.core.spec.dependencies import VERSION_LABEL, is_at_least
+
+RELEASE_S: Final = 86400.0
+"""The time that a dependency's release is given. It has deadlines of its own, so this only has to be long."""
 
 
 def gate_name(name: str, namespace: str, own_namespace: str) -> str:
@@ -61,12 +64,32 @@ def _obstacle(record: Record, workloads: WorkloadsState, stable: RevisionState) 
     return "has no available replicas" if stable.replicas and not stable.available else ""
 
 
+def clears_in_s(record: Record, workloads: WorkloadsState) -> float | None:
+    """Return `DependencyState.clears_in_s` for a rollout that a process or the controller runs."""
+    phase = record.phase
+    if workloads.template != record.current or record.request:  # the next attempt is about to start
+        return 0.0
+    if isinstance(phase, Degraded) or (isinstance(phase, Paused | Promoting) and phase.reason and not phase.until):
+        return None
+    if not isinstance(phase, Healthy):
+        return RELEASE_S
+    delays_s = [old.delay_s for old in record.retained]
+    return None if None in delays_s else max(filter(None, delays_s), default=0.0)
+
+
 def version_of(template: Mapping[str, object] | None) -> str:
     """Return the version label of a pod template, or an empty string."""
     value: object = template
     for key in ("metadata", "labels", VERSION_LABEL):
         value = value.get(key) if isinstance(value, Mapping) else None
     return value if isinstance(value, str) else ""
+
+
+@frozen
+class Clearing(CannotSay):
+    """The answer while an obstacle is being removed without an operator. That should take at most `in_s` seconds."""
+
+    in_s: float = 0.0
 
 
 @frozen
@@ -99,13 +122,15 @@ class DependencyGate:
             return Yes(self.exemption)
         if not isinstance(state, DependencyState):
             cause = state.error if state else "the backend cannot read other rollouts"
-            return CannotSay(f"waiting for {self.subject}, which cannot be read: {cause}")
+            reason = f"waiting for {self.subject}, which cannot be read: {cause}"
+            return Clearing(reason) if state and not state.permanent else CannotSay(reason)
         if state.waits_at == gate_name(release.rollout.name, release.rollout.namespace, state.namespace):
             remedy = f"remove one of the two after entries, or use approve --gate {self.name}"
             return CannotSay(f"waiting for {self.subject}, which is waiting for this rollout; {remedy}")
         if obstacle := state.obstacle or self._version_obstacle(state):
             paused = f" and is paused at gate {state.waits_at}" if state.waits_at else ""
-            return CannotSay(f"waiting for {self.subject}, which {obstacle}{paused}")
+            reason = f"waiting for {self.subject}, which {obstacle}{paused}"
+            return CannotSay(reason) if state.clears_in_s is None else Clearing(reason, in_s=state.clears_in_s)
         return Yes(f"{self.subject} runs only {_described(state)}")
 
     def _version_obstacle(self, state: DependencyState) -> str:

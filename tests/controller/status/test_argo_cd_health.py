@@ -7,8 +7,9 @@ import pytest
 import yaml
 
 from bluegreen.backends.kubernetes.client.kinds import OWN_ROLLOUT
+from bluegreen.backends.kubernetes.rollout_client import WORKLOAD_GENERATION
 from bluegreen.controller.install import bluegreen_crds
-from bluegreen.controller.status import WORKLOAD_GENERATION, invalid
+from bluegreen.controller.status import invalid
 from bluegreen.controller.status.client_requests import apply_client_requests
 from bluegreen.controller.status.kstatus import status_for_kind
 from bluegreen.core import commands

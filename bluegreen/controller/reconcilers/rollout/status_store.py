@@ -14,6 +14,7 @@ from bluegreen.backends.kubernetes.cache.entry import is_newer
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import NotFound, Refused
 from bluegreen.backends.kubernetes.client.kinds import Kind, Object
+from bluegreen.backends.kubernetes.rollout_client import PROGRESS_CONDITION
 from bluegreen.controller.approvals.rules import APPROVALS
 from bluegreen.controller.argo.canary import was_aborted_for_canary
 from bluegreen.controller.declaration.object_names import NAMES
@@ -188,7 +189,7 @@ class StatusStore:
         """
         record = self.stored_record(body)
         self.track(body)
-        own = (WARNINGS, DEFAULTS, APPROVALS, NAMES)
+        own = (PROGRESS_CONDITION, WARNINGS, DEFAULTS, APPROVALS, NAMES)
         conditions = [condition for condition in conditions_in(body) if condition["type"] not in own]
         status = {**body["status"], "conditions": conditions}
         if record and was_aborted_for_canary(record):

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any, Final
 
+from bluegreen.backends.kubernetes.rollout_client import PROGRESS_CONDITION, conditions_by_type
 from bluegreen.controller.runtime.workqueue import DEFER_S, YIELD_S
 from bluegreen.engine.clock import Clock
 
@@ -19,10 +20,16 @@ def is_awaited(before: Mapping[str, Any], after: Mapping[str, Any]) -> bool:
     """Return True if the change from status `before` to `after` must be written at once, because clients wait for it.
 
     That applies to a change of `phase` or `observedGeneration`. Unless the phase is Progressing, it also applies to a
-    change of `blueGreen` (the selectors) or `replicas`.
+    change of `blueGreen` (the selectors), `replicas` or the published progress.
     """
-    settled_fields = () if after.get("phase") == "Progressing" else ("blueGreen", "replicas")
-    return any(before.get(name) != after.get(name) for name in ("phase", "observedGeneration", *settled_fields))
+    if any(before.get(name) != after.get(name) for name in ("phase", "observedGeneration")):
+        return True
+    return after.get("phase") != "Progressing" and _settled_part(before) != _settled_part(after)
+
+
+def _settled_part(status: Mapping[str, Any]) -> tuple[object, ...]:
+    progress = conditions_by_type({"status": status}).get(PROGRESS_CONDITION, {}).get("message")
+    return status.get("blueGreen"), status.get("replicas"), progress
 
 
 class WritePace:

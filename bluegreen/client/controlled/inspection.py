@@ -18,10 +18,11 @@ from bluegreen.backends.kubernetes.rollout_client import (
     is_written_by_argo,
     record_in,
 )
-from bluegreen.client.controlled.follow import NOTICE_S
+from bluegreen.client.controlled.client import NOTICE_S
 from bluegreen.client.controlled.rollout_object import watched_workload
 from bluegreen.client.stores.base import RolloutHandle
 from bluegreen.client.stores.cluster import ControlledRollout
+from bluegreen.client.stores.observe import Inspection
 from bluegreen.controller.declaration.object_names import stored_names
 from bluegreen.controller.reconcilers.rollout.status_records import StatusRecords, spec_in_effect
 from bluegreen.controller.status.client_requests import carry_out_requests
@@ -39,17 +40,14 @@ RENEWAL_SHARE: Final = 0.15
 """The share of a Lease's duration within which the controller renews it."""
 
 
-class InspectedRollout(ControlledRollout):
-    """A controller's rollout for display only. An invalid spec is replaced by the fallback that the controller uses."""
+class _InspectedRollout(ControlledRollout):
+    """A handle for display only. An invalid spec is replaced by the fallback that the controller uses."""
 
-    def __init__(self, handle: RolloutHandle) -> None:
-        assert isinstance(handle, ControlledRollout)
+    def __init__(self, handle: ControlledRollout) -> None:
         super().__init__(handle._cluster, handle.kind, handle.plain, handle.namespace)
-        self._problems = ""
-        self._is_fallback = False
-        self._silence = ""
-        self._answer: Countdown | None = None
-        self._renewed = ""
+        self.problems = ""
+        """The errors of the spec that was last read."""
+        self.is_fallback = False
 
     async def exists(self) -> bool:
         with suppress(NotFound):
@@ -57,43 +55,68 @@ class InspectedRollout(ControlledRollout):
             return "deletionTimestamp" not in body["metadata"]
         return False
 
-    async def check_controller(self, *, wait: bool) -> None:
-        """Find out if the controller is not responding. With `wait`, give it the time that it has to answer."""
-        api = await self.api()
-        while True:
-            body = await api.get(self.kind, self.namespace, self.plain)
-            lease_problem, renewed, renewal_s = await _lease_problem(api, stored_names(body).lease)
-            if self._renewed not in ("", renewed):  # it only looks expired, because the controller's clock is behind
-                lease_problem = ""
-            self._renewed = renewed
-            problem = lease_problem or await _unanswered(api, body)
-            self._answer = (self._answer or Countdown(max(NOTICE_S, renewal_s))) if problem else None
-            is_certain = self._answer is None or self._answer.is_over
-            self._silence = problem if is_certain else ""
-            if is_certain or not wait:
-                return
-            await asyncio.sleep(POLL_S)
-
-    def completed(self, view: RolloutView) -> RolloutView:
-        """Return the view with the result of `check_controller`, and with the errors of the spec that was last read."""
-        view = evolve(view, not_responding=self._silence)
-        if not self._problems:
-            return view
-        message = "; ".join(filter(None, (self._problems, view.message)))
-        view = evolve(view, phase=Degraded.__name__, reason=INVALID_SPEC, message=message, activity="", until=None)
-        if self._is_fallback:  # its values are not what the user declared
-            return evolve(view, declared=None, policy={})
-        return view
-
     async def _records(self) -> Records:
         api = await self.api()
         return StatusRecords(api, self.kind, self.namespace, self.plain, self._read_spec, lambda: datetime.now(UTC))
 
     async def _read_spec(self, body: Object) -> Rollout:
         rollout, problems = await spec_in_effect(await self.api(), body)
-        self._is_fallback = bool(problems)
-        self._problems = problems or _reported_problems(body)
+        self.is_fallback = bool(problems)
+        self.problems = problems or _reported_problems(body)
         return rollout
+
+
+class ControllerCheck:
+    """Finds out if a controller is not responding. `cause` says why, once it has had its time to answer."""
+
+    def __init__(self) -> None:
+        self.cause = ""
+        self._answer: Countdown | None = None
+        self._renewed = ""
+
+    async def update(self, api: Api, lease: str, body: Object | None = None) -> bool:
+        """Read the controller's Lease, and check its answers to the Rollout `body`. Return False while in doubt."""
+        lease_problem, renewed, renewal_s = await _lease_problem(api, lease)
+        if self._renewed not in ("", renewed):  # it only looks expired, because the controller's clock is behind
+            lease_problem = ""
+        self._renewed = renewed
+        problem = lease_problem or (await _unanswered(api, body) if body else "")
+        self._answer = (self._answer or Countdown(max(NOTICE_S, renewal_s))) if problem else None
+        is_certain = self._answer is None or self._answer.is_over
+        self.cause = problem if is_certain else ""
+        return is_certain
+
+
+class ObjectInspection(Inspection):
+    """Adds an invalid spec and a silent controller to the view."""
+
+    handle: _InspectedRollout
+
+    def __init__(self, handle: RolloutHandle) -> None:
+        assert isinstance(handle, ControlledRollout)
+        super().__init__(_InspectedRollout(handle))
+        self._check = ControllerCheck()
+
+    async def check_controller(self, *, wait: bool) -> None:
+        handle = self.handle
+        api = await handle.api()
+        while True:
+            body = await api.get(handle.kind, handle.namespace, handle.plain)
+            if await self._check.update(api, stored_names(body).lease, body) or not wait:
+                return
+            await asyncio.sleep(POLL_S)
+
+    def completed(self, view: RolloutView) -> RolloutView:
+        """Return the view with the result of `check_controller`, and with the errors of the spec that was last read."""
+        view = evolve(view, not_responding=self._check.cause)
+        if not self.handle.problems:
+            return view
+        message = "; ".join(filter(None, (self.handle.problems, view.message)))
+        view = evolve(view, phase=Degraded.__name__, reason=INVALID_SPEC, message=message, activity="", until=None)
+        view = evolve(view, _progress=evolve(view._progress, spec_error=self.handle.problems))
+        if self.handle.is_fallback:  # its values are not what the user declared
+            return evolve(view, declared=None, policy={})
+        return view
 
 
 def _reported_problems(body: Object) -> str:
