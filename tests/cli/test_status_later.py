@@ -9,11 +9,11 @@ from attrs import evolve
 
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.client.state import RolloutState
-from bluegreen.client.stored.finish import Goal, Until, ending_of, status_ending
 from bluegreen.core.actions import Prepare
 from bluegreen.core.commands import abort
 from bluegreen.core.snapshot import NOTHING, Target
 from bluegreen.core.spec import OnFailure, ProbeSpec, RouterSpec
+from bluegreen.core.verdict import Goal, Until
 from bluegreen.dashboard.commands import press
 from bluegreen.dashboard.local import LocalSource
 from bluegreen.dashboard.rollout_page import RolloutPage
@@ -21,6 +21,7 @@ from bluegreen.engine.observation import Observation
 from bluegreen.errors import IllegalCommand
 from bluegreen.ports import Stored
 from tests.cli.in_memory import Machine, play
+from tests.support.readings import STATUS, observed_ending
 from tests.support.worlds import V1, V2, healthy, released
 
 MANUAL = {"autoPromotionEnabled": False, "previewService": "shop-preview"}
@@ -182,7 +183,10 @@ def test_an_old_backend_that_a_router_has_yet_to_remove_does_not_change_the_exit
     shop.perform(Prepare("edge", shop.world.layers["edge"].prepared | {Target(V1)}))
     decision = shop.decide()
     assert [type(action) for action in decision.actions] == [Prepare]
-    assert ending_of(Goal(), shop.rollout, decision, shop.look(), shop.now).code is Exit.OK
+    assert (
+        observed_ending(Goal(), RolloutState.after_step(shop.rollout, shop.look(), decision, shop.now, 1)).code
+        is Exit.OK
+    )
 
 
 def test_a_command_waits_for_the_addresses_of_a_frozen_revision_that_is_live():
@@ -191,10 +195,16 @@ def test_a_command_waits_for_the_addresses_of_a_frozen_revision_that_is_live():
     shop.go(31)
     shop.world.recover(V2)
     shop.go(5)
-    assert ending_of(Goal(), shop.rollout, shop.decide(), shop.look(), shop.now).code is Exit.DEGRADED
+    assert (
+        observed_ending(Goal(), RolloutState.after_step(shop.rollout, shop.look(), shop.decide(), shop.now, 1)).code
+        is Exit.DEGRADED
+    )
     others = frozenset(target for target in shop.world.layers["edge"].prepared if target.revision != V2)
     shop.perform(Prepare("edge", others | {Target(V2, ("127.0.0.1:1",))}))
-    assert ending_of(Goal(), shop.rollout, shop.decide(), shop.look(), shop.now).code is None
+    assert (
+        observed_ending(Goal(), RolloutState.after_step(shop.rollout, shop.look(), shop.decide(), shop.now, 1)).code
+        is None
+    )
 
 
 @pytest.mark.parametrize("driver", [None, 1])
@@ -209,7 +219,10 @@ def test_a_command_that_sends_no_probes_waits_for_the_supervisor_to_confirm_a_ro
     rollout = evolve(shop.rollout, policy=evolve(shop.rollout.policy, routers=routers))
     for record, codes in ((unconfirmed, (None, None)), (shop.memory, (Exit.OK, Exit.DEGRADED))):
         state = RolloutState(Observation(Stored("", record, rollout), rollout, shop.look()), shop.now, driver)
-        assert (Goal(revision=V2, rollback=True).ending(state).code, status_ending(state).code) == codes
+        assert (
+            observed_ending(Goal(revision=V2, rollback=True), state).code,
+            observed_ending(STATUS, state).code,
+        ) == codes
 
 
 def state_of(shop, driver=1):
@@ -271,9 +284,13 @@ def test_a_command_waits_for_a_preview_route_only_if_its_object_exists(token, co
     shop.step(act=False)
     shop.seconds += 10
     after = state_of(shop)
-    endings = (status_ending(before), Goal(revision=V2, rollback=True).ending(after), status_ending(after))
+    endings = (
+        observed_ending(STATUS, before),
+        observed_ending(Goal(revision=V2, rollback=True), after),
+        observed_ending(STATUS, after),
+    )
     assert [ending.code for ending in endings] == codes
-    assert Goal(Until.PAUSED).ending(before).code is None
+    assert observed_ending(Goal(Until.PAUSED), before).code is None
 
 
 def test_the_final_line_omits_an_outage_of_a_router_that_has_ended():
@@ -284,7 +301,7 @@ def test_the_final_line_omits_an_outage_of_a_router_that_has_ended():
     shop.world.see("layer edge")
     state = state_of(shop)
     assert "router edge" in state.view().message
-    assert (status_ending(state).code, state.view(decided=True).message) == (Exit.OK, "")
+    assert (observed_ending(STATUS, state).code, state.view(decided=True).message) == (Exit.OK, "")
     assert state_of(shop, driver=None).view().message == ""
 
 

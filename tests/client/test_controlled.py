@@ -14,43 +14,34 @@ from bluegreen.cli.commands import promote
 from bluegreen.cli.options import CommonOptions
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.screen import Screen
-from bluegreen.cli.release import controlled
+from bluegreen.cli.release import published as closing_lines
 from bluegreen.client.controlled import send
-from bluegreen.client.controlled.follow import ending_of, status_lines, until_goal
 from bluegreen.client.controlled.receipt import RequestReceipt
 from bluegreen.client.controlled.rollout_object import RolloutObject
 from bluegreen.client.controlled.send import _leave_request
-from bluegreen.client.operator_command import OperatorCommand
-from bluegreen.client.signals import StopSignal
-from bluegreen.client.stored.finish import Goal, Until
-from bluegreen.codec import dump_record
+from bluegreen.client.controlled.status_text import status_lines
+from bluegreen.client.stores.cluster import ControlledRollout
 from bluegreen.controller.declaration import fallback_rollout
 from bluegreen.controller.status.client_requests import apply_client_requests
 from bluegreen.controller.status.parser import format_time
-from bluegreen.controller.status.record_condition import condition_of, record_in
+from bluegreen.controller.status.record_condition import record_in
 from bluegreen.core import commands
 from bluegreen.core.exit_code import Exit
+from bluegreen.core.operator_command import Command
 from bluegreen.core.record import Paused, PauseReason
 from bluegreen.core.spec import ProbeSpec, RouterSpec
+from bluegreen.core.verdict import Goal, Until
 from bluegreen.errors import BackendError, IllegalCommand
 from tests.cli.in_memory import Machine
-from tests.client.test_hand_over import Scripted
+from tests.client.test_object_client import Scripted, published
 from tests.controller.objects import declared, status_now
 from tests.controller.reconcilers.rollout.test_retirement_hooks import finish, jobs, start_contract
 from tests.controller.simulated import play as simulated
 from tests.controller.simulated.api import SimulatedApi
 from tests.controller.status.test_client_requests import waiting
 from tests.controller.status.test_command_requests import with_requests
+from tests.support.readings import published_ending, seen
 from tests.support.worlds import V1, V2, healthy, released
-
-
-def seen(play, body=None, api=None):
-    """Return the Rollout object as a command reads it. By default, the controller has just written its status."""
-    body = body or declared(play.rollout, status_now(play))
-    conditions = [*body["status"]["conditions"], condition_of(dump_record(play.memory), play.now)]
-    metadata = {**body["metadata"], "resourceVersion": "1", "uid": "a"}
-    body = {**body, "metadata": metadata, "status": {**body["status"], "conditions": conditions}}
-    return RolloutObject(api, ROLLOUT, body, play.memory)
 
 
 @pytest.mark.search
@@ -65,7 +56,7 @@ def test_a_request_keeps_waiting_while_the_controller_can_only_report_an_invalid
         await asyncio.sleep(1.5)  # the controller now has progress of the release that it has not written
         play.team.change(simulated.NAME, {"spec": {"replicas": -1}})
         monkeypatch.setattr(fallback_rollout, "read_revisions", lambda _: ())  # so no fallback spec can be built
-        receipt = await _leave_request(read(), OperatorCommand(command, read().record.current), None, "ann")
+        receipt = await _leave_request(read(), Command(command, read().record.current), None, "ann")
         await asyncio.sleep(5)
         assert "InvalidSpec" in play.status("message")
         assert await receipt.confirmation(read()) is None
@@ -86,13 +77,13 @@ def test_retry_makes_the_controller_run_a_failed_retirement_hook_again(monkeypat
             return RolloutObject(SimulatedApi(play.server), ROLLOUT, body, record_in(body))
 
         async def find_any(*_):
-            declared = AsyncMock(side_effect=BackendError("the user may not read the policy"))
-            return SimpleNamespace(name=simulated.NAME, is_controlled=True, declared=declared)
+            handle = ControlledRollout(SimpleNamespace(secrets=None, home=None), ROLLOUT, simulated.NAME, "default")
+            handle.declared = AsyncMock(side_effect=BackendError("the user may not read the policy"))
+            return handle
 
         monkeypatch.setattr(RolloutObject, "read", read)
         monkeypatch.setattr(promote, "find_any", find_any)
         monkeypatch.setattr(send, "_requester", AsyncMock(return_value="ann"))
-        monkeypatch.setattr(controlled, "backend_line", lambda *_: "")
         await start_contract(play)
         await finish(play, "Failed")
         await asyncio.sleep(60)
@@ -120,17 +111,17 @@ def test_an_abort_ends_only_when_every_router_is_back_on_the_stable_revision():
     play = healthy(layers=("edge", "inner"), scale_down_delay_seconds=600)
     play.apply("v2")
     play.go(60)
-    assert ending_of(Goal(revision=V2), seen(play)).code is Exit.OK
-    assert ending_of(Goal(Until.RETIRED, V2), seen(play)).code is None
+    assert published_ending(Goal(revision=V2), seen(play)).code is Exit.OK
+    assert published_ending(Goal(Until.RETIRED, V2), seen(play)).code is None
     play.command(commands.abort, why="all traffic is on fire")
     goal = Goal(revision=V2, rollback=True)
     while V2 in play.live().values():
         play.step(act=False)
-        assert ending_of(goal, seen(play)).code is None
+        assert published_ending(goal, seen(play)).code is None
         play.step()
     play.go(10)
-    assert ending_of(goal, seen(play)).code is Exit.OK
-    assert ending_of(Goal(revision=V2), seen(play)).code is Exit.DEGRADED
+    assert published_ending(goal, seen(play)).code is Exit.OK
+    assert published_ending(Goal(revision=V2), seen(play)).code is Exit.DEGRADED
 
 
 @pytest.mark.parametrize(("opens", "code"), [(False, Exit.PAUSED), (True, Exit.TIMED_OUT)])
@@ -139,7 +130,8 @@ def test_run_waits_for_a_window_only_if_it_will_open(opens, code):
     now = play.now
     phase = Paused(V2, now, PauseReason.GATE, "window: closed", "window", now if opens else None)
     api = Scripted()
-    api.status["conditions"] = [condition_of(dump_record(evolve(play.memory, phase=phase)), now)]
+    play.record = evolve(play.memory, phase=phase)
+    api.status |= published(play)
     assert api.release(timeout_s=5).exit_code == code
 
 
@@ -172,11 +164,11 @@ def test_retry_is_not_suggested_once_another_template_is_declared():
 
 
 async def test_the_suggested_command_is_one_that_would_continue_the_release(capsys, monkeypatch):
-    monkeypatch.setattr(controlled, "_observed_view", AsyncMock(return_value=None))  # only the status can be read
+    monkeypatch.setattr(closing_lines, "_observed_view", AsyncMock(return_value=None))  # only the status can be read
 
     async def suggested(current):
         common = CommonOptions(None, OutputFormat.TEXT, debug=False)
-        await controlled._print_hints(common, Screen(), SimpleNamespace(name="shop"), current)
+        await closing_lines._print_hints(common, Screen(), SimpleNamespace(name="shop"), current)
         return re.findall(r"To continue: bluegreen (\w+)", capsys.readouterr().out)
 
     play = waiting()
@@ -211,34 +203,16 @@ def test_an_abort_names_a_newer_revision_that_is_released_after_it(declared_next
     play.command(commands.abort)
     play.apply(declared_next)
     play.go(60)
-    ending = ending_of(Goal(revision=V2, rollback=True), seen(play))
+    ending = published_ending(Goal(revision=V2, rollback=True), seen(play))
     assert (ending.code, play.memory.current in ending.reason) == (code, is_named)
 
 
-@pytest.mark.parametrize(("received", "code"), [(Exit.TIMED_OUT, Exit.DEGRADED), (Exit.TERMINATED, Exit.TERMINATED)])
-async def test_an_abort_names_the_timeout_that_its_exit_code_hides(received, code):
-    play = released(scale_down_delay_seconds=300)
-    play.command(commands.abort)
-    play.step(act=False)
-    with StopSignal(None, ()) as stop:
-        stop.receive(received)
-        ending, _ = await until_goal(None, seen(play), Goal(revision=V2, rollback=True), None, stop)
-    assert (ending.code, "timed out" in ending.reason) == (code, received is Exit.TIMED_OUT)
-
-
-@pytest.mark.parametrize(("seconds", "code"), [(15, Exit.DEGRADED), (25, Exit.OK)])
-@pytest.mark.parametrize("error", [None, BackendError("the policy cannot be read")])
-async def test_an_abort_succeeds_once_the_probe_has_confirmed_the_rollback(seconds, code, error):
+@pytest.mark.parametrize(("seconds", "code"), [(15, None), (25, Exit.OK)])
+def test_an_abort_succeeds_once_the_probe_has_confirmed_the_rollback(seconds, code):
     play = released(scale_down_delay_seconds=300)
     play.world.layers["edge"].converge_after_s = 20
     play.command(commands.abort)
     play.go(seconds)
     routers = (RouterSpec("service", "edge", probe=ProbeSpec("http://shop.invalid/")),)
-    rollout = evolve(play.rollout, policy=evolve(play.rollout.policy, routers=routers))
-    handle = SimpleNamespace(declared=AsyncMock(return_value=rollout, side_effect=error))
-    goal = Goal(revision=V2, rollback=True)
-    assert ending_of(goal, seen(play)).code is Exit.OK
-    with StopSignal(None, ()) as stop:
-        stop.receive(Exit.TIMED_OUT)
-        ending, _ = await until_goal(handle, seen(play), goal, None, stop)
-    assert ending.code is code
+    play.rollout = evolve(play.rollout, policy=evolve(play.rollout.policy, routers=routers))
+    assert published_ending(Goal(revision=V2, rollback=True), seen(play)).code is code

@@ -8,9 +8,10 @@ from attrs import evolve
 
 from bluegreen.backends.kubernetes.client.errors import NotInstalled
 from bluegreen.backends.kubernetes.client.kinds import ROLLOUT
+from bluegreen.client.author import user
 from bluegreen.client.controlled import send
 from bluegreen.client.controlled.rollout_object import RolloutObject
-from bluegreen.client.operator_command import OperatorCommand, user
+from bluegreen.core.operator_command import Command
 from bluegreen.core.record import Waiver, WaiverKind
 from bluegreen.testing import virtual_time
 from tests.controller.objects import declared, status_now
@@ -37,5 +38,5 @@ async def test_a_full_promotion_of_a_first_deployment_is_reported_to_have_no_eff
     )
     play.record = evolve(play.memory, waiver=waiver)
     current = RolloutObject(None, ROLLOUT, declared(play.rollout, status_now(play)), play.memory)
-    receipt = await send._leave_request(current, OperatorCommand("promote-full", play.memory.current), None, "ann")
+    receipt = await send._leave_request(current, Command("promote-full", play.memory.current), None, "ann")
     assert "no effect: a first deployment already skips" in await receipt.confirmation(current)

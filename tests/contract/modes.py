@@ -117,7 +117,7 @@ async def _open(mode: str, folder: Path, namespace: str) -> AsyncGenerator[Shop]
             user = CliUser(backend="local", state_dir=world.state_dir)
             # A job tells by its pid whether it is the supervisor, and here they share one process.
             job_process = SimpleNamespace(getpid=lambda: 0 if user.has_supervisor else os.getpid())
-            stack.enter_context(patch("bluegreen.client.job.job.os", job_process))
+            stack.enter_context(patch("bluegreen.client.stored.reading.os", job_process))
         else:
             api = (await stack.enter_async_context(kubernetes.connection())).api
             world = ClusterWorld(api, namespace)

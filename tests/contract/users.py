@@ -109,7 +109,7 @@ class CliUser(User):
         return await self._cli("serve")
 
     async def sync(self, manifest: Path) -> None:
-        code = await self.run(manifest, "--timeout", "0.1")
+        code = await self.run(manifest, "--timeout", "0.1", "--no-abort-on-stop")
         assert code in (Exit.OK, Exit.DEGRADED, Exit.PAUSED, Exit.TIMED_OUT)
 
     async def job(self, manifest: Path, **options: Any) -> ReleaseReport:
@@ -123,6 +123,7 @@ class CliUser(User):
         words += ["--full"] if full else []
         words += ["--revision", revision] if revision else []
         words += [] if waits else ["--timeout", "0.1"]
+        words += ["--no-abort-on-stop"] if not waits and name in ("promote", "retry") else []
         code = await spawn(self._cli(*words))
         timed_out = Exit.DEGRADED if name == "abort" else None  # the release has failed, and the rollback is unfinished
         return Exit.OK if not waits and code in (Exit.TIMED_OUT, timed_out) else code

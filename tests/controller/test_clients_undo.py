@@ -25,8 +25,9 @@ from bluegreen.backends.kubernetes.client.kinds import (
 from bluegreen.backends.kubernetes.rollout_client import record_in
 from bluegreen.backends.kubernetes.workloads.workload_ref import KINDS
 from bluegreen.cli.program import program
+from bluegreen.client.opening import client_of
 from bluegreen.client.stores.cluster import ClusterRolloutStore
-from bluegreen.client.undo import plan_undo, send_undo
+from bluegreen.client.undo import plan_undo
 from bluegreen.controller.install.rbac import user_roles
 from bluegreen.controller.status.command_requests import REQUEST_PREFIX, request_types
 from bluegreen.core.record import has_ended
@@ -248,9 +249,9 @@ async def test_a_promoter_is_told_to_abort(world, cli, cluster, tmp_path):
 
 
 async def test_without_an_answer_from_the_controller_undo_never_goes_further_back(world, cli, monkeypatch):
-    monkeypatch.setattr("bluegreen.client.controlled.follow.NOTICE_S", 0)
+    monkeypatch.setattr("bluegreen.client.controlled.client.NOTICE_S", 0)
     monkeypatch.setattr("bluegreen.client.controlled.undo.CATCH_UP_S", 0)
-    monkeypatch.setattr("bluegreen.cli.release.controlled.BEGIN_S", 0)
+    monkeypatch.setattr("bluegreen.client.unstarted.BEGIN_S", 0)
     shop = await released(world, "v1", "v2")
     await mark(shop, labels={INSTANCE: "no-controller"})
     for version in ("v3", "v2"):  # a revert in Git
@@ -376,15 +377,15 @@ async def test_a_conflict_is_decided_again_and_a_newer_template_is_kept(world, c
     monkeypatch.setattr(Api, "patch", after_a_rival)
     async with AsyncExitStack() as closing:
         handle = await ClusterRolloutStore(closing, namespace=world.namespace).controlled("shop")
-        plan = await plan_undo(handle)
+        plan = await plan_undo(client_of(handle))
         assert (await shop.get())["spec"]["template"] == template("bad"), "a plan changes nothing"
         rivals.append(("request", lambda: shop.release("fix", fate="never-ready")))
         with pytest.raises(StaleCommand):
-            await send_undo(handle, plan)
+            await plan.send()
         assert (await shop.get())["spec"]["template"] == template("fix", fate="never-ready")
-        plan = await plan_undo(handle, 1)
+        plan = await plan_undo(client_of(handle), 1)
         rivals.append(("edit", lambda: shop.declare(replicas=2)))
-        await send_undo(handle, plan)
+        await plan.send()
     spec = (await shop.becomes("Healthy"))["spec"]
     assert (await shop.live(), spec["replicas"]) == ("good", 2)
 

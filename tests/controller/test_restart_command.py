@@ -11,8 +11,8 @@ import pytest
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.kinds import ROLLOUT
 from bluegreen.cli.exit_codes import Exit
-from bluegreen.client import hand_over
 from bluegreen.client.cluster_restart import restart_pods
+from bluegreen.client.controlled import client
 from bluegreen.client.output import LoggedProgress
 from bluegreen.client.signals import StopSignal
 from tests.cli.support import BLUEGREEN, ROOT, Manifest
@@ -51,7 +51,7 @@ async def test_the_command_waits_until_the_controller_has_replaced_the_pods(
 async def test_a_rollout_object_without_a_controller_is_reported(
     api: Api, namespace: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(hand_over, "ANSWER_S", 0)
+    monkeypatch.setattr(client, "ANSWER_S", 0)
     await api.create(ROLLOUT, namespace, {"metadata": {"name": "shop"}, "spec": spec_of("v1", 1)})
     ending = await restart_pods(api, ROLLOUT, namespace, "shop", LoggedProgress(), StopSignal())
     assert ending.code is Exit.TIMED_OUT

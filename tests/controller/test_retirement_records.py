@@ -1,28 +1,22 @@
 """What the controller and its clients make of a record with an `afterRetirement` hook."""
 
-from types import SimpleNamespace
-
 import pytest
 from attrs import evolve
 
-from bluegreen.client.controlled.follow import until_goal
-from bluegreen.client.output import LoggedProgress
-from bluegreen.client.signals import StopSignal
-from bluegreen.client.stored.finish import Goal, Until
-from bluegreen.codec import dump_record
 from bluegreen.controller.argo.takeover import latest_record
 from bluegreen.controller.observability.rollout_events import RolloutTracker
-from bluegreen.controller.status.record_condition import condition_of, needs_write
+from bluegreen.controller.status.record_condition import needs_write
 from bluegreen.core.exit_code import Exit
 from bluegreen.core.record import DependencyNeed
 from bluegreen.core.retirement import unfit_reason
+from bluegreen.core.verdict import Goal, Until
 from bluegreen.engine.events import Saved
 from bluegreen.notifications.argo.names import EVENT_REASONS
 from bluegreen.notifications.policy.events import RecordChange, events_in
-from tests.client.test_controlled import seen
-from tests.client.test_hand_over import HEALTHY, Scripted
+from tests.client.test_object_client import Scripted, published
 from tests.controller.objects import declared
 from tests.core.decide.test_retirement_hooks import GATE, contracted, finish, started
+from tests.support.readings import published_ending, seen
 from tests.support.worlds import V1, V2
 
 
@@ -62,24 +56,18 @@ def test_a_revision_stays_unfit_and_keeps_its_needs_after_argo_has_managed_the_r
 
 def test_a_release_that_waits_for_a_hook_is_not_taken_for_a_missing_controller():
     play = started()
+    play.apply("v3")
+    play.go(5)
     api = Scripted()
-    api.status |= {"observedGeneration": "1", "conditions": [condition_of(dump_record(play.memory), play.now)]}
-    assert api.release((500, api.status, {**HEALTHY, "observedGeneration": "2"})).ok
+    api.status |= published(play)
+    finish(play)
+    play.go(60)
+    assert api.release((500, api.status, published(play))).ok
 
 
 @pytest.mark.parametrize(
     ("scene", "until", "code"),
-    [(started, Until.RETIRED, Exit.TIMED_OUT), (started, Until.HEALTHY, Exit.OK), (contracted, Until.RETIRED, Exit.OK)],
+    [(started, Until.RETIRED, None), (started, Until.HEALTHY, Exit.OK), (contracted, Until.RETIRED, Exit.OK)],
 )
-async def test_a_command_waits_for_the_controllers_hook_only_with_until_retired(scene, until, code):
-    play = scene()
-
-    async def read_spec():
-        return play.rollout
-
-    with StopSignal(None, ()) as stop:
-        stop.receive(Exit.TIMED_OUT)
-        ending, _ = await until_goal(
-            SimpleNamespace(declared=read_spec), seen(play), Goal(until), LoggedProgress(), stop
-        )
-        assert ending.code is code
+def test_a_command_waits_for_the_controllers_hook_only_with_until_retired(scene, until, code):
+    assert published_ending(Goal(until), seen(scene())).code is code

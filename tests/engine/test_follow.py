@@ -13,7 +13,7 @@ from bluegreen.engine.engine import driver_of
 from bluegreen.engine.follow import EngineSource, PolledSource, follow
 from bluegreen.errors import BackendError
 from bluegreen.testing.virtual_time import run
-from tests.cli.test_end_condition import AUTOMATIC, rollout
+from tests.client.test_supervise import AUTOMATIC, rollout
 
 
 async def itself(view):

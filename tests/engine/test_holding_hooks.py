@@ -8,16 +8,17 @@ from attrs import evolve
 
 from bluegreen import release
 from bluegreen.client.state import RolloutState
-from bluegreen.client.stored.finish import Goal, Until
 from bluegreen.core import commands
 from bluegreen.core.exit_code import Exit
 from bluegreen.core.hook_runs import holding_hooks
 from bluegreen.core.record import EntryKind
 from bluegreen.core.spec import HookPoint
+from bluegreen.core.verdict import Goal, Until
 from bluegreen.testing import virtual_time
 from tests.core.decide.test_always_hooks import Logged
 from tests.reports.releases import MIGRATE
 from tests.support.drill import Drill, Verdicts
+from tests.support.readings import observed_ending
 from tests.support.worlds import V1, V2, V3, healthy, rollout
 
 
@@ -44,7 +45,7 @@ def test_only_the_supervisor_stays_for_the_hook_after_aborting_a_waiting_revisio
     play.record = commands.abort(play.memory, V3, "ann", play.now)
     driver = os.getpid() if is_supervisor else os.getppid()
     state = RolloutState.after_step(play.rollout, play.look(), play.step(), play.now, driver)
-    assert Goal(revision=V3, rollback=True).ending(state).code is code
+    assert observed_ending(Goal(revision=V3, rollback=True), state).code is code
 
 
 class SlowHooks(Verdicts):
@@ -125,4 +126,4 @@ def test_an_undo_has_succeeded_if_the_push_behind_it_is_aborted(is_aborted, unti
     play.drain()
     play.go(4000)
     state = RolloutState.after_step(play.rollout, play.look(), play.step(), play.now, os.getpid())
-    assert Goal(until, V1).ending(state).code is code
+    assert observed_ending(Goal(until, V1), state).code is code

@@ -132,7 +132,7 @@ CONSTANTS = {
     "Time for one request of a router probe": "backends.probed.TIMEOUT_S",
     "Time for one request of a webhook hook": "hooks.webhook.REQUEST_S",
     "Time for which `run` waits at an `after` gate that should pass without an operator, before it exits": (
-        "engine.job.order.AWAITED_GATE_S"
+        "client.job.limits.AWAITED_GATE_S"
     ),
     "Time for one request of a webhook router": "backends.gateways.webhook.REQUEST_S",
     "Time after a release in which a revert takes the fast track": "core.decide.fast_track.REVERT_WITHIN_S",

@@ -15,10 +15,11 @@ from bluegreen.backends.kubernetes.dependencies import ClusterDependencies
 from bluegreen.backends.kubernetes.lease import lease_spec
 from bluegreen.backends.kubernetes.workloads.revisions import ReplicaSetRevision
 from bluegreen.backends.kubernetes.workloads.terminating import TerminatingPods
-from bluegreen.client.job.order import PlaceInOrder
-from bluegreen.client.stored.finish import Goal
+from bluegreen.client.job.job import Job, JobOptions
+from bluegreen.client.opening import client_of
+from bluegreen.client.output import LoggedProgress
+from bluegreen.client.signals import StopSignal
 from bluegreen.client.stores.given import GivenBackendRollout
-from bluegreen.client.stores.observe import RolloutReader
 from bluegreen.core.exit_code import Exit
 from bluegreen.core.spec import BlueGreen, Dependency, Rollout, RolloutPolicy, ScaleDown, WorkloadRef
 from bluegreen.testing import virtual_time
@@ -140,14 +141,11 @@ def test_a_job_waits_at_the_gate_only_while_the_dependency_makes_progress(scene,
             else:
                 await running.aclose()
             began_s = loop.time()
-            async with backend_for(web, opened) as backend, Engine(web, backend) as engine:
-                place = PlaceInOrder()
-                reader = RolloutReader(GivenBackendRollout(web, backend), web, backend)
-                while True:
-                    await asyncio.sleep(10)
-                    state = await reader.read()
-                    if (ending := place.ending(Goal().ending(state), state)).code is not None:
-                        return ending.code, loop.time() - began_s
+            async with backend_for(web, opened) as backend:
+                client = client_of(GivenBackendRollout(web, backend))
+                await Engine(web, backend).apply(web)
+                ending = await Job(client, web, JobOptions(), LoggedProgress()).run(StopSignal())
+                return ending.code, loop.time() - began_s
 
     result, took_s = virtual_time.run(main())
     assert (result, least_s <= took_s < least_s + 60) == (code, True)

@@ -31,7 +31,7 @@ from bluegreen.backends.kubernetes.owners import is_live, is_namesake, read_owne
 from bluegreen.backends.kubernetes.rbac_manifest import RIGHTS, rules_of
 from bluegreen.client.output import LoggedProgress
 from bluegreen.client.signals import StopSignal
-from bluegreen.client.stored.supervise import run_or_follow
+from bluegreen.client.stored.supervise import CommandSession
 from bluegreen.client.stores.cluster import ClusterRolloutStore
 from bluegreen.core.exit_code import Exit
 from bluegreen.core.spec import Hook, HookPoint
@@ -153,7 +153,7 @@ async def test_a_supervisor_that_takes_over_during_the_deletion_declares_nothing
     async with AsyncExitStack() as stack:
         handle = ClusterRolloutStore(stack).handle_for(rollout)
         with StopSignal(60) as stop:
-            ending = await run_or_follow(handle, rollout, LoggedProgress(), stop, None)
+            ending = await CommandSession(handle, LoggedProgress(), stop, None).run(rollout)
     assert (ending.code, await names_of(api, REPLICA_SET, namespace)) == (Exit.DEGRADED, [])
     await all_gone(api, namespace)
 

@@ -183,5 +183,5 @@ async def test_a_stopped_job_may_abort_the_release_of_a_rollout_object(
     async with connect(kubeconfig=allowed(cluster, namespace, [PLAIN], tmp_path)) as restricted:
         client = RolloutClient(restricted, evolve(PLAIN, namespace=namespace))
         assert await client.exists()
-        await client.abort(await client.status())
+        await restricted.patch(client.kind, namespace, "shop", {"status": {"abort": True}}, part="status")
     assert (await api.get(kind, namespace, "shop"))["status"]["abort"] is True

@@ -10,13 +10,13 @@ from bluegreen.backends.kubernetes.client.kinds import OWN_ROLLOUT, ROLLOUT, ROL
 from bluegreen.backends.kubernetes.rollout_client import RolloutClient
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.output.screen import Screen
-from bluegreen.client import hand_over
+from bluegreen.client.controlled import client
 from bluegreen.client.job.job import JobOptions
 from bluegreen.client.signals import StopSignal
-from bluegreen.client.stored.finish import Until
 from bluegreen.controller.install import bluegreen_crds
 from bluegreen.errors import CommandError
 from tests.backends.kubernetes import shop
+from tests.client.test_object_client import object_job
 from tests.cluster.cluster import Cluster
 from tests.support.waiting import until
 
@@ -40,6 +40,7 @@ async def answering(api: Api, kind: Kind, namespace: str, phases: list[str]) -> 
             observed = str(generation) if kind is ROLLOUT else generation
             for phase in phases.pop(0).split():
                 status = {"phase": phase, "observedGeneration": observed, "message": "as it is"}
+                status |= {"currentPodHash": "new", "blueGreen": {"activeSelector": "new"}}
                 await api.patch(kind, namespace, "shop", {"status": status}, part="status")
                 await asyncio.sleep(0.3)
         await asyncio.sleep(0.1)
@@ -69,9 +70,8 @@ async def test_a_rollout_with_a_controller_is_declared_and_followed(
         await rollout.declare(declared(OWN_ROLLOUT if kind is ROLLOUT else ROLLOUT, "shop:v2"))
 
     async def released(image: str, stop: StopSignal) -> Exit | None:
-        options = JobOptions(until=Until.HEALTHY)
-        release = hand_over.HandOver(rollout, declared(kind, image), shop.rollout(namespace), options)
-        return (await release.run(Screen(), stop))[0].code
+        job = await object_job(api, kind, declared(kind, image), shop.rollout(namespace), JobOptions(), Screen())
+        return (await job.run(stop, job.apply)).code
 
     controller = asyncio.create_task(answering(api, kind, namespace, ["Progressing Healthy", "Progressing Degraded"]))
     for image, code in (("shop:v2", Exit.OK), ("shop:v3", Exit.DEGRADED)):
@@ -82,7 +82,7 @@ async def test_a_rollout_with_a_controller_is_declared_and_followed(
     await controller
     assert "shop: Degraded: as it is" in capsys.readouterr().out
 
-    monkeypatch.setattr(hand_over, "ANSWER_S", 0.1)
+    monkeypatch.setattr(client, "ANSWER_S", 0.1)
     with StopSignal(timeout_s=30) as stop:
         code = await released("shop:v4", stop)
     assert code is Exit.TIMED_OUT

@@ -8,7 +8,8 @@ import pytest
 from attrs import evolve
 
 from bluegreen.cli.exit_codes import Exit
-from bluegreen.client.undo import plan_undo, send_undo
+from bluegreen.client.opening import client_of
+from bluegreen.client.undo import plan_undo
 from bluegreen.core import commands
 from bluegreen.core.record import Healthy, Reason
 from bluegreen.core.snapshot import EVERYTHING
@@ -155,7 +156,7 @@ def test_a_second_undo_before_the_return_has_started_goes_no_further(shop):
     async def main():
         await shop.release("v1", "v2")
         await shop.machine("run", "-f", shop.machine.write(image="v3", autoPromotionEnabled=False))
-        await send_undo(shop.handle, await plan_undo(shop.handle))
+        await (await plan_undo(client_of(shop.handle))).send()
         assert (await shop.machine("abort")).code is Exit.BAD_INPUT
         assert ((await shop.machine("undo")).code, shop.live, shop.declared) == (Exit.OK, "v2", "v2")
 
@@ -263,14 +264,14 @@ def test_a_return_in_progress_is_aborted_only_by_name_and_can_be_started_again(s
 def test_a_stale_undo_keeps_other_changes_and_never_overwrites_a_newer_template(shop):
     async def main():
         await shop.release("good", "bad")
-        plan = await plan_undo(shop.handle)
+        plan = await plan_undo(client_of(shop.handle))
         await shop.change(lambda rollout: commands.pause(evolve(rollout, replicas=3)))
-        await send_undo(shop.handle, plan)
-        await send_undo(shop.handle, plan)
+        await plan.send()
+        await plan.send()
         assert (shop.declared, shop.stored.rollout.replicas, shop.stored.rollout.paused) == ("good", 3, True)
         await shop.change(lambda rollout: rollout.with_image("fix"))
         with pytest.raises(StaleCommand):
-            await send_undo(shop.handle, plan)
+            await plan.send()
         assert shop.declared == "fix"
 
     play(main(), shop.machine)
@@ -280,7 +281,7 @@ def test_undo_warns_if_it_cancels_a_rollback_or_returns_to_a_revision_that_was_b
     async def main():
         await shop.release("good", "bad")
         assert "warning" not in (await start_slow_undo(shop)).text
-        warnings = (await plan_undo(shop.handle, 2)).warnings
+        warnings = (await plan_undo(client_of(shop.handle), 2)).warnings
         assert (len(warnings), shop.stored.record.current in warnings[1]) == (2, True)
 
     play(main(), shop.machine)

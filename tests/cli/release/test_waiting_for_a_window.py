@@ -9,7 +9,8 @@ import pytest
 from attrs import evolve
 
 from bluegreen.cli.exit_codes import Exit
-from bluegreen.client.commands import send_command
+from bluegreen.client.opening import client_of
+from bluegreen.core.operator_command import Command
 from bluegreen.core.spec import Window, WindowKind
 from bluegreen.dashboard.commands import press
 from bluegreen.engine import Engine
@@ -75,9 +76,9 @@ def test_a_command_for_an_earlier_attempt_changes_nothing(tmp_path):
         await machine("set", "image", "shop:v2")
         before = (await handle.stored()).record
         with pytest.raises(StaleCommand, match="the current attempt is"):
-            await send_command(handle, "abort", before.current, attempt=before.attempt - 1)
+            await client_of(handle).send(Command("abort", before.current, attempt=before.attempt - 1))
         assert (await handle.stored()).record == before
-        await send_command(handle, "abort", before.current, attempt=before.attempt)
+        await client_of(handle).send(Command("abort", before.current, attempt=before.attempt))
         assert (await handle.stored()).record.history[-1].what == "Aborted"
 
     play(main(), machine)

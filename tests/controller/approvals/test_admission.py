@@ -183,7 +183,7 @@ async def test_users_promote_abort_retry_and_approve_under_the_admission_policie
     monkeypatch.setattr(enforcement, "PROPAGATION_S", 0)
     # On a busy machine, the commands would give up on the user's name and on the hints after `run`.
     monkeypatch.setattr("bluegreen.client.controlled.send.USER_NAME_S", 60)
-    monkeypatch.setattr("bluegreen.cli.release.controlled.BEGIN_S", 60)
+    monkeypatch.setattr("bluegreen.client.unstarted.BEGIN_S", 60)
     users = Users(kubectl)
     users.add_minimal_approver()
     login = str(kubectl.login(tmp_path, namespace="one"))

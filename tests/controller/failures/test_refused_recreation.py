@@ -9,7 +9,7 @@ import pytest
 from bluegreen import Engine, Healthy, Paused, release
 from bluegreen.backends import kubernetes
 from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, POD, REPLICA_SET
-from bluegreen.backends.kubernetes.rollout_client import RolloutStatus
+from bluegreen.backends.kubernetes.rollout_client import progress_in
 from bluegreen.dashboard.cluster import watch_cluster
 from tests.backends.kubernetes.embedding import declared
 from tests.backends.kubernetes.test_cli import bluegreen
@@ -75,7 +75,7 @@ async def test_get_agrees_with_the_controller_before_and_after_its_restart(api, 
         shown = await refusal_in(cli)
         assert (shown["phase"], shown["down"], LOST in shown["message"]) == ("Paused", True, False)
         assert (await shop.status())["phase"] == "Paused"
-        assert RolloutStatus.of(await shop.get()).lacks_replicas
+        assert progress_in(await shop.get()).progress.serving.lacks_replicas
         (row,) = json.loads(await cli("list", "-o", "json"))
         assert (row["live"], row["live_image"], row["available"]) == (live["metadata"]["labels"][HASH_LABEL], None, 0)
         status = await cli("status", "shop", "--timeout", "0", code=5)

@@ -24,9 +24,9 @@ from bluegreen.backends.kubernetes.cache.informer import Informers
 from bluegreen.backends.kubernetes.client import api as client
 from bluegreen.backends.kubernetes.client.api import Api, connect
 from bluegreen.backends.kubernetes.client.kinds import CONFIG_MAP, LEASE, REPLICA_SET, Kind
-from bluegreen.client.job.job import with_retries
 from bluegreen.controller.manager import ManagerOptions, RequestCounter, run_manager
 from bluegreen.core.spec import BlueGreen
+from bluegreen.engine.follow import with_retries
 from bluegreen.errors import Conflict
 from tests.backends.kubernetes.fault_proxy import Trouble, faulty
 from tests.backends.kubernetes.shop import expose

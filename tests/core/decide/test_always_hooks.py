@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 
 from bluegreen import Degraded, Healthy
-from bluegreen.client.unstarted import abort_target
+from bluegreen.client.unstarted import _abort_target
 from bluegreen.core import commands
 from bluegreen.core.actions import Action, Point, RunHook
 from bluegreen.core.snapshot import Slot
@@ -140,7 +140,7 @@ def test_a_second_undo_or_an_abort_stops_only_the_revision_that_waits_behind_an_
     if command == "undo":
         play.rollout = commands.undo(play.rollout, play.memory, play.look().workloads.value)
     else:
-        play.record = commands.abort(play.memory, abort_target(play.memory), "ann", play.now)
+        play.record = commands.abort(play.memory, _abort_target(play.memory, None), "ann", play.now)
     assert play.drain() == ["purge v2", "purge v1"]
     assert (play.memory.stable, set(play.live().values())) == (V1, {V1})
 

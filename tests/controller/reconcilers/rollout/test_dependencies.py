@@ -10,11 +10,11 @@ from bluegreen.backends.kubernetes import Connection
 from bluegreen.backends.kubernetes.cache.informer import Informers
 from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, INSTANCE, POD, ROLLOUT, ROLLOUT_POLICY, SERVICE
 from bluegreen.client.controlled.approval import rule_for
-from bluegreen.client.operator_command import OperatorCommand
 from bluegreen.controller.controller import Controller
 from bluegreen.controller.observability.rollout_events import RolloutTracker
 from bluegreen.controller.status.command_requests import CommandRequest
 from bluegreen.controller.status.record_condition import record_in
+from bluegreen.core.operator_command import Command
 from bluegreen.engine.clock import Clock
 from bluegreen.testing import virtual_time
 from tests.controller.simulated.api import SimulatedApi
@@ -144,7 +144,7 @@ async def test_a_request_approves_the_gate_of_a_missing_dependency():
     async with pair.controlled(""):
         assert "waiting for api/api, which does not exist" in pair.status("web", "message")
         record = record_in(pair.team.rollout("web"))
-        order = OperatorCommand("approve", record.current, gate="after/api/api")
+        order = Command("approve", record.current, gate="after/api/api")
         assert rule_for(order, None, record) is None
         pair.approve(order.gate)
         await asyncio.sleep(20)

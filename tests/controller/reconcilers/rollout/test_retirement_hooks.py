@@ -11,6 +11,7 @@ from bluegreen.controller.status.command_requests import CommandRequest, argo_fi
 from bluegreen.controller.status.parser import format_time
 from bluegreen.controller.status.record_condition import record_in
 from bluegreen.core.retirement import unfit_reason
+from bluegreen.core.standing import Standing, standing_of
 from tests.controller.simulated.play import NAME, Play, play
 
 pytestmark = pytest.mark.search
@@ -130,7 +131,9 @@ def test_after_argos_undo_only_approve_starts_the_unfit_revision() -> None:
         await asyncio.sleep(20)
         assert (scene.status("phase"), scene.replicas()) == ("Paused", [0, 2])
         assert "approve --gate unfit" in scene.status("message")
-        assert RolloutStatus.of(scene.team.rollout(NAME)).held, "`run` must not take it for a timed pause"
+        assert standing_of(record_in(scene.team.rollout(NAME))) is Standing.WAITING, (
+            "`run` must not take it for a timed pause"
+        )
         record = record_in(scene.team.rollout(NAME))
         assert "promote does not pass the gate unfit" in record.history[-1].why
         scene.team.change(NAME, {"status": {"promoteFull": True}}, "status")

@@ -5,6 +5,7 @@ from collections.abc import AsyncGenerator, Awaitable, Callable
 from contextlib import asynccontextmanager
 from datetime import UTC, datetime, timedelta
 from typing import cast
+from unittest.mock import AsyncMock
 
 import pytest
 from attrs import define, evolve
@@ -14,15 +15,18 @@ from bluegreen.backends import memory
 from bluegreen.backends.memory.objects import revision_of
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.output.screen import Screen
+from bluegreen.client.client import Judge, Reading
+from bluegreen.client.opening import client_of
 from bluegreen.client.signals import StopSignal
-from bluegreen.client.stored.finish import Ending, Goal, Until
-from bluegreen.client.stored.supervise import CommandSession, run_or_follow
+from bluegreen.client.stored.supervise import CommandSession
 from bluegreen.client.stores.base import RolloutHandle
+from bluegreen.client.stores.given import GivenBackendRollout
 from bluegreen.client.unstarted import current_revision
 from bluegreen.core.gates import Answer, CannotSay, Gate, No, Release, Stage, WaitUntil, Yes
 from bluegreen.core.record import PauseReason
 from bluegreen.core.snapshot import Key, Outcome
 from bluegreen.core.spec import BlueGreen, Hook, HookPoint, RolloutPolicy
+from bluegreen.core.verdict import Ending, Goal, Until
 from bluegreen.errors import IllegalCommand
 from bluegreen.ports import Hooks, Stored
 from bluegreen.testing.virtual_time import run
@@ -53,7 +57,14 @@ async def driven(
 
 def session(world: memory.World, goal: Goal | None, hooks: Hooks | None = None) -> CommandSession:
     """A command that waits for the goal."""
-    return CommandSession(cast(RolloutHandle, Handle(world, hooks=hooks)), Screen(), StopSignal(), goal, None)
+    return CommandSession(cast(RolloutHandle, Handle(world, hooks=hooks)), Screen(), StopSignal(), goal and judge(goal))
+
+
+def judge(goal: Goal) -> Judge:
+    async def ending(reading: Reading) -> Ending:
+        return reading.ending(goal)
+
+    return ending
 
 
 def ends(strategy: BlueGreen, until: Until) -> tuple[Exit | None, float, memory.World]:
@@ -256,14 +267,15 @@ def test_what_is_asked_while_a_driver_leaves_is_not_lost() -> None:
         world = memory.World(first)
         handle = Handle(world, lambda: Engine(first, memory.backend_for(world)).apply(second))
 
-        async def declare(engine: Engine) -> Goal:
-            return Goal(Until.RETIRED, await engine.apply(first))
+        async def declare(engine: Engine) -> None:
+            await engine.apply(first)
 
-        ending = await run_or_follow(cast(RolloutHandle, handle), first, Screen(), StopSignal(), None, save=declare)
+        command = CommandSession(cast(RolloutHandle, handle), Screen(), StopSignal(), judge(Goal()), declare)
+        ending = await command.run(first)
         return world, ending
 
     world, ending = run(main())
-    assert ending.code is Exit.DEGRADED, "what it was asked for is not live"
+    assert ending.code is Exit.OK
     assert world.live() == {"service": revision_of(rollout(AUTOMATIC, "shop:v2").template)}
 
 
@@ -274,7 +286,9 @@ async def asked_before_it_begins(held_by: int | None) -> bool:
     await driven(world, first, Until.RETIRED)
     engine = Engine(second, memory.backend_for(world))
     declared = await engine.apply(second)
-    asking = asyncio.create_task(current_revision(cast(RolloutHandle, Handle(world, held_by=held_by)), engine, ""))
+    handle = GivenBackendRollout(second, engine.backend)
+    handle.driver = AsyncMock(return_value=held_by)
+    asking = asyncio.create_task(current_revision(client_of(handle), ""))
     await asyncio.sleep(1)
     async with Engine(second, memory.backend_for(world)):
         return await asking == declared

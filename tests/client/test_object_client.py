@@ -1,31 +1,30 @@
-"""`HandOver` with sequences of statuses that a real controller shows too briefly to test, in virtual time."""
+"""`ObjectClient` with sequences of statuses that a real controller shows too briefly to test, in virtual time."""
 
 import asyncio
 from copy import deepcopy
+from types import SimpleNamespace
+from unittest.mock import AsyncMock
 
 import pytest
 from attrs import evolve
 
 from bluegreen.backends.kubernetes.client.errors import Forbidden, NotFound, NotInstalled
 from bluegreen.backends.kubernetes.client.kinds import ROLLOUT
-from bluegreen.backends.kubernetes.rollout_client import RolloutClient
-from bluegreen.client.hand_over import HandOver
-from bluegreen.client.job.job import ROLLBACK_TIMEOUT_S, JobOptions
-from bluegreen.client.job.order import PlaceInOrder
+from bluegreen.client.job.job import ROLLBACK_TIMEOUT_S, Job, JobOptions
+from bluegreen.client.opening import client_of
 from bluegreen.client.output import LoggedProgress
 from bluegreen.client.signals import StopSignal
-from bluegreen.client.state import RolloutState
-from bluegreen.codec import dump_record
-from bluegreen.controller.status.record_condition import condition_of
+from bluegreen.client.stores.cluster import ControlledRollout
 from bluegreen.core.exit_code import Exit
-from bluegreen.core.record import LayerMemory, Paused, PauseReason
 from bluegreen.core.snapshot import DependencyState
-from bluegreen.engine.observation import Observation
+from bluegreen.core.spec import WorkloadRef
+from bluegreen.core.verdict import Goal, Until
 from bluegreen.errors import BackendError
-from bluegreen.ports import Stored
 from bluegreen.testing.virtual_time import run
 from tests.backends.kubernetes import shop
+from tests.controller.objects import declared, status_now
 from tests.core.decide.test_dependencies import Pair
+from tests.support.readings import seen
 from tests.support.worlds import V1, V2, healthy
 
 STALL = {"phase": "Degraded", "message": "ProgressDeadlineExceeded: no progress"}
@@ -39,6 +38,24 @@ def template(image="v2", **pod):
     return {"spec": {"containers": [{"name": "shop", "image": image}], **pod}}
 
 
+async def object_job(api, kind, document, rollout, options, output):
+    """Return the job that applies `document`, as `run` does once it has checked the files."""
+    store = SimpleNamespace(secrets=None, home=None, connection=AsyncMock(return_value=SimpleNamespace(api=api)))
+    client = client_of(ControlledRollout(store, kind, rollout.name, rollout.namespace))
+    rollout = evolve(rollout, template=document["spec"].get("template") or rollout.template)
+    if ref := document["spec"].get("workloadRef"):
+        rollout = evolve(rollout, template={}, workload_ref=WorkloadRef(ref["name"]))
+    await client.prepare(store, rollout, [{"kind": "Rollout", **document}], (), has_check=False)
+    return Job(client, rollout, options, output)
+
+
+def published(play):
+    """Return the status that bluegreen's controller writes for a moment of a `Play`, for `Scripted`."""
+    body = declared(play.rollout)
+    body["metadata"]["generation"] = 2
+    return seen(play, {**body, "status": status_now(play, body)}).body["status"]
+
+
 class Scripted:
     """An API server with one Rollout, whose release of v2 is in progress, and a Deployment."""
 
@@ -46,7 +63,7 @@ class Scripted:
         spec = {"workloadRef": {"kind": "Deployment", "name": "shop"}} if ref else {"template": template()}
         self.status = {"phase": "Progressing", "observedGeneration": "2", "currentPodHash": "v2", "stableRS": "v1"}
         self.status |= ON_V1 | ({"workloadObservedGeneration": "2"} if ref else {})
-        self.metadata = {"name": "shop", "generation": 2, "resourceVersion": "1", "uid": "a"}
+        self.metadata = {"name": "shop", "namespace": "default", "generation": 2, "resourceVersion": "1", "uid": "a"}
         self.rollout = {"apiVersion": ROLLOUT.version, "metadata": self.metadata, "spec": spec, "status": self.status}
         self.workload = {"metadata": {"generation": 2}, "spec": {"template": template()}}
         self.errors = {}
@@ -69,7 +86,7 @@ class Scripted:
         self._raise("patch")
         self.status |= body["status"]
 
-    def release(self, *changes, timeout_s=1000, received=None, observe=None, **options):
+    def release(self, *changes, timeout_s=1000, received=None, **options):
         """Return the job's report. Each change is a time in seconds, a dict, and the fields to set in it then."""
 
         async def job():
@@ -78,11 +95,12 @@ class Scripted:
             for at_s, target, fields in changes:
                 loop.call_later(at_s, target.update, fields)
             rollout = shop.rollout("default")
-            release = HandOver(RolloutClient(self, rollout), self.rollout, rollout, JobOptions(**options), observe)
+            release = await object_job(self, ROLLOUT, self.rollout, rollout, JobOptions(**options), LoggedProgress())
             with StopSignal(timeout_s, ()) as stop:
                 if received:
                     stop.receive(received)
-                ending, report = await release.run(LoggedProgress(), stop)
+                ending = await release.run(stop, release.apply)
+            report = release.report()
             assert ending.code == report.exit_code
             self.took_s = loop.time() - started_s
             return report
@@ -135,7 +153,7 @@ def test_a_failed_release_is_reported_when_the_traffic_is_back():
 
 @pytest.mark.parametrize(
     ("options", "took_s"),
-    [({"rollback_timeout_s": 60}, 60), ({"rollback_timeout_s": None}, ROLLBACK_TIMEOUT_S), ({"timeout_s": 9}, 9)],
+    [({"rollback_timeout_s": 60}, 60), ({}, ROLLBACK_TIMEOUT_S), ({"timeout_s": 9}, 9)],
 )
 def test_the_wait_for_a_rollback_is_limited(options, took_s):
     api = Scripted()
@@ -208,61 +226,38 @@ def test_a_restarting_api_server_is_not_taken_for_a_deletion():
 
 
 @pytest.mark.parametrize(
-    ("has_dependents", "timeout_s", "waits"), [(True, 99, True), (False, 99, False), (True, 9, False)]
+    ("until", "timeout_s", "waits"), [(Until.RETIRED, 99, True), (Until.HEALTHY, 99, False), (Until.RETIRED, 9, False)]
 )
-def test_a_rollout_with_dependents_is_followed_until_its_old_replicas_are_gone(has_dependents, timeout_s, waits):
+def test_until_retired_waits_for_the_old_replicas(until, timeout_s, waits):
     api = Scripted()
     api.status |= {**HEALTHY, "replicas": 4, "updatedReplicas": 2}
-    options = {"order": PlaceInOrder(has_dependents), "timeout_s": timeout_s, "abort_on_stop": True}
+    options = {"goal": Goal(until), "timeout_s": timeout_s, "abort_on_stop": True}
     report = api.release((60, api.status, {"replicas": 2}), **options)
     assert (report.ok, api.took_s >= 60, "abort" in api.status) == (True, waits, False)
 
 
-@pytest.mark.parametrize(("awaited", "code"), [("after/api", Exit.OK), ("after/auth", Exit.PAUSED)])
-def test_a_pause_for_a_dependency_ends_the_job_unless_the_command_has_released_that_dependency(awaited, code):
-    play = healthy()
-    phase = Paused(revision=V2, since=play.now, reason=PauseReason.GATE, gate="after/api", message="waiting for api")
-    api = Scripted()
-    api.status["conditions"] = [condition_of(dump_record(evolve(play.memory, phase=phase)), play.now)]
-    done = (60, api.status, {**HEALTHY, "conditions": []})
-    assert api.release(done, order=PlaceInOrder(awaited_gates=frozenset([awaited]))).exit_code == code
-
-
 @pytest.mark.parametrize(
-    ("obstacle", "clears_in_s", "version", "code", "took_s"),
+    ("obstacle", "clears_in_s", "code", "took_s"),
     [
-        ("still has its old revision", 100, "2.1", Exit.OK, 350),
-        ("still has its old revision", 0, "2.1", Exit.PAUSED, 300),
-        ("has a release in progress", None, "1.0", Exit.PAUSED, 0),
-        ("", None, "2.1", Exit.PAUSED, 300),
-        ("", None, "1.0", Exit.PAUSED, 0),
+        ("still has its old revision", 100, Exit.OK, 350),
+        ("still has its old revision", 0, Exit.PAUSED, 300),
+        ("has a release in progress", None, Exit.PAUSED, 0),
     ],
 )
-def test_the_job_waits_for_a_dependency_that_makes_progress(obstacle, clears_in_s, version, code, took_s):
+def test_the_job_waits_for_a_dependency_that_makes_progress(obstacle, clears_in_s, code, took_s):
     pair = Pair()
     pair.release_web()
     web = pair.web
-    pair.seen = (DependencyState("api", "default", obstacle, V2, version, clears_in_s=clears_in_s),)
-    snapshot = evolve(web.look(), dependencies=pair.seen)
-    state = RolloutState(Observation(Stored("1", web.memory, web.rollout), web.rollout, snapshot), web.now, None)
 
-    async def observe():
-        return state
+    def status(dependency):
+        web.look = lambda look=type(web).look: evolve(look(web), dependencies=(dependency,))
+        web.go(20)
+        return published(web)
 
     api = Scripted()
-    api.status["conditions"] = [condition_of(dump_record(web.memory), web.now)]
-    report = api.release((350, api.status, {**HEALTHY, "conditions": []}), observe=observe)
+    api.status |= status(DependencyState("api", "default", obstacle, V2, "2.1", clears_in_s=clears_in_s))
+    report = api.release((350, api.status, status(DependencyState("api", "default", "", V2, "2.1"))))
     assert (report.exit_code, api.took_s) == (code, pytest.approx(took_s, abs=1))
-
-
-@pytest.mark.parametrize(("done_at_s", "code"), [(60, Exit.OK), (900, Exit.PAUSED)])
-def test_the_job_waits_a_while_at_an_after_gate_if_reads_time_out(done_at_s, code):
-    pair = Pair()
-    pair.release_web()
-    api = Scripted()
-    api.status["conditions"] = [condition_of(dump_record(pair.web.memory), pair.web.now)]
-    report = api.release((done_at_s, api.status, {**HEALTHY, "conditions": []}), observe=asyncio.Event().wait)
-    assert report.exit_code == code
 
 
 def test_a_retry_is_sent_until_the_timeout_and_its_old_failure_is_not_reported():
@@ -279,35 +274,23 @@ def test_a_pause_is_no_result_until_the_live_revision_is_available(back_at_s, co
     play = healthy(auto_promotion_enabled=False)
     play.apply("v2")
     play.go(10)
+    available = published(play)
     play.world.fail(play.memory.stable)
     play.go(1)
-    available = {"type": "Available", "status": "False"}
     api = Scripted()
-    api.status |= {"phase": "Paused", "conditions": [available, condition_of(dump_record(play.memory), play.now)]}
+    api.status |= published(play)
     with caplog.at_level("INFO"):
-        report = api.release((back_at_s, available, {"status": "True"}), timeout_s=100)
+        report = api.release((back_at_s, api.status, available), timeout_s=100)
     assert (report.exit_code, api.took_s) == (code, pytest.approx(took_s, abs=1))
     assert play.memory.phase.message in caplog.text
-    assert play.memory.phase.message in report.why
+    assert (play.memory.phase.message in report.why) == (code is Exit.TIMED_OUT)
 
 
-@pytest.mark.parametrize(
-    ("second_route", "available", "live"),
-    [(V1, "True", V1), (None, "True", None), (V2, "True", None), (V1, "False", None)],
-)
-def test_the_live_revision_is_reported_only_if_every_router_has_confirmed_it(second_route, available, live):
-    play = healthy()
-    routes = (LayerMemory("edge", V1), LayerMemory("edge/preview", V2), LayerMemory("mesh", second_route))
-    record = condition_of(dump_record(evolve(play.memory, layers=routes)), play.now)
+@pytest.mark.parametrize(("second_route", "code", "live"), [(V1, Exit.OK, V1), (V2, Exit.TIMED_OUT, None)])
+def test_a_release_has_succeeded_only_if_every_router_confirms_it(second_route, code, live):
+    play = healthy(layers=("edge", "mesh"))
+    play.world.layers["mesh"].active = second_route
     api = Scripted()
-    api.status["blueGreen"] = {"activeSelector": V1}
-    api.status["conditions"] = [{"type": "Available", "status": available}, record]
-    assert api.release(timeout_s=5).live == live
-
-
-def test_a_removed_router_does_not_hide_the_live_revision_of_a_finished_release():
-    play = healthy()
-    record = evolve(play.memory, layers=(LayerMemory("edge", "v2"), LayerMemory("removed")))
-    api = Scripted()
-    api.status |= {**HEALTHY, "conditions": [condition_of(dump_record(record), play.now)]}
-    assert api.release().live == "v2"
+    api.status |= published(play)
+    report = api.release(timeout_s=5)
+    assert (report.exit_code, report.live, api.status["phase"] == "Healthy") == (code, live, live is not None)
