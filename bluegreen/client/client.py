@@ -7,6 +7,7 @@ a request to the controller of a Rollout object. `client_of` in `opening` choose
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Mapping, Sequence
+from contextlib import AbstractAsyncContextManager, nullcontext
 from datetime import datetime
 from typing import Any, Protocol
 
@@ -119,6 +120,10 @@ class Client(JobClient, Protocol):
     handle: RolloutHandle
     published: Any = None
     """The latest `RolloutObject` that was read, if the client reads a controller's status instead of observing."""
+
+    def connected(self) -> AbstractAsyncContextManager[object]:
+        """Let the calls in the block share one connection to the backend."""
+        return nullcontext()
 
     async def rollout(self, code: Rollout | None = None) -> Rollout:
         """Return the declared rollout with the gates of `code`, or only its names if that is enough to operate it."""

@@ -22,7 +22,7 @@ from bluegreen.core.outages import (
     unserved_text,
 )
 from bluegreen.core.preview import must_be_closed
-from bluegreen.core.record import Paused, Record, Retained, is_switching, owes_rollback
+from bluegreen.core.record import Healthy, Paused, Record, Retained, is_switching, owes_rollback
 from bluegreen.core.rejections import declared_rejection, is_overruled, rejection_text
 from bluegreen.core.retirement import declared_hooks, has_pending_hooks, unfinished_hooks
 from bluegreen.core.snapshot import NOTHING, LayerSeen, Observed, RouterState, Snapshot, Unobserved, WorkloadsState
@@ -49,6 +49,8 @@ class Retirement(StrEnum):
     CONNECTED = "Connected"
     """Its delay has passed. Clients are connected to it, and the policy sets no maximum drain time."""
     STOPPING = "Stopping"
+    LINGERING = "Lingering"
+    """The rollout has finished with it, but some of its replicas are left, such as pods that are terminating."""
 
 
 @frozen
@@ -181,6 +183,8 @@ def _old_revisions(
     for revision in workloads.revisions:
         if is_stopping(revision) or (f"revision:{revision.id}" in pending and revision.id not in states):
             states[revision.id] = Retirement.STOPPING
+    if isinstance(record.phase, Healthy):
+        states = dict.fromkeys(workloads.running_besides(record.phase.revision), Retirement.LINGERING) | states
     for revision_id, state in sorted(states.items()):
         yield OldRevision(revision_id, name_of(workloads, revision_id), state)
 

@@ -28,6 +28,7 @@ from bluegreen.core.record import (
     Rollback,
     is_called_off,
     is_given_up,
+    is_promoted,
     is_undo_target,
     rejection_of,
     waits_aborted,
@@ -103,7 +104,7 @@ def verdict(goal: Goal, record: Record, progress: Progress) -> Ending:
         ending = _release_verdict(goal, record, progress)
     if record.findings.rollback is Rollback.DONE and progress.unconfirmed_probes:
         return Ending(None, f"the probe of {router_names(progress.unconfirmed_probes)} has not confirmed the rollback")
-    if progress.open_previews and not goal.only_reads and (ending.code is not None or not ending.reason):
+    if progress.open_previews and (ending.code is not None or not ending.reason):
         return Ending(None, f"the preview route of {router_names(progress.open_previews)} is not closed yet")
     return ending
 
@@ -114,10 +115,13 @@ def is_superseded(revision: RevisionId | None, record: Record, progress: Progres
     return is_replaced and not is_undo_target(record, revision)
 
 
-def keeps_traffic(revision: RevisionId | None, record: Record, progress: Progress) -> bool:
-    """Return True if the release of a superseded revision has succeeded, and the revision still serves."""
-    is_stable = revision == record.stable == progress.serving.live and not rejection_of(record, revision)
-    return is_stable and not progress.is_switching and not progress.is_down
+def keeps_traffic(revision: RevisionId | None, record: Record, progress: Progress) -> bool | None:
+    """Return whether a superseded revision was released and still serves, or None until the routers show that."""
+    if revision != record.stable or rejection_of(record, revision):
+        return False
+    if progress.serving.live == revision and not progress.is_switching:
+        return not progress.is_down
+    return False if is_promoted(record) else None
 
 
 def has_failed_for(goal: Goal, record: Record, progress: Progress) -> bool:
@@ -142,11 +146,12 @@ def _before_the_attempt(revision: RevisionId | None, record: Record, progress: P
 
 
 def _superseded_verdict(revision: RevisionId | None, record: Record, progress: Progress) -> Ending:
-    if not keeps_traffic(revision, record, progress):
+    has_succeeded = keeps_traffic(revision, record, progress)
+    if has_succeeded is False:
         failure = "has failed, and " if revision in record.failed else ""
         reason = f"revision {revision} {failure}was superseded by revision {progress.declared}"
         return Ending(Exit.DEGRADED, reason, is_superseded=True)
-    if progress.owes_rollback:
+    if has_succeeded is None or progress.owes_rollback:
         return NOT_DONE
     later = f"Revision {progress.declared} was declared since."
     if record.current == progress.declared and is_given_up(record):
@@ -196,8 +201,8 @@ def _exit_code(until: Until, standing: Standing, record: Record, progress: Progr
     if until is Until.PAUSED and isinstance(phase, Paused):
         is_between_measurements = standing is Standing.TIMED_PAUSE and phase.gate == PRE_ANALYSIS
         return None if is_between_measurements else Exit.OK
-    is_promoted = isinstance(phase, Promoting) and progress.serving.live == phase.revision
-    if until in (Until.PAUSED, Until.PROMOTED) and is_promoted:
+    has_traffic = isinstance(phase, Promoting) and progress.serving.live == phase.revision
+    if until in (Until.PAUSED, Until.PROMOTED) and has_traffic:
         return Exit.OK
     # The record is the engine's answer to the approval, so an approval that has left the gate closed is not enough.
     return Exit.PAUSED if standing in (Standing.WAITING, Standing.APPROVED) else None
@@ -215,7 +220,7 @@ def _retirement_verdict(goal: Goal, standing: Standing, record: Record, progress
         if old.state is Retirement.STOPPING or is_needed:
             return True
         is_own = standing is Standing.RELEASED or (has_failed and (goal.is_unchanged or old.id == record.current))
-        return is_own and old.state is not Retirement.KEPT
+        return is_own and old.state in (Retirement.DELAYED, Retirement.CONNECTED)
 
     awaited = [old for old in progress.old if is_awaited(old)]
     names = ", ".join(old.name for old in awaited)
@@ -223,11 +228,12 @@ def _retirement_verdict(goal: Goal, standing: Standing, record: Record, progress
     code = Exit.DEGRADED if has_failed or failed_hook(record) else Exit.OK
     if states == {Retirement.CONNECTED}:
         return Ending(None if is_needed else code, f"connections to {names} are still open")
-    if states == {Retirement.STOPPING}:
+    if states and states <= {Retirement.STOPPING, Retirement.LINGERING}:
         return Ending(None, f"the replicas of {names} are still stopping")
     if states:
         return Ending(None, f"the scale-down delay of {names} has not ended; bluegreen get shows when it does")
-    return NOT_DONE if progress.awaits_hooks and not progress.old else Ending(code)  # hooks wait for a kept revision
+    may_run_hooks = all(old.state is not Retirement.KEPT for old in progress.old)
+    return NOT_DONE if progress.awaits_hooks and may_run_hooks else Ending(code)
 
 
 def _rollback_verdict(goal: Goal, record: Record, progress: Progress) -> Ending:

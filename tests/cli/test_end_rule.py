@@ -103,7 +103,7 @@ def test_what_was_refused_in_time_is_refused_and_not_late(machine: Machine) -> N
         await machine("run", "-f", machine.write())
         machine.worlds["shop"].set_ready_after("shop:v2", float("inf"))
         bad = machine.write(image="shop:v2", spec={"progressDeadlineSeconds": 20, "progressDeadlineAbort": True})
-        late = await machine("run", "-f", bad, "--timeout", "10")
+        late = await machine("run", "-f", bad, "--timeout", "10", "--no-abort-on-stop")
         assert (late.code, "Timed out" in late.text) == (Exit.TIMED_OUT, True)
         # The deadline passes 10 s into this run, and the aborted revision is kept for 30 s more.
         refused = await machine("run", "-f", bad, "--until", "retired", "--timeout", "25")
@@ -365,7 +365,8 @@ def test_a_timeout_before_the_scale_down_is_code_5_with_or_without_a_supervisor(
     async def main() -> Exit:
         await machine("run", "-f", machine.write())
         async with machine.served() if is_served else nullcontext():
-            return (await machine("run", "-f", machine.write(image="shop:v2"), "--timeout", timeout)).code
+            words = ("--timeout", timeout, "--no-abort-on-stop")
+            return (await machine("run", "-f", machine.write(image="shop:v2"), *words)).code
 
     assert play(main(), machine) is Exit.TIMED_OUT
 

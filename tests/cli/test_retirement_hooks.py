@@ -120,7 +120,7 @@ def test_commands_that_wait_only_for_an_abort_hook_say_so(released, runner: Runn
         async with machine.served():
             abort = await machine("abort", "--timeout", "10")
             assert (abort.code, "could not complete: the rollback is complete" in abort.text) == (Exit.DEGRADED, True)
-            await machine("set", "image", "shop:v3", "--timeout", "5")
+            await machine("set", "image", "shop:v3", "--timeout", "5", "--no-abort-on-stop")
             queued = await machine("retry")
             assert (queued.code, "bluegreen undo shop" in queued.text) == (Exit.BAD_INPUT, True)
             undo = await machine("undo", "--timeout", "5")
@@ -136,7 +136,7 @@ def test_an_abort_stops_a_push_that_waits_for_an_abort_hook(released, runner: Ru
         await release_with_abort_hook(machine)
         async with machine.served():
             await machine("abort", "--timeout", "10")
-            await machine("set", "image", "shop:v3", "--timeout", "5")
+            await machine("set", "image", "shop:v3", "--timeout", "5", "--no-abort-on-stop")
             assert (await machine("abort")).code is Exit.OK
             assert (await machine("status")).code is Exit.DEGRADED
         assert (runner.images, machine.live().ordinal) == (["shop:v2"], 1)
@@ -159,15 +159,15 @@ def test_a_command_that_exits_earlier_says_what_runs_the_hook(released, runner: 
         assert runner.images == ["shop:v2"]
 
 
-def test_a_failed_hook_is_a_warning_and_a_failed_case_in_the_report(released, runner: Runner, tmp_path: Path) -> None:
+def test_a_failed_hook_fails_a_run_and_is_a_failed_case_in_the_report(released, runner: Runner, tmp_path: Path) -> None:
     runner.error = "exit code 3: lock timeout"
 
     @released
     async def _(machine: Machine) -> None:
         done = await machine("run", "-f", with_contract(machine), "--report", str(tmp_path / "release.xml"))
         assert "lock timeout" in done.text
-        for result in (done, await machine("status")):
-            assert result.code is Exit.OK
+        for result, code in ((done, Exit.DEGRADED), (await machine("status"), Exit.OK)):
+            assert result.code is code
             assert f"warning: hook {GATE} failed" in result.text
         assert "Hook contract failed" in (await machine("history")).text
         assert (await machine("undo")).code is Exit.BAD_INPUT

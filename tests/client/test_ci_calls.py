@@ -1,7 +1,6 @@
 """`deploy`, `deploy_all`, `promote` and `undo` as a pipeline calls them, in memory and in virtual time."""
 
 import asyncio
-import logging
 import os
 import signal
 import subprocess
@@ -123,11 +122,14 @@ print(take_remembered_signal())
     assert subprocess.check_output([sys.executable, "-c", program], text=True, timeout=60).split() == ["None", "143"]
 
 
-def test_only_a_release_in_a_thread_logs_a_warning(loop, caplog):
-    _, backend = deployed(NO_WAIT)
+def test_a_release_in_a_thread_is_refused_unless_it_opts_out_of_the_abort(loop):
+    world, backend = deployed(NO_WAIT)
+    before = world.stored
     with ThreadPoolExecutor() as pool:
-        assert pool.submit(deploy, NO_WAIT, image="v2", backend=backend).result().ok
-    assert ["deploy_all" in record.message for record in caplog.records if record.levelno >= logging.WARNING] == [True]
+        with pytest.raises(CommandError, match="abort_on_stop=False"):
+            pool.submit(deploy, NO_WAIT, image="v2", backend=backend).result()
+        assert world.stored == before
+        assert pool.submit(deploy, NO_WAIT, image="v2", backend=backend, abort_on_stop=False).result().ok
 
 
 # Several rollouts.

@@ -111,7 +111,7 @@ class Scripted:
 def test_a_template_that_differs_only_in_a_false_field_supersedes_the_release():
     api = Scripted()
     other = (5, api.rollout["spec"], {"template": template(automountServiceAccountToken=False)})
-    report = api.release(other, (5, api.status, {**HEALTHY, "currentPodHash": "v3"}))
+    report = api.release(other, (5, api.status, {"currentPodHash": "v3"}))
     assert (report.reason, report.revision) == ("superseded", "v2")
 
 
@@ -177,7 +177,7 @@ def test_a_stalled_release_is_aborted_and_the_job_waits_for_the_controller(messa
     report = api.release((20, api.status, {"message": ABORTED["message"]}), abort_on_stop=True)
     assert (report.result, report.reason, report.exit_code, report.why) == ("refused", "stalled", 3, message)
     assert api.status["abort"]
-    assert api.took_s >= 20
+    assert api.took_s == pytest.approx(20, abs=1)
 
 
 @pytest.mark.parametrize("abort_on_stop", [False, True])
@@ -250,7 +250,7 @@ def test_the_job_waits_for_a_dependency_that_makes_progress(obstacle, clears_in_
     web = pair.web
 
     def status(dependency):
-        web.look = lambda look=type(web).look: evolve(look(web), dependencies=(dependency,))
+        web.look = lambda: evolve(type(web).look(web), dependencies=(dependency,))
         web.go(20)
         return published(web)
 

@@ -16,7 +16,7 @@ from bluegreen.dashboard.rollout_page import RolloutPage
 from bluegreen.dashboard.rows import RolloutRow, row_of_view, unreadable_row
 from bluegreen.dashboard.source import RolloutListing
 from bluegreen.reports.gates import gate_sections
-from bluegreen.views.rollout import RolloutView, view_of
+from bluegreen.views.rollout import CONTROLLER, RolloutView, view_of
 from tests.cli.dashboard.support import text_of
 from tests.core.decide.test_restrictions import Release
 from tests.core.decide.test_retirement_hooks import finish, started
@@ -155,8 +155,8 @@ def test_a_wait_for_a_dependency_needs_action_without_a_supervisor_and_skipping_
 
 
 def test_only_a_controller_takes_commands_while_a_declared_release_has_not_started() -> None:
-    def enabled(*, is_controlled: bool = False) -> dict[str, bool]:
-        row = row_of_view(view_in(play), play.record, is_controlled=is_controlled)
+    def enabled(driver: int | str = 1) -> dict[str, bool]:
+        row = row_of_view(evolve(view_in(play), driver=driver), play.record)
         return {button.id: not button.refusal for button in row.buttons}
 
     play = healthy(auto_promotion_enabled=False)
@@ -165,7 +165,7 @@ def test_only_a_controller_takes_commands_while_a_declared_release_has_not_start
     assert enabled() == {"promote": True, "abort": True}
     play.apply("v3")
     assert enabled() == {"promote": False, "abort": False}
-    assert enabled(is_controlled=True) == {"promote": True, "abort": True}
+    assert enabled(CONTROLLER) == {"promote": True, "abort": True}
 
 
 def test_an_inconclusive_analysis_can_be_approved_or_repeated() -> None:

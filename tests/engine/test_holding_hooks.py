@@ -113,7 +113,7 @@ def test_the_log_has_the_result_of_the_hook_that_a_push_has_waited_for(caplog, e
 
 @pytest.mark.parametrize(
     ("is_aborted", "until", "code"),
-    [(True, Until.HEALTHY, Exit.OK), (True, Until.RETIRED, Exit.DEGRADED), (False, Until.HEALTHY, Exit.DEGRADED)],
+    [(True, Until.HEALTHY, Exit.OK), (True, Until.RETIRED, Exit.OK), (False, Until.HEALTHY, Exit.DEGRADED)],
 )
 def test_an_undo_has_succeeded_if_the_push_behind_it_is_aborted(is_aborted, until, code) -> None:
     play = Logged()

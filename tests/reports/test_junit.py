@@ -193,7 +193,7 @@ def test_the_check_of_a_job_has_the_same_name_in_every_release(why: str, verdict
     play = healthy()
     play.apply("v2", gates=(CheckGate(V2),))
     play.go(5)
-    play.command(check.failed if verdict == "Failure" else commands.abort, why=why)
+    play.command(check._failed if verdict == "Failure" else commands.abort, why=why)
     play.go(5)
     assert verdicts(content_of(play)) == {"shop.release": "Failure", "shop.previewCheck": verdict}
     play.apply("v3")

@@ -247,16 +247,17 @@ async def _act(
     `command_for` returns the command for `revision`, or for the revision being released if that is None.
     `confirmation` is printed once the command is saved. With `follows_next`, the declared revision is followed.
     """
-    if revision:
-        command = command_for(await revision_id(client.handle, revision))
-    else:
-        command = command_for(await current_revision(client, common.flags, aborts=goal.rollback))
-        if command.name == "abort":
-            await must_not_be_returning(client, common.flags)
-    goal = evolve(goal, revision=None if follows_next else command.revision)
     before = await client.record()
     with StopSignal(timeout_s) as stop:
-        notices = await client.send(command, common.flags)
+        async with client.connected():
+            if revision:
+                command = command_for(await revision_id(client.handle, revision))
+            else:
+                command = command_for(await current_revision(client, common.flags, aborts=goal.rollback))
+            if command.name == "abort" and not revision:
+                await must_not_be_returning(client, common.flags)
+            notices = await client.send(command, common.flags)
+        goal = evolve(goal, revision=None if follows_next else command.revision)
         return await follow_request(
             common, screen, client, goal, stop, before, confirmation, notices, abort_on_stop=abort_on_stop
         )

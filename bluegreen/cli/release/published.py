@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from contextlib import suppress
+from typing import Final
 
 from attrs import evolve
 
@@ -17,28 +18,32 @@ from bluegreen.cli.release.retirement_notices import failure_notices
 from bluegreen.client.controlled.inspection import ObjectInspection
 from bluegreen.client.controlled.rollout_object import RolloutObject
 from bluegreen.client.controlled.status_text import status_lines
+from bluegreen.client.job.job import Job
 from bluegreen.client.stores.base import RolloutHandle
 from bluegreen.client.stores.observe import read_state
 from bluegreen.core.gate_names import WINDOW_GATE
 from bluegreen.core.record import Healthy, Paused, PauseReason, Promoting
 from bluegreen.core.standing import GIVEN_UP, standing_of
-from bluegreen.core.verdict import Ending, Goal
+from bluegreen.core.verdict import Ending
 from bluegreen.errors import BluegreenError
 from bluegreen.views.rollout import RolloutView
 
+_UNANSWERED: Final = "No controller has acted on the latest change, so this phase is out of date. Check that one runs."
+
 
 async def print_published(
-    common: CommonOptions, screen: Screen, handle: RolloutHandle, current: RolloutObject, goal: Goal, ending: Ending
+    common: CommonOptions, screen: Screen, handle: RolloutHandle, current: RolloutObject, job: Job, ending: Ending
 ) -> None:
     """Do what `print_result` describes, from the last version of the object that the command has read."""
-    if goal.only_reads:
+    if job.goal.only_reads:
         if ending.code and screen.output is OutputFormat.TEXT and (view := await _observed_view(handle)):
             screen.outage(view)
         screen.echo("\n".join(status_lines(current)))
-    if ending.code is Exit.TIMED_OUT:
-        screen.echo(f"The command timed out. {ending.reason}")
-    elif ending.reason:
+    if ending.reason:
         screen.echo(ending.reason)
+    if job.evidence.stopped and not job.evidence.has_aborted and ending.code:
+        cause = "timed out" if job.evidence.stopped is Exit.TIMED_OUT else "was stopped"
+        screen.echo(f"The command {cause}. {'The controller continues.' if current.progress else _UNANSWERED}")
     if current.is_argos or ending.is_deleted:  # bluegreen's commands do not work under Argo's controller
         return
     await _print_hints(common, screen, handle, current)

@@ -21,7 +21,7 @@ async def print_result(common: CommonOptions, screen: Screen, client: Client, jo
     if client.published is not None:
         from bluegreen.cli.release.published import print_published  # slow to import
 
-        await print_published(common, screen, client.handle, client.published, job.goal, ending)
+        await print_published(common, screen, client.handle, client.published, job, ending)
     elif job.goal.only_reads:
         print_status(common, screen, client.handle, job.evidence.state, ending)
     else:

@@ -47,7 +47,6 @@ NOTICE_S = 5.0
 """Seconds after which a command reports that no controller has recorded its request."""
 CONFIRM_POLL_S: Final = 0.2
 """Seconds between two reads while a change waits to be recorded."""
-_UNANSWERED: Final = "No controller has acted on the latest change, so this phase is out of date. Check that one runs."
 
 
 class ObjectClient(Client):
@@ -272,10 +271,7 @@ class ObjectClient(Client):
 
         read = partial(self._read, may_be_new=goal.only_reads)
         source = PolledSource(read, await read())
-        if ending := await follow(source, judge_object, stop, partial(show_retry, output)):
-            return ending
-        outlook = "The controller continues." if source.last and source.last.progress else _UNANSWERED
-        return Ending(stop.received, outlook)
+        return await follow(source, judge_object, stop, partial(show_retry, output)) or Ending(stop.received)
 
     async def _passes_unfit_gate(self, current: RolloutObject) -> bool:
         """Approve the gate once a forced undo has started, which may be after a hook. Return True if that was sent."""

@@ -55,6 +55,7 @@ class JobEvidence:
     - `revision` is the revision of `rollout`, once it is known. `applied` is True once the rollout is surely stored.
     - `was_stable` is True if the revision was the stable one before the job began.
     - `failed_attempt` is the attempt that had failed before the job began, if the job requested no new one.
+    - `awaits_retry` is True while the job has yet to get a request for a new attempt through.
     - `stopped` is the exit code of the signal, cancellation or timeout that stopped the job.
     - `stalled` is why the attempt made no progress, if the job aborted it for that.
     - `has_aborted` is True if the job has sent an abort. With `abort_failed`, `last_error` says why it could not.
@@ -70,6 +71,7 @@ class JobEvidence:
     applied: bool = False
     was_stable: bool = False
     failed_attempt: int | None = None
+    awaits_retry: bool = False
     stopped: Exit | None = None
     timeout_s: float | None = None
     stalled: str = ""
@@ -140,7 +142,7 @@ class JobEvidence:
         reading = self.reading
         if reading is None or reading.record is None or reading.progress is None or self.revision is None:
             return None
-        outcome = outcome_of(self.revision, reading.record, reading.progress)
+        outcome = None if self.awaits_retry else outcome_of(self.revision, reading.record, reading.progress)
         if outcome is None or outcome.reason == SUPERSEDED:
             return outcome
         if self.stopped is not None and outcome.reason == "paused":
@@ -200,7 +202,7 @@ class JobEvidence:
         elif self.revision is not None and record is not None and progress is not None:
             traffic = traffic_text(progress)
             message = self._with_unknown_replicas(record.phase.message)
-            if is_rolling_back(self.revision, record):
+            if is_rolling_back(self.revision, record) and not self.awaits_retry:
                 why = f"the rollback has not finished: {traffic}; {message}"
                 return rollback_incomplete(why, self.stopped)
             message = f": {message}" if message else ""
@@ -229,6 +231,7 @@ class JobEvidence:
         ending = self.ending
         outcome = self.outcome()
         if ending is not None and ending.is_deleted:
+            self.forget_reading()
             return JobOutcome(ReleaseResult.REFUSED, "deleted", "the rollout was deleted", Exit.DEGRADED)
         if ending is not None and ending.is_superseded and self.revision is None:
             return JobOutcome(ReleaseResult.REFUSED, SUPERSEDED, ending.reason, Exit.DEGRADED)

@@ -27,7 +27,7 @@ from bluegreen.core.operator_command import Command, CommandName
 from bluegreen.core.record import Degraded, Reason, Record, has_ended, is_undo_target, waits_aborted
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.core.standing import Standing, standing_of
-from bluegreen.core.verdict import NOT_DONE, Ending, Goal, Until
+from bluegreen.core.verdict import NOT_DONE, Ending, Goal, Until, verdict
 from bluegreen.engine.clock import Clock
 from bluegreen.engine.follow import with_retries
 from bluegreen.errors import BackendError, CommandError, error_text
@@ -138,8 +138,11 @@ class Job:
         is_failed = is_rolling_back(revision, record) and (had_failed or is_rejected)
         is_due = is_failed and (record.interrupted or self.options.retry)
         if is_due:
+            self.evidence.awaits_retry = True
             with suppress(CommandError):  # an operator was faster
                 await self._client.request(Command("retry", revision, by=self._by))
+            self.evidence.awaits_retry = False
+            self.evidence.forget_reading()
             why = "its last attempt was only interrupted" if record.interrupted else "a retry was requested"
             self._output.echo(f"Retrying revision {revision}, because {why}")
             self.goal = evolve(self.goal, is_unchanged=False)
@@ -259,20 +262,23 @@ class Job:
             outcome = evidence.outcome()
             is_unchecked = ending.code is Exit.OK and outcome is not None and outcome.code is Exit.DEGRADED
             return Ending(Exit.DEGRADED, outcome.why) if outcome and is_unchecked and evidence.has_check else ending
-        if self.applied is None or self.goal.rollback:
-            has_failed = evidence.reading is not None and evidence.reading.has_failed(self.goal)
-            code = Exit.DEGRADED if has_failed and evidence.stopped is Exit.TIMED_OUT else evidence.stopped
-            if self.goal.rollback:
-                unfinished = _UNFINISHED_ROLLBACK if code is Exit.DEGRADED else _UNCONFIRMED_ROLLBACK
-                return Ending(code, "; ".join(filter(None, (unfinished, ending.reason))))
-            return evolve(ending, code=code)
-        outcome = evidence.final_outcome(self._clock.now())
-        progress = evidence.reading.progress if evidence.reading else None
-        if outcome.code is Exit.OK and self.goal.until is Until.RETIRED and progress and progress.awaits_hooks:
-            return Ending(evidence.stopped, "the afterRetirement hooks have not finished")
-        if self._abort is None:
-            return evolve(ending, code=outcome.code, reason=ending.reason if outcome.code else "")
-        return Ending(outcome.code, outcome.why if outcome.is_late else "")
+        if self._abort is not None:
+            return self._after_abort(evidence.stopped)
+        has_failed = evidence.reading is not None and evidence.reading.has_failed(self.goal)
+        code = Exit.DEGRADED if has_failed and evidence.stopped is Exit.TIMED_OUT else evidence.stopped
+        unfinished = _UNFINISHED_ROLLBACK if code is Exit.DEGRADED else _UNCONFIRMED_ROLLBACK
+        return Ending(code, ending.reason or (unfinished if self.goal.rollback else ""))
+
+    def _after_abort(self, stopped: Exit) -> Ending:
+        """Return the ending of a job that aborts on a stop. It has succeeded if only the scale-down was left."""
+        outcome = self.evidence.final_outcome(self._clock.now())
+        reading = self.evidence.reading
+        if outcome.code is not Exit.OK or not (reading and reading.record and reading.progress):
+            return Ending(outcome.code, outcome.why if outcome.is_late else "")
+        if self.goal.until is Until.RETIRED and reading.progress.awaits_hooks:
+            return Ending(stopped, "the afterRetirement hooks have not finished")
+        ending = verdict(Goal(revision=self.goal.revision), reading.record, reading.progress)
+        return ending.if_final() or Ending(stopped, ending.reason)
 
     # Judging.
 

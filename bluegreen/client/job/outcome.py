@@ -91,9 +91,9 @@ def _may_have_traffic(revision: RevisionId, record: Record, progress: Progress) 
     return is_unknown or progress.routes_to(revision) or revision in record.may_show
 
 
-def _superseded(revision: RevisionId, record: Record, progress: Progress) -> JobOutcome:
-    if keeps_traffic(revision, record, progress):
-        return JobOutcome(ReleaseResult.RELEASED, "released", "", Exit.OK)
+def _superseded(revision: RevisionId, record: Record, progress: Progress) -> JobOutcome | None:
+    if (has_succeeded := keeps_traffic(revision, record, progress)) is not False:
+        return JobOutcome(ReleaseResult.RELEASED, "released", "", Exit.OK) if has_succeeded else None
     why = f"revision {revision} was superseded by revision {progress.declared}"
     if _may_have_traffic(revision, record, progress):
         return JobOutcome(ReleaseResult.LATE, SUPERSEDED, f"{why}; {traffic_text(progress)}", Exit.DEGRADED)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import shlex
 from collections.abc import AsyncGenerator, Generator, Sequence
-from contextlib import asynccontextmanager, contextmanager, suppress
+from contextlib import AbstractAsyncContextManager, asynccontextmanager, contextmanager, suppress
 
 from attrs import evolve
 
@@ -35,7 +35,7 @@ from bluegreen.core.undo import is_exempt
 from bluegreen.core.verdict import Ending, Goal
 from bluegreen.engine.engine import Engine, declare_again
 from bluegreen.engine.validation import validate
-from bluegreen.errors import BackendError, Problem, SpecError
+from bluegreen.errors import BackendError, IllegalCommand, Problem, SpecError
 from bluegreen.views.text import serve_command
 
 
@@ -70,6 +70,9 @@ class StoredClient(RecordWriter, Client):
             yield engine
         finally:
             del self._engines[task]
+
+    def connected(self) -> AbstractAsyncContextManager[object]:
+        return self._connect()
 
     def _wake(self) -> None:
         if self._session is not None:
@@ -170,7 +173,13 @@ class StoredClient(RecordWriter, Client):
         return ()
 
     async def undo_source(self, flags: str, *, needs_latest_record: bool) -> StoredSource:
-        return await StoredSource.read(self.handle)
+        stored = await self.handle.stored()
+        if stored.rollout is None or stored.record is None:
+            raise IllegalCommand(f"cannot undo: {self.handle.name} has not been released yet")
+        async with self._connect() as engine:
+            workloads = await engine.backend.workloads.observe(stored.rollout)
+        self._rollout = None  # the undo changes it
+        return StoredSource(self.handle, stored.rollout, stored.record, workloads)
 
     async def confirmation(self, output: ProgressOutput, stop: StopSignal) -> Ending:
         return Ending(Exit.OK)

@@ -9,7 +9,7 @@ from __future__ import annotations
 import os
 from typing import Self
 
-from attrs import field, frozen
+from attrs import evolve, field, frozen
 
 from bluegreen.client.client import Reading
 from bluegreen.client.state import RolloutState
@@ -41,7 +41,10 @@ class StoredReading(Reading):
         if state.decision is not None:
             is_last_word = only_reads and state.driver is None and state.decision.record.current == record.current
             record = state.decision.record if state.is_saved or is_last_word else record
-        return cls(record, progress_of(observation.rollout, record, observation.snapshot, state.at), state=state)
+        progress = progress_of(observation.rollout, record, observation.snapshot, state.at)
+        if only_reads and state.driver is None and isinstance(record.phase, Degraded):
+            progress = evolve(progress, open_previews=())  # no process would close them
+        return cls(record, progress, state=state)
 
     def ending(self, goal: Goal) -> Ending:
         ending = super().ending(goal)

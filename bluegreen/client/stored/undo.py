@@ -14,7 +14,6 @@ from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.core.undo import described, refusal, with_undo
 from bluegreen.engine.engine import Engine, declare_undo
 from bluegreen.engine.observation import Observation
-from bluegreen.errors import IllegalCommand
 
 
 @frozen
@@ -25,16 +24,6 @@ class StoredSource:
     rollout: Rollout
     record: Record
     workloads: WorkloadsState
-
-    @staticmethod
-    async def read(handle: RolloutHandle) -> StoredSource:
-        """Read the declaration. Raises `IllegalCommand` if there is none."""
-        stored = await handle.stored()
-        if stored.rollout is None or stored.record is None:
-            raise IllegalCommand(f"cannot undo: {handle.name} has not been released yet")
-        async with handle.connect(stored.rollout) as backend:
-            workloads = await backend.workloads.observe(stored.rollout)
-        return StoredSource(handle, stored.rollout, stored.record, workloads)
 
     async def try_out(self, undone: Rollout, target: RevisionId, flags: str) -> tuple[Observation, list[str]]:
         """Return what the engine would observe once `undone` is declared, and warnings.

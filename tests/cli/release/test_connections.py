@@ -14,7 +14,7 @@ from tests.cli.in_memory import Machine, MemoryRollout, play
 
 @pytest.fixture
 def calls(monkeypatch):
-    """Counts engines and connections. A supervisor's connection is counted as `connect` too."""
+    """Counts connections. A supervisor's connection is counted as `connect` too."""
     counts = Counter()
 
     def count(owner, name):
@@ -28,7 +28,6 @@ def calls(monkeypatch):
 
     count(MemoryRollout, "connect")
     count(MemoryRollout, "connect_as_driver")
-    count(Engine, "__init__")
     return counts
 
 
@@ -50,7 +49,7 @@ async def pause_a_release(machine):
         ("pause", "resume", Exit.PAUSED),
     ],
 )
-def test_a_command_opens_the_backend_once(tmp_path, calls, before, command, code, is_served):
+def test_a_command_opens_the_backend_once_to_send_and_once_to_follow(tmp_path, calls, before, command, code, is_served):
     machine = Machine(tmp_path)
 
     async def main():
@@ -61,7 +60,7 @@ def test_a_command_opens_the_backend_once(tmp_path, calls, before, command, code
             calls.clear()
             return (await machine(*command.split())).code
 
-    assert (play(main(), machine), calls["connect"], calls["__init__"]) == (code, 1, 1)
+    assert (play(main(), machine), calls["connect"]) == (code, 2)
 
 
 @pytest.mark.parametrize(

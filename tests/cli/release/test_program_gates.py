@@ -22,7 +22,7 @@ def test_a_push_after_an_abort_waits_until_the_gate_is_approved(tmp_path):
         without_code = evolve(world.stored.rollout, gates=(MissingGate("rest"),))
         await backend.records.save(world.stored.record, without_code, if_version=world.stored.version)
         assert (await machine("abort")).code == 0
-        push = await machine("set", "image", "shop:v3", "--timeout", "5")
+        push = await machine("set", "image", "shop:v3", "--timeout", "5", "--no-abort-on-stop")
         assert (push.code, "--gate rest" in push.text) == (5, True)
         assert "--gate rest" in (await machine("promote", "--full")).text
         assert world.stored.record.attempt == 2

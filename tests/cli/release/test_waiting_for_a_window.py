@@ -34,7 +34,8 @@ def test_commands_print_how_to_override_a_window_and_the_history_has_the_reason(
 
     async def main():
         handle = await released_with_a_closed_window(machine, end)
-        for words in (("set", "image", "shop:v2", "--timeout", "10"), ("status", "--timeout", "0"), ("get",)):
+        push = ("set", "image", "shop:v2", "--timeout", "10", "--no-abort-on-stop")
+        for words in (push, ("status", "--timeout", "0"), ("get",)):
             result = await machine(*words)
             assert result.code is (Exit.OK if words == ("get",) else code)
             assert "To override the window: bluegreen approve shop --gate window --why REASON" in result.text

@@ -44,6 +44,7 @@ def test_a_settled_rollout_looks_as_argos_controller_leaves_it() -> None:
         "Paused": ("False", "RolloutPaused"),
         "Healthy": ("True", "RolloutHealthy"),
         "Completed": ("True", "RolloutCompleted"),
+        "bluegreen.dev/Progress": ("True", "Observed"),
     }
     assert all(times.items() <= one.items() for one in status_now(play)["conditions"])
     assert status == {
