@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import re
 from collections.abc import Iterable
 from typing import Final
@@ -66,18 +67,50 @@ def with_router_warnings(message: str, snapshot: Snapshot) -> str:
     return "; ".join(filter(None, (message, *unreported)))
 
 
+def missing_ports(snapshot: Snapshot, revision: Shown, stable: RevisionId | None = None) -> dict[str, str]:
+    """Describe, by router name, a port that gets live traffic and that the revision lacks.
+
+    A port counts if the stable or the declared revision has it. So it does if a newer revision has it, because a
+    rollback does not move a Service's port back. Without `stable`, the backend's mark says which revision that is.
+    """
+    if not isinstance(snapshot.workloads, Observed) or not snapshot.workloads.value._missing_ports:
+        return {}
+    workloads = snapshot.workloads.value
+    own = next((state.ordinal for state in workloads.revisions if state.id == revision), math.inf)
+    newer = (state.id for state in workloads.revisions if state.ordinal > own)
+    stable = stable or next((state.id for state in workloads.revisions if state.marked_stable), None)
+    relevant = {stable, workloads.template, *newer}
+    return {
+        port.router: port.text
+        for port in workloads._missing_ports
+        if port.revision == revision and (port.is_certain or port.owners & relevant)
+    }
+
+
+def missing_live_ports(snapshot: Snapshot, stable: RevisionId | None = None) -> dict[str, str]:
+    """Describe, by name, each router whose active revision lacks a port. See `missing_ports`."""
+    routes = _active_routes(snapshot).items()
+    return {name: text for name, target in routes if (text := missing_ports(snapshot, target, stable).get(name))}
+
+
+def missing_port_text(snapshot: Snapshot, record: Record | None) -> str:
+    """Describe the outage of a live revision that lacks a port. Return "" if there is none."""
+    return "; ".join(dict.fromkeys(missing_live_ports(snapshot, record.stable if record else None).values()))
+
+
 def unserved_routers(rollout: Rollout, snapshot: Snapshot) -> list[str]:
     """Return the names of the routers whose active route is known to reach no available replica of the rollout.
 
-    The result is empty if the rollout is scaled to zero.
+    A revision that lacks the route's port is not reached. The result is empty if the rollout is scaled to zero.
     """
     if not rollout.replicas or not isinstance(snapshot.workloads, Observed) or unknown_live_revision(snapshot):
         return []
     serving = {state.id for state in snapshot.workloads.value.revisions if state.available}
+    unreached = missing_live_ports(snapshot)
     return [
         name
         for name, target in _active_routes(snapshot).items()
-        if not (serving if isinstance(target, Everything) else target in serving)
+        if not (serving if isinstance(target, Everything) else target in serving) or name in unreached
     ]
 
 

@@ -5,17 +5,22 @@ from __future__ import annotations
 import asyncio
 import re
 from collections import defaultdict
-from collections.abc import AsyncGenerator
-from contextlib import aclosing, asynccontextmanager, suppress
+from collections.abc import AsyncGenerator, Collection, Generator
+from contextlib import aclosing, asynccontextmanager, contextmanager, suppress
 from datetime import datetime
 from typing import Any, Final
+from unittest.mock import patch
 
+from attrs import evolve
+
+from bluegreen.backends.gateways.webhook import Webhook
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import NotFound
 from bluegreen.backends.kubernetes.client.kinds import JOB, POD, REPLICA_SET, SERVICE, Kind, Object
+from bluegreen.core.snapshot import NOTHING, RouterState, Slot, Target
 from bluegreen.engine.clock import Clock
 from tests.cluster.node.pod import PREFIX, duration_s, script
-from tests.contract.manifest import NAME
+from tests.contract.manifest import NAME, PREVIEW
 from tests.contract.world import SLOW_START_S, START_S, Health, World
 from tests.controller.simulated.machinery import is_ready
 from tests.support.waiting import until
@@ -77,6 +82,26 @@ class ClusterWorld(World):
         for pod in self._pods(build):
             await self._api.delete(POD, self._namespace, pod["metadata"]["name"])
 
+    async def set_target_port(self, target: int | str) -> None:
+        """Create or change the Services, as Helm or kubectl does."""
+        ports = [{"port": 80, "targetPort": target, "protocol": "TCP"}]
+        for name in (NAME, PREVIEW):
+            try:
+                await self._api.patch(SERVICE, self._namespace, name, {"spec": {"ports": ports}})
+            except NotFound:
+                body = {"metadata": {"name": name}, "spec": {"selector": {"app": NAME}, "ports": ports}}
+                await self._api.create(SERVICE, self._namespace, body)
+
+    async def delete_service(self) -> None:
+        await self._api.delete(SERVICE, self._namespace, NAME)
+
+    @contextmanager
+    def gateway(self) -> Generator[Gateway]:
+        """Answer in place of the router `manifest.GATEWAY` while the block lasts."""
+        gateway = Gateway()
+        with patch.multiple(Webhook, observe=gateway.observe, prepare=gateway.prepare, point=gateway.point):
+            yield gateway
+
     def pod(self, build: str) -> dict[str, Any]:
         # A new pod is not ready until it has its script, however late that comes.
         metadata = {"annotations": {f"{PREFIX}fate": "never-ready"}}
@@ -112,7 +137,9 @@ class ClusterWorld(World):
         if service := self._objects[SERVICE].get(NAME):
             selector = service["spec"]["selector"].items()
             selected = (pod for pod in self._pods() if selector <= pod["metadata"]["labels"].items())
-            self._note_answer("+".join(sorted({_build_of(pod) for pod in selected if is_ready(pod)})) or None)
+            target = service["spec"]["ports"][0]["targetPort"]
+            builds = {_build_of(pod) for pod in selected if is_ready(pod) and _listens(pod, target)}
+            self._note_answer("+".join(sorted(builds)) or None)
         self._changed.set()
 
     async def _script_pods(self) -> None:
@@ -135,6 +162,35 @@ class ClusterWorld(World):
         annotations = {PREFIX + key: value for key, value in lines.items()}
         with suppress(NotFound):
             await self._api.patch(POD, self._namespace, pod, {"metadata": {"annotations": annotations}})
+
+
+class Gateway:
+    """A gateway that is given pod addresses. `ports` has the port of each address that it was ever given."""
+
+    def __init__(self) -> None:
+        self.ports: set[int] = set()
+        self.state = RouterState(NOTHING, "0", prepared=frozenset())
+
+    async def observe(self) -> RouterState:
+        return self.state
+
+    async def prepare(self, targets: Collection[Target]) -> None:
+        self.ports |= {int(address.rpartition(":")[2]) for target in targets for address in target.addresses}
+        self._change(prepared=frozenset(targets))
+
+    async def point(self, slot: Slot, revision: str, *, if_version: str) -> None:
+        self._change(**{slot: revision})
+
+    def _change(self, **fields: Any) -> None:
+        self.state = evolve(self.state, version=str(int(self.state.version) + 1), **fields)
+
+
+def _listens(pod: Object, target: int | str) -> bool:
+    """Return True if the pod accepts connections. It listens where it declares or probes a port, or else on 8080."""
+    containers = pod["spec"]["containers"]
+    ports = [value for container in containers for port in container.get("ports", ()) for value in port.values()]
+    ports += [probe["httpGet"]["port"] for container in containers if (probe := container.get("readinessProbe"))]
+    return target in (ports or [8080])
 
 
 def _build_of(pod: Object) -> str:

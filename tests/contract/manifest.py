@@ -11,9 +11,18 @@ NAME: Final = "shop"
 PREVIEW: Final = "shop-preview"
 ERROR_RATE: Final = {"templates": [{"templateName": "error-rate"}]}
 """The value for `prePromotionAnalysis` or `postPromotionAnalysis`. It measures `Shop.error_rate` three times."""
+GATEWAY: Final = [
+    {
+        "webhook": {
+            "url": "http://gateway.invalid/",
+            "secret": {"valueFrom": {"secretKeyRef": {"name": NAME, "key": "key"}}},
+        }
+    }
+]
+"""The value for `routers` with a router that uses pod addresses. `ClusterWorld.gateway` answers in its place."""
 
 _SPEC: Final = ("replicas", "progressDeadlineSeconds", "rollbackWindow", "revisionHistoryLimit")
-_POLICY: Final = ("onFailure", "settleSeconds", "drain")
+_POLICY: Final = ("onFailure", "settleSeconds", "drain", "routers")
 _METRIC: Final = {
     "name": "error-rate",
     "interval": "1s",
@@ -28,7 +37,8 @@ def documents(world: World, namespace: str, build: str, fields: dict[str, Any]) 
     """Return the objects, with the Rollout last.
 
     Each of `fields` goes into the spec, the policy or else `blueGreen`, except for `labels` and `annotations`, which
-    are those of the pods, and `migration`, which adds a `beforePreview` hook.
+    are those of the pods, and `migration`, which adds a `beforePreview` hook. `container` has more fields for the
+    container, and `sidecars` has more containers. `targetPort` is that of the Services, and None leaves them out.
     """
     rest = {"replicas": 2, **fields}
     selector = {"app": NAME}
@@ -37,6 +47,10 @@ def documents(world: World, namespace: str, build: str, fields: dict[str, Any]) 
     metadata["labels"] = selector | rest.pop("labels", {})
     if annotations := rest.pop("annotations", None):
         metadata["annotations"] = metadata.get("annotations", {}) | annotations
+    containers = template["spec"]["containers"]
+    containers[0] |= rest.pop("container", {})
+    containers += rest.pop("sidecars", ())
+    target_port = rest.pop("targetPort", 8080)
     spec = {key: rest.pop(key) for key in _SPEC if key in rest}
     policy = {key: rest.pop(key) for key in _POLICY if key in rest}
     if rest.pop("migration", False):
@@ -47,7 +61,7 @@ def documents(world: World, namespace: str, build: str, fields: dict[str, Any]) 
         return {"apiVersion": version, "kind": kind, "metadata": {"name": name, "namespace": namespace}, "spec": spec}
 
     def service(name: str) -> dict[str, Any]:
-        port = {"port": world.port(name), "targetPort": 8080, "protocol": "TCP"}
+        port = {"port": world.port(name), "targetPort": target_port, "protocol": "TCP"}
         return document("v1", "Service", name, selector=selector, ports=[port])
 
     argo = "argoproj.io/v1alpha1"
@@ -55,8 +69,7 @@ def documents(world: World, namespace: str, build: str, fields: dict[str, Any]) 
     rollout["spec"] |= spec
     rollout["metadata"]["labels"] = {INSTANCE: namespace}  # no other test's controller takes it
     return [
-        service(NAME),
-        service(PREVIEW),
+        *(map(service, (NAME, PREVIEW)) if target_port else ()),
         document(argo, "AnalysisTemplate", "error-rate", metrics=[_METRIC]),
         document("bluegreen.dev/v1alpha1", "RolloutPolicy", NAME, rolloutRef={"name": NAME}, **policy),
         rollout,

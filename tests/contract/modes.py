@@ -44,8 +44,10 @@ EXCLUSIONS: Final = {
         ("controller", "engines"), "commands only ask the controller or the operator, and never do the work themselves"
     ),
     "eviction": {"machine": "nothing evicts a process"},
+    "a Service object": {"machine": "the proxy connects to the port that it gave each replica"},
 }
 """What a scenario may need, the modes that lack it, and why. An entry also covers its mode on the real cluster."""
+EXCLUSIONS["a CI job on a cluster"] = EXCLUSIONS["a CI job"] | EXCLUSIONS["a Service object"]
 
 Scenario = Callable[..., Awaitable[None]]
 

@@ -141,6 +141,10 @@ class CliUser(User):
         """Return what `report -o json` prints about the latest attempt."""
         return await self._printed("report", NAME, "--to", os.devnull, "--format", "markdown")
 
+    async def cli(self, name: str, *words: str) -> int:
+        """Run a command on the rollout with these options, and return its exit code."""
+        return await spawn(self._cli(name, NAME, *words))
+
     async def _printed(self, *words: str) -> Any:
         printed = []
         screen = Screen(OutputFormat.JSON)

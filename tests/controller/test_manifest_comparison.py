@@ -17,7 +17,6 @@ from bluegreen.backends.kubernetes.client.kinds import (
     OWN_ROLLOUT,
     ROLLOUT,
     ROLLOUT_POLICY,
-    SERVICE,
 )
 from bluegreen.backends.kubernetes.rbac_manifest import RIGHTS, rules_of
 from bluegreen.backends.kubernetes.rollout_client import RolloutClient
@@ -30,7 +29,6 @@ from bluegreen.manifests import load_path
 from tests.backends.kubernetes.embedding import allow
 from tests.backends.kubernetes.test_cli import bluegreen
 from tests.controller.pipeline import Pipeline, pods
-from tests.controller.shop import ACTIVE
 from tests.support.waiting import until
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(300)]
@@ -85,34 +83,11 @@ async def as_older_account(job, cluster, monkeypatch):
     monkeypatch.setenv("KUBECONFIG", await allow(cluster, job.world.namespace, rules))
 
 
-@pytest.mark.sampled("alone")
-@pytest.mark.parametrize("mode", ["controller", "alone"])
-async def test_a_port_moves_only_by_its_name_and_a_return_is_not_refused(job, mode, caplog):
-    if mode == "controller":
-        await job.apply()
+async def test_a_service_that_differs_in_the_cluster_is_a_warning(job):
     await job.releases("v1")
     assert await compared(job) == ""
-    job.spec["template"] = pods("v2", {"containerPort": 9000})
     job.service["ports"][0]["targetPort"] = 9000
-    job.add(SERVICE, "extra", ports=[{"port": 80}])
-    assert "named port" in await job.refusal()
-    assert list((await job.shop.versions()).values()) == ["v1"]
-    assert len((await job.world.api.list(SERVICE, job.world.namespace))[0]) == 1
-    job.spec["template"] = pods("v2", {"containerPort": 8000, "protocol": "UDP"})
-    assert "8000" in await job.refusal()
-
-    job.spec["template"] = pods("v2", {"containerPort": 8000, "name": "http"})
-    job.service["ports"][0]["targetPort"] = "http"
-    await job.releases("v2")
-    assert "(ports)" in caplog.text
-    await job.world.api.patch(SERVICE, job.world.namespace, ACTIVE, {"spec": {"ports": job.service["ports"]}})
-    job.spec["template"] = pods("v3", {"containerPort": 9000, "name": "http"})
-    assert await compared(job) == ""
-    job.spec["template"] = pods("v3", {"containerPort": 8000, "name": "web"})
-    job.service["ports"][0]["targetPort"] = 8000
-    assert "port http" in await job.refusal()
-    job.spec["template"] = pods("v1")
-    assert (await compared(job)).startswith(f"warning: Service {ACTIVE} targets port http")
+    assert "(ports)" in await compared(job)
 
 
 async def test_a_stricter_template_refuses_a_release_but_not_a_return(job, caplog):

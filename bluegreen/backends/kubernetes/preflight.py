@@ -18,7 +18,7 @@ from bluegreen.backends.kubernetes.client.kinds import (
 )
 from bluegreen.backends.kubernetes.routers import gateway_api, ingress_weights, istio
 from bluegreen.backends.kubernetes.routers.factory import problems_of
-from bluegreen.backends.kubernetes.workloads.replicasets import LABEL_ROUTERS
+from bluegreen.backends.kubernetes.workloads.live_services import LABEL_ROUTERS
 from bluegreen.backends.router_context import RouterContext
 from bluegreen.core.spec import JSON, Rollout
 from bluegreen.errors import Problem

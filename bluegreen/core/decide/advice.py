@@ -12,7 +12,13 @@ from bluegreen.core.commands import fast_track_reason
 from bluegreen.core.decide.connection_draining import is_unserved
 from bluegreen.core.decide.decision import Plan
 from bluegreen.core.decide.traffic import stranded
-from bluegreen.core.outages import is_lost, lost_revision_text, unknown_live_revision, unserved_routers
+from bluegreen.core.outages import (
+    is_lost,
+    lost_revision_text,
+    missing_port_text,
+    unknown_live_revision,
+    unserved_routers,
+)
 from bluegreen.core.record import Degraded, Healthy, Rollback, is_promoted, rejection_of, scale_down_at
 from bluegreen.core.record.stable_order import is_earlier
 from bluegreen.core.snapshot import Unobserved
@@ -70,6 +76,8 @@ def _whereabouts(plan: Plan, stable: RevisionId) -> tuple[Rollback, bool, str]:
     if not off and is_down and plan.rollout.replicas:
         text = f"live traffic is routed to revision {stable}, which has nothing available. {way_out}"
         return Rollback.BLOCKED, True, text
+    if not off and plan.rollout.replicas and (port := missing_port_text(plan.snapshot, plan.record)):
+        return Rollback.BLOCKED, True, f"live traffic is routed to revision {stable}, but {port}"
     if not off:
         return Rollback.DONE, False, f"{_switched_back(plan, stable)}. {_RETRY}"
     if plan.workloads is None:
@@ -146,12 +154,15 @@ def report_stranded(plan: Plan, stable: RevisionId, advice: str = "") -> None:
 
 
 def report_outage(plan: Plan) -> None:
-    """Add a note to the status message if live traffic is routed to a revision with no available replicas.
+    """Add a note to the status message if live traffic is routed to a revision that lacks replicas or a port.
 
     Do nothing after a failed attempt, whose message already says where the traffic is.
     """
     if plan.workloads is None or plan.rollout.replicas == 0 or plan.given_up:
         return
+    if port := missing_port_text(plan.snapshot, plan.record):
+        plan.add_message(f"live traffic is refused: {port}")
+        plan.found(outage=True)
     down: dict[RevisionId, list[str]] = {}
     for name, state in plan.layers:
         if state and isinstance(state.active, str) and not plan.available(state.active):

@@ -22,6 +22,7 @@ from bluegreen.core.decide.refusals import (
     postpone_deadline,
     refusal,
     refused_backend,
+    refused_port,
     unanswered_routers,
 )
 from bluegreen.core.decide.release_lifecycle import complete, fail, fall_back
@@ -114,12 +115,12 @@ def promoting(plan: Plan) -> None:
 
 
 def _is_refused_before_switch(plan: Plan, current: RevisionId) -> bool:
-    """Return True if a router refuses to add the revision, and no switch has been requested yet.
+    """Return True if a router refuses the revision or it lacks a port, and no switch has been requested yet.
 
     Replicas can be available before the router has answered. The release must then wait, as it does with slower ones.
     """
     has_started = plan.pending_layers() or _had_traffic(plan, current)
-    return not has_started and bool(refused_backend(plan, current, wholly=False))
+    return not has_started and bool(refused_backend(plan, current, wholly=False) or refused_port(plan, current))
 
 
 def _is_held(plan: Plan, current: RevisionId) -> bool:

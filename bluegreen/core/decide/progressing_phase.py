@@ -5,6 +5,8 @@ from __future__ import annotations
 from datetime import datetime
 from typing import assert_never
 
+from attrs import evolve
+
 from bluegreen.core.actions import PREPARE_LABEL, Ensure, failure_text, revision_label, router_names
 from bluegreen.core.decide.advice import awaited_route, report_stranded
 from bluegreen.core.decide.always_hooks import run_always_hooks
@@ -12,7 +14,7 @@ from bluegreen.core.decide.awaited_policy import holds_current_attempt
 from bluegreen.core.decide.decision import Plan
 from bluegreen.core.decide.gates import ask, checks_due, failure_message, gates_asked, reason_of
 from bluegreen.core.decide.preview_route import preview_behind
-from bluegreen.core.decide.refusals import refused_backend, unusable_routers
+from bluegreen.core.decide.refusals import refused_backend, refused_port, unusable_routers
 from bluegreen.core.decide.release_lifecycle import fail
 from bluegreen.core.decide.restrictions import note_decisions, note_dependencies, rejected_gates, restrictions
 from bluegreen.core.decide.retirement_hooks import resume_hooks
@@ -101,6 +103,9 @@ def _may_start(plan: Plan, current: RevisionId, stable: RevisionId | None, force
     if not (state and state.replicas) and (routers := unusable_routers(plan)):
         # After a misspelled name, the Service that has the live traffic may select all revisions.
         _keep_progressing(plan, f"cannot observe {router_names(routers)}, so no revision starts", working=False)
+        return False
+    if why := refused_port(plan, current):
+        _wait_for_port(plan, why)
         return False
     if stable is None and plan.record.waived() is None and (routers := _routers_that_bypass_gates(plan, current)):
         _wait_for_stable(plan, current, routers)
@@ -299,6 +304,13 @@ def _wait_for_stable(plan: Plan, current: RevisionId, routers: list[str]) -> Non
         _keep_progressing(plan, why, working=False)
     else:
         _degrade(plan, Reason.PROGRESS_DEADLINE, why, needs_operator=True)
+
+
+def _wait_for_port(plan: Plan, why: str) -> None:
+    """Enter Degraded. No replica starts meanwhile, so the progress deadline starts again afterwards."""
+    _degrade(plan, Reason.BACKEND, why)
+    assert isinstance(plan.record.phase, Degraded)
+    plan.enter(evolve(plan.record.phase, progressed_at=None))
 
 
 def _wait_for_replicas(plan: Plan, current: RevisionId) -> None:

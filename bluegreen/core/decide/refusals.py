@@ -1,4 +1,4 @@
-"""Finds the permanent router errors that stop a release."""
+"""Finds the permanent router errors and the missing ports that stop a release."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ from attrs import evolve
 from bluegreen.core.actions import PREPARE_LABEL, router_label
 from bluegreen.core.decide.decision import Plan
 from bluegreen.core.decide.traffic import addressable, backend_for
+from bluegreen.core.outages import missing_ports
 from bluegreen.core.snapshot import ActionFailure, RouterState, Unobserved
 from bluegreen.core.spec import RevisionId
 
@@ -40,6 +41,18 @@ def refused_backend(plan: Plan, revision: RevisionId, *, wholly: bool = True) ->
         if (failure := refusal(plan, name, state, revision, wholly=wholly)) and PREPARE_LABEL in failure.what:
             return f"router {name} cannot route to revision {revision}: {failure.error}"
     return ""
+
+
+def refused_port(plan: Plan, revision: RevisionId) -> str:
+    """Return a message if the revision lacks a port that gets live traffic, otherwise "".
+
+    This holds neither a return nor an attempt whose gates are waived.
+    """
+    missing = missing_ports(plan.snapshot, revision, plan.record.stable)
+    if not missing or plan.record.is_return or plan.record.waived():
+        return ""
+    causes = "; ".join(dict.fromkeys(missing.values()))
+    return f"{causes}. Declare the port, change the Service with kubectl apply, or use promote --full"
 
 
 def unanswered_routers(plan: Plan, revision: RevisionId) -> list[str]:

@@ -11,7 +11,7 @@ from bluegreen.backends.kubernetes.client.kinds import Object
 from bluegreen.core.spec import Rollout
 from bluegreen.deployment.comparison.defaults import bypassed_approvals
 from bluegreen.deployment.comparison.revisions import Revisions
-from bluegreen.deployment.comparison.services import lost_ports, warn_of_services
+from bluegreen.deployment.comparison.services import warn_of_services
 from bluegreen.deployment.comparison.workload import released_template
 from bluegreen.errors import CommandError
 from bluegreen.manifests.kinds.policy import DefaultFor
@@ -32,12 +32,11 @@ async def compare(
     objects = _with_namespaces(objects, rollout)
     is_controlled = revisions.body is not None
     template = await released_template(api, rollout, objects, revisions, warn)
-    effective = rollout
     problems = list[str]()
     if is_controlled:
         from bluegreen.deployment.comparison.spec import compare_spec  # slow to import
 
-        effective, problems = await compare_spec(api, rollout, objects, warn)
+        problems = await compare_spec(api, rollout, objects, warn)
     else:
         with suppress(Forbidden):  # the release reports that
             problems = await revisions.record_problems()
@@ -45,8 +44,6 @@ async def compare(
         bypassed = await bypassed_approvals(api, rollout, objects, report)
         if bypassed and not (template and await revisions.is_exempt(template)):
             problems += bypassed
-    if template:
-        problems += await lost_ports(api, effective, template, revisions, warn)
     if problems and not (template and await revisions.is_return(template)):
         raise CommandError("\n".join((f"cannot release {rollout.name}, so nothing was applied:", *problems)))
     for problem in problems:

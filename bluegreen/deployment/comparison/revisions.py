@@ -13,7 +13,6 @@ from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, REPLICA_SET, 
 from bluegreen.backends.kubernetes.configmap_records import record_name
 from bluegreen.backends.kubernetes.owners import controller_of
 from bluegreen.backends.kubernetes.rollout_client import RolloutStatus, is_written_by_argo, record_in, template_digest
-from bluegreen.backends.kubernetes.routers.service_selector import selector_of
 from bluegreen.backends.kubernetes.workloads.revisions import ORDINAL, ReplicaSetRevision, read_revisions
 from bluegreen.backends.kubernetes.workloads.template_match import TemplateMatch
 from bluegreen.core.record import Record
@@ -34,19 +33,6 @@ class Revisions:
     body: Object | None
     _loaded: Stored | None = None
     _listed: dict[str, list[Object]] = field(factory=dict[str, list[Object]])
-
-    async def stable_templates(self, service: Object) -> list[Object]:
-        """Return the stable pod template. Until a ReplicaSet has it, return those of the pods behind `service`."""
-        if self.body is not None:
-            stable: str | None = RolloutStatus.of(self.body).stable
-        else:
-            record = await self._record()
-            stable = record.stable if record else None
-        bodies = await self._replica_sets(f"{HASH_LABEL}={stable}") if stable else []
-        labels = ",".join(f"{key}={value}" for key, value in selector_of(service).items() if key != HASH_LABEL)
-        if labels and not bodies:  # a first release that fails has no stable revision, and must be correctable
-            bodies = [body for body in await self._replica_sets(f"{labels},!{HASH_LABEL}") if body["spec"]["replicas"]]
-        return [body["spec"]["template"] for body in bodies]
 
     async def record_problems(self) -> list[str]:
         """Describe a record that has missed a release, as under a controller. It would send traffic back."""

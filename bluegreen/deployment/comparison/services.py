@@ -1,4 +1,4 @@
-"""Compares the Services in the cluster, which a release does not update, with the manifest and its pod template."""
+"""Compares the Services in the cluster, which a release does not update, with the manifest."""
 
 from __future__ import annotations
 
@@ -8,57 +8,8 @@ from contextlib import suppress
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import Forbidden, NotFound
 from bluegreen.backends.kubernetes.client.kinds import SERVICE, Object
-from bluegreen.backends.kubernetes.name_check import active_services
-from bluegreen.backends.kubernetes.routers.named_ports import container_ports
 from bluegreen.backends.kubernetes.services import creatable_fields, declared_fields
-from bluegreen.backends.kubernetes.workloads.replicasets import LABEL_ROUTERS
 from bluegreen.core.spec import JSON, Rollout
-from bluegreen.deployment.comparison.revisions import Revisions
-
-
-async def lost_ports(
-    api: Api, rollout: Rollout, template: Object, revisions: Revisions, warn: Callable[[str], None]
-) -> list[str]:
-    """Describe each port that gets live traffic, and that the stable pod template declares but `template` does not."""
-    problems = list[str]()
-    for name in sorted(_live_services(rollout)):
-        try:
-            service = await api.get(SERVICE, rollout.namespace, name)
-            targets = {(str(port["targetPort"]), port["protocol"]) for port in service["spec"].get("ports") or ()}
-            undeclared = targets - _ports(template)
-            stable = await revisions.stable_templates(service) if undeclared else []
-        except NotFound:
-            continue
-        except Forbidden as error:
-            warn(f"cannot check the target ports of Service {name}: {error}")
-            continue
-        problems += [
-            f"Service {name} targets port {port}, which the stable pod template declares and the new one does not. "
-            "Keep it declared, or move it with a named port: release a name for the old port, make it the targetPort "
-            "with kubectl apply, and keep that name when the number changes"
-            for port, _ in sorted(undeclared & {port for old in stable for port in _ports(old)})
-        ]
-    return problems
-
-
-def _live_services(rollout: Rollout) -> set[str]:
-    """Return the Services whose target ports get live traffic. Other routers connect directly to the pods."""
-    names = active_services(rollout)
-    for router in rollout.policy.routers:
-        if router.kind in LABEL_ROUTERS - {"service"}:
-            root = router.options.get("rootService") or rollout.strategy.active_service
-            names.update(router.options.get("pools") or [root])
-    return names
-
-
-def _ports(template: Object) -> set[tuple[str, str]]:
-    """Return each number and each name of a container port, with its protocol."""
-    return {
-        (str(port[key]), port.get("protocol") or "TCP")
-        for port in container_ports(template)
-        for key in ("containerPort", "name")
-        if key in port
-    }
 
 
 async def warn_of_services(api: Api, rollout: Rollout, objects: Sequence[Object], warn: Callable[[str], None]) -> None:

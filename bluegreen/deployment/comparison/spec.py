@@ -19,10 +19,8 @@ from bluegreen.errors import SpecError
 from bluegreen.manifests.kinds.policy import DefaultFor
 
 
-async def compare_spec(
-    api: Api, rollout: Rollout, objects: Sequence[Object], warn: Callable[[str], None]
-) -> tuple[Rollout, list[str]]:
-    """Return the rollout that the controller would run, and the differences in its gates, hooks or routers."""
+async def compare_spec(api: Api, rollout: Rollout, objects: Sequence[Object], warn: Callable[[str], None]) -> list[str]:
+    """Describe how the gates, hooks or routers that the controller would use differ from the manifest's."""
 
     async def from_files(kind: Kind, namespace: str, name: str) -> Object:
         for obj in objects:
@@ -43,22 +41,22 @@ async def compare_spec(
     kept = [policy for policy in live_policies if _scope(policy) not in map(_scope, policies)]
     declared = [*await fetch_templates(from_files, document), *policies]
     live = [*await fetch_templates(from_cluster, document), *live_policies]
-    actual = _parse([document, *live])
     stored = [(_label(obj), _without_nulls(obj.get("spec"))) for obj in live]
     changed = ", ".join(_label(obj) for obj in declared if (_label(obj), _without_nulls(obj.get("spec"))) not in stored)
     if not changed:  # the controller reports an invalid spec
-        return rollout if isinstance(actual, str) else actual, []
+        return []
+    actual = _parse([document, *live])
     cause = f"the controller reads {changed} from the cluster"
     if isinstance(actual, str):
-        return rollout, [f"{cause}, where the spec would be invalid: {actual}. Run kubectl apply first"]
+        return [f"{cause}, where the spec would be invalid: {actual}. Run kubectl apply first"]
     wanted = _parse([document, *declared, *kept])
     if isinstance(wanted, str):
-        return actual, [f"{cause}, and could not use the manifest's: {wanted}. Correct that, and run kubectl apply"]
+        return [f"{cause}, and could not use the manifest's: {wanted}. Correct that, and run kubectl apply"]
     if fields := ", ".join(name for name, value in _decisive(wanted).items() if value != _decisive(actual)[name]):
-        return actual, [f"{cause}, so {fields} would differ from the manifest. Run kubectl apply first"]
+        return [f"{cause}, so {fields} would differ from the manifest. Run kubectl apply first"]
     if wanted.policy != actual.policy:
         warn(f"{cause}, where some settings differ from the manifest: use kubectl apply")
-    return actual, []
+    return []
 
 
 def _label(obj: Object) -> str:

@@ -133,7 +133,7 @@ async def test_a_revision_that_lacks_a_named_port_is_not_promoted_but_may_be_rol
     await world.api.patch(SERVICE, world.namespace, ACTIVE, {"spec": {"ports": ports}})
 
     await shop.declare(template=with_ports("v2", web=8080))
-    await shop.becomes("Degraded", "has the targetPort http, but revision")
+    await shop.becomes("Degraded", "targets port http, which revision")
     assert await shop.traffic() == ["v1"]
 
     await shop.declare(template=with_ports("v3", http=8080, admin=8081))

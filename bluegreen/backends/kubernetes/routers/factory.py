@@ -10,7 +10,7 @@ from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.routers import gateway_api, ingress_weights, istio
 from bluegreen.backends.kubernetes.routers.marks import WITHOUT_CONTROLLER, Marker
 from bluegreen.backends.kubernetes.routers.service_router import ServiceRouter, services_of
-from bluegreen.backends.kubernetes.workloads.pods import container_port
+from bluegreen.backends.kubernetes.workloads.pod_ports import address_port
 from bluegreen.backends.router_context import RouterContext, RouterFactory
 from bluegreen.backends.router_plugins import make_all, plugin, with_probe
 from bluegreen.core.spec import Rollout
@@ -67,7 +67,7 @@ def _make_all(
 
 def _plugin(kind: str, rollout: Rollout) -> RouterFactory:
     factory = plugin(kind, {*_BUILT_IN, *installed(ROUTERS)})
-    if rollout.workload_ref is None and container_port(rollout, rollout.template) is None:
+    if rollout.workload_ref is None and address_port(rollout, rollout.template) is None:
         remedy = "add ports: [{containerPort: ...}] to a container in the pod template"
         raise SpecError([Problem((), "this router connects directly to pods, but the pods declare no port", remedy)])
     return factory

@@ -272,7 +272,7 @@ class IngressWeightsRouter:
         self._prepared_addresses.update((target.revision, target.addresses) for target in targets)
         check = partial(self._problems, fields, self._kinds | _TRAEFIK if self._kinds & _TRAEFIK else self._kinds)
         known = fields.revisions | fields.used()
-        admitted, refusal = await self._guards[Slot.ACTIVE].admit(targets, known, check, [self._options.root_service])
+        admitted, refusal = await self._guards[Slot.ACTIVE].admit(targets, known, check)
         desired = {target.revision for target in admitted} | fields.used()
         await self._services.ensure_only(desired | ({NO_REVISION} if Slot.PREVIEW in self._options.fields else set()))
         if refusal:

@@ -13,7 +13,6 @@ from attrs import evolve
 
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.kinds import REPLICA_SET, ROLLOUT_LABEL
-from bluegreen.backends.kubernetes.routers.named_ports import named_port_problems
 from bluegreen.backends.kubernetes.workloads.revisions import read_revisions
 from bluegreen.backends.router_context import RouterContext
 from bluegreen.core.snapshot import Shown, Target
@@ -44,19 +43,17 @@ class ReleaseGuard:
         targets: Collection[Target],
         known: Collection[RevisionId],
         check: Callable[[], Awaitable[list[Problem]]],
-        services: Collection[str],
     ) -> tuple[list[Target], PermanentBackendError | None]:
         """Return the targets that `prepare` may set up, and the error to raise afterwards if it must leave some out.
 
         `known` are the revisions that the router already has. `check` is called only if there is another one. If the
-        router has no revision yet, the error is raised here, so that nothing is written. `services` are the root
-        Service or the pools, whose ports a new revision must serve.
+        router has no revision yet, the error is raised here, so that nothing is written.
         """
         added = {target.revision for target in targets if target.revision not in known}
         older = await self.rollback_targets() if added and known else frozenset()
         if added <= older:  # a rollback does not wait for checks that cannot refuse it
             return list(targets), None
-        problems = await check() + await named_port_problems(self._api, self._rollout, services, added)
+        problems = await check()
         if not problems:
             return list(targets), None
         if not known:

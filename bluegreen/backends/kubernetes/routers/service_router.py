@@ -22,7 +22,6 @@ from bluegreen.backends.kubernetes.client.kinds import (
     new_write,
 )
 from bluegreen.backends.kubernetes.routers.marks import WITHOUT_CONTROLLER, Marker, UnusableService
-from bluegreen.backends.kubernetes.routers.named_ports import check_named_ports
 from bluegreen.backends.kubernetes.routers.revision_labels import RevisionLabels
 from bluegreen.backends.kubernetes.routers.service_selector import (
     NO_PODS,
@@ -152,11 +151,7 @@ class ServiceRouter:
         mark = self._marker.mark_switched(self._rollout, service)
         annotations = {**new_write(), **mark, SERVICE_UID: service["metadata"]["uid"]}
         selected = NO_PODS if isinstance(revision, Nothing) else revision
-        changes: Mapping[str, str | None] = {}
-        if selected:
-            changes = await self._label_changes(service, selected)
-            if slot is Slot.ACTIVE:
-                await check_named_ports(self._api, self._rollout, service, selected)
+        changes = await self._label_changes(service, selected) if selected else {}
         selector = {**declared_selector(self._rollout, name), **changes, HASH_LABEL: selected}
         body = {"metadata": {"resourceVersion": if_version, "annotations": annotations}, "spec": {"selector": selector}}
         await self._api.patch(SERVICE, self._rollout.namespace, name, body)

@@ -23,6 +23,7 @@ from bluegreen.backends.kubernetes.client.kinds import (
     annotations_of,
     labels_of,
 )
+from bluegreen.backends.kubernetes.workloads.live_services import service_of
 from bluegreen.errors import Problem
 
 log = logging.getLogger("bluegreen")
@@ -104,13 +105,6 @@ def copied_spec(root: Object) -> dict[str, Any]:
     has_families = spec.get("selector") or spec.get("clusterIP") != "None"
     keys = (*_SPEC_FIELDS, *(("ipFamilies", "ipFamilyPolicy") if has_families else ()))
     return {"ports": ports, **{key: spec[key] for key in keys if key in spec}}
-
-
-def service_of(host: str, namespace: str) -> str:
-    """Return the Service name for a short or qualified host in this namespace, or "" for any other host."""
-    name, _, rest = host.partition(".")
-    is_local = rest in ("", namespace, f"{namespace}.svc") or rest.startswith(f"{namespace}.svc.")
-    return name if is_local else ""
 
 
 async def policy_problems(

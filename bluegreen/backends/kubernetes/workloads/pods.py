@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections import defaultdict
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping
 from typing import Any, Final
 
 from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, Object, labels_of
@@ -16,7 +16,6 @@ from bluegreen.backends.kubernetes.workloads.containers import (
     with_restarts,
 )
 from bluegreen.backends.kubernetes.workloads.revisions import ReplicaSetRevision
-from bluegreen.core.spec import JSON, Rollout
 from bluegreen.core.units import plural
 
 REFUSED: Final = "pods are refused: "
@@ -25,23 +24,6 @@ AWAITS_GATE: Final = "waiting for readiness gate"
 NOT_CREATED: Final = "the containers have not been created: kubectl describe pod shows why, such as a missing volume"
 CREATING_S: Final = 60
 """Seconds after which a pod whose containers have not been created is reported as stuck."""
-
-
-def container_port(rollout: Rollout, template: Mapping[str, JSON]) -> int | None:
-    """Return the port on which this template's pods serve, or None if they have no port.
-
-    It is the active Service's target port if that is declared, and otherwise the first container port.
-    """
-    containers: Sequence[Mapping[str, Any]] = (template.get("spec") or {}).get("containers") or ()
-    ports = [port for container in containers for port in container.get("ports") or ()]
-    for service in rollout.services:
-        served = [port.target_port for port in service.ports if port.protocol == "TCP"]
-        if service.name == rollout.strategy.active_service and served:
-            wanted = served[0]
-            if isinstance(wanted, int):
-                return wanted
-            ports = [port for port in ports if port.get("name") == wanted] or ports
-    return int(ports[0]["containerPort"]) if ports else None
 
 
 def owned_by(uid: str, pods: Iterable[Object]) -> list[Object]:
@@ -67,16 +49,15 @@ def _revision(pod: Object) -> str:
     return str(labels_of(pod).get(HASH_LABEL, ""))
 
 
-def ready_addresses(pods: Iterable[Object], available: int, port: int | None) -> tuple[str, ...]:
-    """Return the sorted `ip:port` addresses of the available pods.
+def ready_addresses(pods: Iterable[Object], available: int, port_of: Callable[[Object], int | None]) -> tuple[str, ...]:
+    """Return the sorted `ip:port` addresses of the available pods that have a port.
 
     `available` is the ReplicaSet's count of available pods. A pod's status shows only whether it is ready, so the
     `available` pods that have been ready longest are taken to be the available ones.
     """
-    ready = sorted((since, pod["status"]["podIP"]) for pod in pods if (since := ready_since(pod)))
-    if port is None:
-        return ()
-    return tuple(sorted(f"[{ip}]:{port}" if ":" in ip else f"{ip}:{port}" for _, ip in ready[:available]))
+    ready = sorted(filter(ready_since, pods), key=lambda pod: (ready_since(pod), pod["status"]["podIP"]))
+    endpoints = ((pod["status"]["podIP"], port_of(pod)) for pod in ready[:available])
+    return tuple(sorted(f"[{ip}]:{port}" if ":" in ip else f"{ip}:{port}" for ip, port in endpoints if port))
 
 
 def unready_reasons(

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
+from functools import partial
 from typing import Any, Final
 
 from attrs import evolve, frozen
@@ -12,15 +13,24 @@ from attrs import evolve, frozen
 from bluegreen.backends.kubernetes.cache.informer import Informers
 from bluegreen.backends.kubernetes.client.api import CALL_TIMEOUT_S, Api
 from bluegreen.backends.kubernetes.client.errors import NotFound
-from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, POD, REPLICA_SET, ROLLOUT_LABEL, Object, new_write
+from bluegreen.backends.kubernetes.client.kinds import (
+    HASH_LABEL,
+    POD,
+    REPLICA_SET,
+    ROLLOUT_LABEL,
+    SERVICE,
+    Object,
+    new_write,
+)
 from bluegreen.backends.kubernetes.owners import FindOwner, is_live
 from bluegreen.backends.kubernetes.workloads.deleted_owners import split_by_owner
 from bluegreen.backends.kubernetes.workloads.deleted_revisions import RevisionMemory
 from bluegreen.backends.kubernetes.workloads.empty_values import short_stored_hash
+from bluegreen.backends.kubernetes.workloads.live_services import LABEL_ROUTERS, LiveServices
 from bluegreen.backends.kubernetes.workloads.pod_metadata import pod_metadata_problem
+from bluegreen.backends.kubernetes.workloads.pod_ports import PodPorts, Port, address_port
 from bluegreen.backends.kubernetes.workloads.pod_template import affinity_patch, with_hash_label
 from bluegreen.backends.kubernetes.workloads.pods import (
-    container_port,
     exit_counts,
     pods_of,
     ready_addresses,
@@ -44,8 +54,6 @@ from bluegreen.io.first_of import first_of
 from bluegreen.ports import Records
 
 AVAILABLE: Final = "availableReplicas"
-LABEL_ROUTERS: Final = frozenset({"service", "istio", "gatewayApi", "ingressWeights"})
-"""The routers that find pods by label. All other routers are given pod addresses."""
 MAX_WRITE_ATTEMPTS: Final = 10
 """How often to retry a write after a conflict. Conflicts are common, because the status changes with every pod."""
 POD_POLL_S: Final = 5.0
@@ -123,6 +131,10 @@ class ReplicaSets:
         self._down: list[tuple[ReplicaSetRevision, int]] = []
         """The revisions whose next crash may cause a rollback, each with its number of exits."""
         self._terminating = TerminatingPods()
+        self._services: Sequence[str] = ()
+        """The names of the Services that the last observation depends on."""
+        self._targets: Sequence[Port] = ()
+        """The active Service's last known target ports. While it is deleted, addresses must keep their port."""
 
     @property
     def _cli_selector(self) -> tuple[str, ...]:
@@ -141,9 +153,13 @@ class ReplicaSets:
         )
         addressed = self._addressed or any(router.kind not in LABEL_ROUTERS for router in rollout.policy.routers)
         pods = await self._pods(listing.replica_sets) if addressed or self._unavailable else None
-        states = tuple(
-            _state(replica_set, pods, rollout if addressed else None, clock_s) for replica_set in listing.replica_sets
-        )
+        services = LiveServices(self._api, rollout)
+        if addressed:
+            self._targets = await services.targets(rollout.strategy.active_service) or self._targets
+        port_of = partial(address_port, rollout, targets=self._targets) if addressed else None
+        states = tuple(_state(replica_set, pods, port_of, clock_s) for replica_set in listing.replica_sets)
+        missing_ports = await services.missing_ports(await self._ports(listing))
+        self._services = tuple(services.read)
         states = tuple(
             with_readiness_gates(state, pods_of(replica_set, pods or ()), rollout)
             for state, replica_set in zip(states, listing.replica_sets, strict=True)
@@ -163,9 +179,19 @@ class ReplicaSets:
         state = WorkloadsState(
             listing.declared, states, clock_s, restorable, has_history=history, note=note, _hash=short_stored_hash
         )
+        state = evolve(state, _missing_ports=missing_ports)
         if self._with_terminating and any(hook.point is HookPoint.AFTER_RETIREMENT for hook in rollout.policy.hooks):
             state = evolve(state, terminating=await self._terminating.read(self._api, rollout, listing.replica_sets))
         return evolve(state, referenced_template=listing.template) if rollout.workload_ref else state
+
+    async def _ports(self, listing: _Listing) -> dict[RevisionId, PodPorts]:
+        """Return the ports of each revision, oldest first, including a declared one that has yet to be created."""
+        ports = dict[RevisionId, PodPorts]()
+        for known in listing.replica_sets:
+            template = await self._workload_ref.running_template(known) if known.referenced else known.template
+            ports[known.id] = PodPorts.of(template)
+        ports.setdefault(listing.declared, PodPorts.of(listing.template))
+        return ports
 
     async def observe_as_dependency(self, pods: TerminatingPods) -> WorkloadsState:
         """Return what a rollout that waits for this one needs: the revisions, without addresses and reasons."""
@@ -261,7 +287,7 @@ class ReplicaSets:
         raise self._write_error(revision)
 
     async def changed(self) -> None:
-        """Wait until one of the rollout's ReplicaSets, or its referenced workload, has changed.
+        """Wait until one of the rollout's ReplicaSets, its referenced workload, or a Service that was read has changed.
 
         While pods are unavailable, this also returns after `POD_POLL_S` seconds, so that the caller polls the pods.
         It returns sooner after a crash in a revision that is down.
@@ -271,6 +297,7 @@ class ReplicaSets:
         labels = f"{ROLLOUT_LABEL}={self._rollout.name}"
         version = self._seen.wait()
         waits = [self._caches.newer(REPLICA_SET, namespace, version, labels=labels)]
+        waits += [self._caches.newer(SERVICE, namespace, version, name=name) for name in self._services]
         if ref is not None:
             waits.append(self._caches.newer(KINDS[ref.kind], namespace, version, name=ref.name))
         if self._down:
@@ -370,12 +397,15 @@ def _is_down(state: RevisionState) -> bool:
 
 
 def _state(
-    replica_set: ReplicaSetRevision, pods: list[Object] | None, addressed: Rollout | None, clock_s: float | None
+    replica_set: ReplicaSetRevision,
+    pods: list[Object] | None,
+    port_of: Callable[[Object], int | None] | None,
+    clock_s: float | None,
 ) -> RevisionState:
     """Build the `RevisionState` for a ReplicaSet.
 
-    `pods` may be None if all pods are available and no addresses are needed. `addressed` is the rollout if the result
-    should include the pods' addresses, and otherwise None. The rollout determines the port in those addresses.
+    `pods` may be None if all pods are available and no addresses are needed. `port_of` gives the port for a pod's
+    address, and is None if the result needs no addresses.
     """
     available = replica_set.count(AVAILABLE)
     own = pods_of(replica_set, pods or ())
@@ -389,7 +419,7 @@ def _state(
         version=replica_set.token,
         rejected=rejected_pods(replica_set, pods or (), clock_s),
         ready=replica_set.count("readyReplicas"),
-        addresses=ready_addresses(own, available, container_port(addressed, template or {})) if addressed else (),
+        addresses=ready_addresses(own, available, port_of) if port_of else (),
         template=template,
         marked_stable=replica_set.marked_stable,
         exited=len(exits),

@@ -34,6 +34,7 @@ from bluegreen.backends.kubernetes.client.kinds import (
     annotations_of,
     new_write,
 )
+from bluegreen.backends.kubernetes.owners import controller_of
 from bluegreen.backends.kubernetes.workloads.pod_template import without_added_metadata
 from bluegreen.backends.kubernetes.workloads.revisions import ReplicaSetRevision
 from bluegreen.core.spec import JSON, RevisionId, Rollout, ScaleDown, WorkloadRef
@@ -100,6 +101,15 @@ class ReferencedWorkload:
         if has_revisions and not rollout.replicas and (let_go or await self._selects_other_pods(rollout, body)):
             raise _scaled_to_zero_error(rollout, ref)
         return template, None if let_go else ReplicaSetRevision(revision_id(body), 0, "{}", body, KINDS[ref.kind])
+
+    async def running_template(self, workload: ReplicaSetRevision) -> Object:
+        """Return the template of a Deployment's pods, or {} if that is unknown. The Deployment may have a newer one."""
+        metadata = workload.body["metadata"]
+        selector = workload.body["spec"]["selector"].get("matchLabels") or {}
+        labels = ",".join(f"{key}={value}" for key, value in sorted(selector.items()))
+        bodies, _ = await self._api.list(REPLICA_SET, metadata["namespace"], labels=labels)
+        own = (body["spec"] for body in bodies if (controller_of(body) or {}).get("uid") == metadata["uid"])
+        return next((spec["template"] for spec in own if spec["replicas"]), {})
 
     async def _selects_other_pods(self, rollout: Rollout, workload: Object) -> bool:
         """Return True if the active Service selects a revision, and that revision is not the workload's pods."""

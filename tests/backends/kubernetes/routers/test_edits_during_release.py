@@ -11,13 +11,12 @@ from bluegreen.backends.kubernetes.client.kinds import HTTP_ROUTE, SERVICE, VIRT
 from bluegreen.backends.kubernetes.routers.gateway_api import GatewayApiRouter
 from bluegreen.backends.kubernetes.routers.ingress_weights import KINDS, IngressWeightsRouter
 from bluegreen.backends.kubernetes.routers.istio import IstioRouter
-from bluegreen.backends.kubernetes.routers.service_router import ServiceRouter
 from bluegreen.backends.router_context import RouterContext
 from bluegreen.core.snapshot import Slot, Target
-from bluegreen.errors import BackendError, PermanentBackendError
+from bluegreen.errors import BackendError
 from tests.backends.kubernetes import releases, shop
 from tests.backends.kubernetes.gateway_routes import RoutedShop
-from tests.backends.kubernetes.releases import NEW, NEXT, OLD, assert_only_rollback_works, point, promote
+from tests.backends.kubernetes.releases import NEW, OLD, assert_only_rollback_works, point, promote
 from tests.backends.kubernetes.virtual_services import SUBSETS, Shop, to
 from tests.cluster.cluster import Cluster
 from tests.cluster.traefik import Traefik
@@ -233,16 +232,3 @@ async def test_a_second_ingress_holds_up_a_promotion(api: Api, namespace: str, c
     await promote(router)
     await create_ingress(api, namespace, "partner", "shop-all")
     await assert_only_rollback_works(router, "in Ingress partner, /spec/rules/0/http/paths/0/backend/service/name")
-
-
-async def test_a_changed_target_port_does_not_refuse_the_return_to_the_stable_revision(
-    api: Api, namespace: str, caches: Informers
-) -> None:
-    """After an aborted undo, the stable revision is newer than the one that has the traffic."""
-    await shop.record(api, namespace)
-    await releases.create_replica_sets(api, namespace, NEW, **{OLD: {"ports": [{"name": "web", "containerPort": 80}]}})
-    await shop.expose(api, namespace, "shop", OLD, ports=[{"port": 80, "targetPort": "web"}])
-    router = ServiceRouter(api, caches, RouterContext("service", shop.rollout(namespace), {"active": "shop"}))
-    with pytest.raises(PermanentBackendError, match="has no container port with that name"):
-        await point(router, NEXT)
-    assert (await point(router, NEW)).active == NEW

@@ -4,13 +4,14 @@ import asyncio
 from typing import Any
 
 import pytest
+from attrs import evolve
 
 from bluegreen.backends.kubernetes.cache.informer import Informers
 from bluegreen.backends.kubernetes.client.api import Api
-from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, REPLICA_SET, ROLLOUT_LABEL, SERVICE, Kind
+from bluegreen.backends.kubernetes.client.kinds import DEPLOYMENT, HASH_LABEL, REPLICA_SET, ROLLOUT_LABEL, SERVICE, Kind
 from bluegreen.backends.kubernetes.workloads.replicasets import ReplicaSets
 from bluegreen.backends.kubernetes.workloads.revisions import ORDINAL
-from bluegreen.core.spec import PodMetadata, RolloutPolicy, RouterSpec, Service, ServicePort
+from bluegreen.core.spec import PodMetadata, RolloutPolicy, RouterSpec, Service, ServicePort, WorkloadRef
 from tests.backends.kubernetes.replicasets import made, pods, replica_sets, rollout_of, seen
 from tests.support.waiting import until
 
@@ -69,6 +70,24 @@ async def test_layers_without_labels_are_told_addresses(api: Api, caches: Inform
     state = await made(ReplicaSets(api, caches, rollout), rollout, 2)
     there = sorted(f"{one['status']['podIP']}:9" for one in await pods(api, namespace))
     assert state.addresses == tuple(there)
+
+
+async def test_a_referenced_deployment_has_the_ports_of_its_pods(api: Api, caches: Informers, namespace: str) -> None:
+    plain = rollout_of(namespace)
+    spec = {"replicas": 1, "selector": {"matchLabels": {"app": "shop"}}, "template": plain.template}
+    await api.create(DEPLOYMENT, namespace, {"metadata": {"name": "shop"}, "spec": spec})
+    ports = [{"port": 80, "targetPort": 8080}]
+    await api.create(SERVICE, namespace, {"metadata": {"name": "shop"}, "spec": {"ports": ports}})
+    await until(lambda: pods(api, namespace), "the Deployment has a pod")
+    rollout = evolve(plain, template={}, workload_ref=WorkloadRef("shop"))
+    workloads = ReplicaSets(api, caches, rollout)
+    assert not (await workloads.observe(rollout))._missing_ports
+    move = {"op": "replace", "path": "/spec/template/spec/containers/0/ports/0/containerPort", "value": 9090}
+    await api.patch(DEPLOYMENT, namespace, "shop", [move])
+    state = await workloads.observe(rollout)
+    assert [(port.revision, port.owners) for port in state._missing_ports] == [
+        (state.template, {state.revisions[0].id})
+    ]
 
 
 async def test_two_engines_that_begin_at_once_make_one_revision_each(api: Api, namespace: str) -> None:

@@ -82,8 +82,7 @@ class GatewayApiRouter:
         # Routes use the revision's name. The addresses are kept only so that `observe` can report the same targets.
         self._addresses.update((target.revision, target.addresses) for target in targets)
         known = rules.listed() or (rules.backends.revisions & await self._guard.rollback_targets())
-        services = self._options.pools or [self._options.root_service]
-        admitted, refusal = await self._guard.admit(targets, known, partial(self._release_problems, rules), services)
+        admitted, refusal = await self._guard.admit(targets, known, partial(self._release_problems, rules))
         shown = {RevisionId(revision) for revision in map(rules.shown, Slot) if isinstance(revision, str)}
         wanted = {target.revision for target in admitted} | shown
         if not rules.is_settled(wanted):

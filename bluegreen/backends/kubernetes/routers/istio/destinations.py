@@ -16,7 +16,8 @@ from bluegreen.backends.kubernetes.routers.revision_services import (
     revision_behind,
     revision_named,
 )
-from bluegreen.backends.kubernetes.routers.service_settings import policy_problems, service_of
+from bluegreen.backends.kubernetes.routers.service_settings import policy_problems
+from bluegreen.backends.kubernetes.workloads.live_services import service_of
 from bluegreen.core.snapshot import EVERYTHING, Foreign, Nothing, Shown
 from bluegreen.core.spec import RevisionId
 from bluegreen.errors import Problem

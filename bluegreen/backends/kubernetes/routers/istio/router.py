@@ -92,7 +92,7 @@ class IstioRouter:
         # Routes use the revision's name. The addresses are kept only so that `observe` can report the same targets.
         self._addresses.update((target.revision, target.addresses) for target in targets)
         check = partial(self._release_problems, slots)
-        admitted, refusal = await self._guard.admit(targets, _known(slots), check, [slots.root.service])
+        admitted, refusal = await self._guard.admit(targets, _known(slots), check)
         wanted = {target.revision for target in admitted} | slots.used()
         if not wanted <= slots.root.revisions:
             self._settled_at = now() + self._rollout.policy.settle_seconds

@@ -22,7 +22,7 @@ from bluegreen.backends.kubernetes.routers.istio.routes import (
 )
 from bluegreen.backends.kubernetes.routers.release_guard import options_of_all
 from bluegreen.backends.kubernetes.routers.revision_services import switched_services
-from bluegreen.backends.kubernetes.routers.service_settings import service_of
+from bluegreen.backends.kubernetes.workloads.live_services import service_of
 from bluegreen.core.snapshot import EVERYTHING, Foreign
 from bluegreen.core.spec import Rollout
 from bluegreen.errors import Problem

@@ -1,0 +1,74 @@
+"""Finds the port that a Service reaches in a pod, by the rules of Kubernetes' EndpointSlice controller."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any, Final
+
+from attrs import frozen
+
+from bluegreen.backends.kubernetes.client.kinds import Object
+from bluegreen.core.spec import Rollout
+
+type Port = tuple[int | str, str]
+"""A port's number or name, and its protocol."""
+
+TCP: Final = "TCP"
+_PROBES: Final = ("readinessProbe", "livenessProbe", "startupProbe")
+_HANDLERS: Final = ("httpGet", "tcpSocket", "grpc")
+
+
+@frozen
+class PodPorts:
+    """The ports that a pod declares or probes. `numbers` maps each of their names and numbers to the number."""
+
+    numbers: Mapping[Port, int]
+
+    @staticmethod
+    def of(pod: Mapping[str, Any]) -> PodPorts:
+        """Return the ports of a pod or a pod template. Of two ports with one name, the first counts."""
+        spec = pod.get("spec") or {}
+        sidecars = (init for init in spec.get("initContainers") or () if init.get("restartPolicy") == "Always")
+        numbers = dict[Port, int]()
+        for container in (*(spec.get("containers") or ()), *sidecars):
+            for port, number in _container_ports(container):
+                numbers.setdefault(port, number)
+        return PodPorts(numbers)
+
+    def find(self, target: Port) -> int | None:
+        """Return the port to which a Service with this target port connects, or None for an unknown name."""
+        return target[0] if isinstance(target[0], int) else self.numbers.get(target)
+
+    def lacks(self, target: Port) -> bool:
+        """Return True if the pod has no port with this name, or if it declares or probes only other numbers."""
+        return self.find(target) is None or (bool(self.numbers) and target not in self.numbers)
+
+
+def _container_ports(container: Object) -> Iterator[tuple[Port, int]]:
+    for port in container.get("ports") or ():
+        for key in filter(None, (port["containerPort"], port.get("name"))):
+            yield (key, port.get("protocol") or TCP), port["containerPort"]
+    for probe in filter(None, map(container.get, _PROBES)):
+        for handler in filter(None, map(probe.get, _HANDLERS)):
+            if isinstance(number := handler.get("port"), int):  # a name refers to a declared port
+                yield (number, TCP), number
+
+
+def target_ports(service: Object) -> list[Port]:
+    """Return a Service's target ports, in order."""
+    ports = service["spec"].get("ports") or ()
+    return [(port.get("targetPort") or port["port"], port.get("protocol") or TCP) for port in ports]
+
+
+def address_port(rollout: Rollout, pod: Mapping[str, Any], targets: Sequence[Port] = ()) -> int | None:
+    """Return the port for a pod's address, or None if it has none.
+
+    That is the port that the active Service's first TCP port reaches. `targets` are that Service's target ports in the
+    cluster. Without them the declared Service counts, and without that the first container port.
+    """
+    declared = (service for service in rollout.services if service.name == rollout.strategy.active_service)
+    targets = targets or [(port.target_port, port.protocol) for service in declared for port in service.ports]
+    if target := next((target for target in targets if target[1] == TCP), None):
+        return PodPorts.of(pod).find(target)
+    containers = (pod.get("spec") or {}).get("containers") or ()
+    return next((int(port["containerPort"]) for container in containers for port in container.get("ports") or ()), None)
