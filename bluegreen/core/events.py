@@ -134,7 +134,7 @@ class AttemptStalled:
 
 @frozen
 class OutageBegan:
-    """A revision that has live traffic, or should get it back, has no available replica."""
+    """A revision that has live traffic, or should get it back, has no available replica or lacks a port."""
 
 
 @frozen

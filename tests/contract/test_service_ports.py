@@ -26,7 +26,7 @@ async def is_held(shop: Shop, port: int | str) -> None:
     assert (view["down"], shop.served, shop.world.answering) == (False, ["v1"], "v1")
 
 
-async def is_down(shop: Shop, port: int) -> None:
+async def is_down(shop: Shop, port: int | str) -> None:
     async def says_why() -> bool:
         view = await shop.user.view()
         return view["down"] and f"Service shop targets port {port}" in view["message"]
@@ -127,5 +127,18 @@ async def test_a_gateway_gets_the_port_of_a_service_that_only_the_cluster_has(sh
         await shop.until(lambda: isinstance(gateway.state.active, str), "the gateway routes to v1")
         await shop.world.delete_service()
         await shop.settle()
+        await shop.user.stop()
+    assert gateway.ports == {8080}
+
+
+@scenario(needs=SERVICE)
+async def test_a_gateway_gets_no_other_port_in_place_of_an_unknown_name(shop: Shop) -> None:
+    login = {"name": "login", "image": "login:1", **declares(8080, name="login")}
+    await shop.world.set_target_port("login")
+    with shop.world.gateway() as gateway:
+        await shop.sync("v1", container=declares(3000), sidecars=[login], targetPort=None, routers=GATEWAY)
+        await shop.becomes("Healthy")
+        await shop.world.set_target_port("logon")
+        await is_down(shop, "logon")
         await shop.user.stop()
     assert gateway.ports == {8080}

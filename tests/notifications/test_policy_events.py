@@ -5,17 +5,19 @@ from collections.abc import AsyncGenerator
 from contextlib import asynccontextmanager
 from datetime import timedelta
 from types import SimpleNamespace
+from unittest.mock import patch
 
 import pytest
 from attrs import evolve
 
 from bluegreen import Degraded, Engine, Healthy, Paused, Rollout
 from bluegreen.backends.memory import World, backend_for
+from bluegreen.backends.memory.ports import MemoryWorkloads
 from bluegreen.controller.status.record_condition import needs_write
 from bluegreen.core.check_gate import with_hold
 from bluegreen.core.gates import CannotSay, No, Stage
 from bluegreen.core.record import PauseReason
-from bluegreen.core.snapshot import ApprovalDecision
+from bluegreen.core.snapshot import ApprovalDecision, MissingPort
 from bluegreen.core.spec import ApprovalRule, OnFailure
 from bluegreen.core.spec.windows import Window, WindowKind
 from bluegreen.notifications.policy.events import RecordChange, events_in, text_of
@@ -197,6 +199,21 @@ async def test_an_outage_is_announced_but_a_scale_up_from_zero_and_a_lost_record
         scene.world.fail(V1)
         assert await scene.take() == ["unhealthy"]
         assert f"revision {V1} (v1) has the live traffic, but no available replica" in text_of(scene.last[0])
+
+
+@virtual
+async def test_a_live_revision_that_lacks_a_port_is_announced() -> None:
+    observe = MemoryWorkloads.observe
+
+    async def without_port(self, declared):
+        port = MissingPort("edge", V1, "the port is missing", is_certain=True)
+        return evolve(await observe(self, declared), _missing_ports=(port,))
+
+    async with deployed() as scene:
+        with patch.object(MemoryWorkloads, "observe", without_port):
+            scene.world.touch("workloads")
+            assert await scene.take() == ["unhealthy"]
+        assert scene.last[0]["why"] == "the port is missing"
 
 
 @virtual

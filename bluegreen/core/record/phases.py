@@ -140,7 +140,7 @@ class UnmetNeed:
 class Findings:
     """The findings of the latest decision. The phase's message says the same in words.
 
-    - `outage`: a revision that should have live traffic has no available replica.
+    - `outage`: a revision that should have live traffic has no available replica, or lacks a port.
     - `rollback`: the progress of the rollback, if the attempt has failed and there is a stable revision.
     - `suspended`: the promotion waits because the rollout was scaled to zero.
     - `needs_operator`: the release is stalled, and does not recover by itself.

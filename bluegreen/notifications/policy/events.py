@@ -25,7 +25,7 @@ from bluegreen.core.events import (
 from bluegreen.core.gate_names import APPROVAL_GATE_PREFIX
 from bluegreen.core.gates import PROMOTION
 from bluegreen.core.json_values import printable
-from bluegreen.core.outages import unserved_routers, with_unready_reasons
+from bluegreen.core.outages import missing_port_text, unserved_routers, with_unready_reasons
 from bluegreen.core.record import Entry, EntryKind, Paused, Reason, Record, Rollback, elapsed
 from bluegreen.core.record.stable_order import stable_before
 from bluegreen.core.release_variables import container_images, main_image
@@ -132,6 +132,10 @@ def events_in(change: RecordChange) -> Iterator[ReleaseEvent]:
                 )
             case AttemptStalled(phase):
                 yield ReleaseEvent("unhealthy", change, after, "is not making progress", phase.why)
+            case OutageBegan() if why := missing_port_text(change.snapshot, after):
+                yield ReleaseEvent(
+                    "unhealthy", change, after, "has the live traffic, but lacks a port", why, is_outage=True
+                )
             case OutageBegan() if _has_lost_its_replicas(change):
                 summary = "has the live traffic, but no available replica"
                 why = with_unready_reasons("", after, change.snapshot)

@@ -1,7 +1,5 @@
 """A revision that lacks a port with live traffic is not promoted. If it is live, that is an outage."""
 
-from unittest.mock import AsyncMock
-
 import pytest
 from attrs import evolve
 
@@ -12,6 +10,7 @@ from bluegreen.core.outages import unserved_routers
 from bluegreen.core.record import Reason, Rollback
 from bluegreen.core.snapshot import MissingPort
 from bluegreen.core.spec import RevisionId
+from tests.core.decide.test_refusals import refuse
 from tests.support.worlds import V1, V2, V3, Play, Says, healthy, released
 
 TEXT = "the port is missing"
@@ -53,8 +52,8 @@ def test_a_long_hold_does_not_use_up_the_progress_deadline() -> None:
 
 def test_a_port_that_is_lost_just_before_the_switch_holds_it() -> None:
     play = healthy()
-    (router,) = play.backend.routers
-    router.prepare = AsyncMock()  # it is slow to add the revision
+    router = refuse(play, "edge", V2)
+    lacks(play, V3)  # the refusal is not reported, so the router is only slow to add the revision
     play.apply("v2")
     play.go(20)
     play.phase(Promoting)

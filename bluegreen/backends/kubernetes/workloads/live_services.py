@@ -14,7 +14,7 @@ from attrs import define, field
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import NotFound
 from bluegreen.backends.kubernetes.client.kinds import DESTINATION_RULE, SERVICE
-from bluegreen.backends.kubernetes.workloads.pod_ports import TCP, PodPorts, Port, target_ports
+from bluegreen.backends.kubernetes.workloads.pod_ports import TCP, PodPorts, Port, address_targets, target_ports
 from bluegreen.core.snapshot import MissingPort, Slot
 from bluegreen.core.spec import RevisionId, Rollout, RouterSpec
 
@@ -47,10 +47,17 @@ class LiveServices:
             for revision in revisions:
                 for name in await self._names(router, revision):
                     targets = await self.targets(name)
-                    if router.kind not in LABEL_ROUTERS:  # it uses only the port of the pods' addresses
-                        targets = [target for target in targets if target[1] == TCP][:1]
+                    targets = targets if router.kind in LABEL_ROUTERS else address_targets(targets)
                     missing += _missing_ports(router.name, name, targets, revision, revisions)
         return tuple(missing)
+
+    def portless(self, revision: RevisionId) -> Iterator[MissingPort]:
+        """Yield the port for each router that gets no address of a revision, because its pods have no such port."""
+        service = self.rollout.strategy.active_service
+        for target in address_targets(self.read[service]):
+            for router in self.rollout.policy.routers:
+                if router.kind not in LABEL_ROUTERS:
+                    yield MissingPort(router.name, revision, _text(service, target, revision), is_certain=True)
 
     async def _names(self, router: RouterSpec, revision: RevisionId) -> Sequence[str]:
         """Return the Services whose target ports apply to the router's live traffic to this revision."""
@@ -81,9 +88,12 @@ def _missing_ports(
     is_certain = not any(map(own.find, targets))
     for target in filter(own.lacks, targets):
         if owners := frozenset(other for other, ports in others.items() if target in ports.numbers):
-            port = target[0] if target[1] == TCP else f"{target[0]}/{target[1]}"
-            text = f"Service {service} targets port {port}, which revision {revision} does not declare"
-            yield MissingPort(router, revision, text, owners, is_certain)
+            yield MissingPort(router, revision, _text(service, target, revision), owners, is_certain)
+
+
+def _text(service: str, target: Port, revision: RevisionId) -> str:
+    port = target[0] if target[1] == TCP else f"{target[0]}/{target[1]}"
+    return f"Service {service} targets port {port}, which revision {revision} does not declare"
 
 
 def service_of(host: str, namespace: str) -> str:

@@ -60,15 +60,20 @@ def target_ports(service: Object) -> list[Port]:
     return [(port.get("targetPort") or port["port"], port.get("protocol") or TCP) for port in ports]
 
 
+def address_targets(targets: Sequence[Port]) -> list[Port]:
+    """Return the target port that pod addresses use, if there is one. It is the first with TCP."""
+    return [target for target in targets if target[1] == TCP][:1]
+
+
 def address_port(rollout: Rollout, pod: Mapping[str, Any], targets: Sequence[Port] = ()) -> int | None:
     """Return the port for a pod's address, or None if it has none.
 
-    That is the port that the active Service's first TCP port reaches. `targets` are that Service's target ports in the
+    That is the port that the active Service reaches. `targets` are that Service's target ports in the
     cluster. Without them the declared Service counts, and without that the first container port.
     """
     declared = (service for service in rollout.services if service.name == rollout.strategy.active_service)
     targets = targets or [(port.target_port, port.protocol) for service in declared for port in service.ports]
-    if target := next((target for target in targets if target[1] == TCP), None):
+    for target in address_targets(targets):
         return PodPorts.of(pod).find(target)
     containers = (pod.get("spec") or {}).get("containers") or ()
     return next((int(port["containerPort"]) for container in containers for port in container.get("ports") or ()), None)

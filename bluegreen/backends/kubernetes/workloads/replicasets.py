@@ -159,6 +159,10 @@ class ReplicaSets:
         port_of = partial(address_port, rollout, targets=self._targets) if addressed else None
         states = tuple(_state(replica_set, pods, port_of, clock_s) for replica_set in listing.replica_sets)
         missing_ports = await services.missing_ports(await self._ports(listing))
+        for replica_set in listing.replica_sets:
+            # Only the pods show that no injected container has a port whose name is in no template.
+            if port_of and (own := pods_of(replica_set, pods or ())) and not any(map(port_of, own)):
+                missing_ports += tuple(services.portless(replica_set.id))
         self._services = tuple(services.read)
         states = tuple(
             with_readiness_gates(state, pods_of(replica_set, pods or ()), rollout)
