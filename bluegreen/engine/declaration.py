@@ -13,6 +13,7 @@ from bluegreen.core.history import note_declaration
 from bluegreen.core.record import Record
 from bluegreen.core.snapshot import WorkloadsState
 from bluegreen.core.spec import RevisionId, Rollout
+from bluegreen.core.spec.omitted_policy import require_routers_kept
 from bluegreen.engine.driver import Driver
 from bluegreen.errors import IllegalCommand, Problem, RecordConflict, SpecError
 from bluegreen.ports import Backend, Stored
@@ -45,6 +46,12 @@ async def revision_to_apply(backend: Backend, rollout: Rollout, stored: Stored) 
     return (await backend.workloads.observe(rollout)).template
 
 
+def check_replacement(stored: Stored, rollout: Rollout) -> None:
+    """Raise `SpecError` if `rollout`, a complete new one, must not replace the stored one."""
+    if stored.rollout is not None:
+        require_routers_kept(rollout.policy, stored.rollout.policy.routers)
+
+
 async def declare(
     driver: Driver,
     name: str,
@@ -70,6 +77,8 @@ async def declare(
         if rollout.name != name:
             message = f"this engine manages {name!r}, not {rollout.name!r}"
             raise SpecError([Problem(("metadata", "name"), message, "use a separate engine for each rollout")])
+        if applied:
+            check_replacement(stored, rollout)
         declarer = declarer_of(backend)
         if declarer and (applied or stored.rollout is None or rollout.template != stored.rollout.template):
             rollout = await declarer.declare(rollout, stored.rollout, applied=applied)

@@ -66,9 +66,8 @@ class EffectivePolicy:
                 sources |= {f"{key}/{entry.metric.name}.{name}": setting.source for name, setting in settings.items()}
         gates = merged.pop("gates", ())
         values = {snake_case(name.replace(".", "_")): value for name, value in merged.items()}
-        return RolloutPolicy(
-            **values, declared_gates=gates, sources=sources, version=self.own.version if self.own else None
-        )
+        version = self.own.version if self.own else None
+        return RolloutPolicy(**values, declared_gates=gates, sources=sources, version=version, _is_omitted=not self.own)
 
     def place(self, path: Path) -> Field | None:
         """Return the manifest field that sets the policy value at `path`, so that an error can point at it.

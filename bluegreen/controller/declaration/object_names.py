@@ -17,7 +17,8 @@ from attrs import asdict, field, frozen
 from bluegreen.backends.kubernetes.client.kinds import PLAIN_NAME, Object
 from bluegreen.backends.kubernetes.rollout_client import conditions_by_type, is_written_by_argo
 from bluegreen.controller.status.conditions import Condition, merge_conditions
-from bluegreen.core.spec import Rollout
+from bluegreen.core.record import Record, active_routes
+from bluegreen.core.spec import Rollout, RouterSpec
 
 NAMES: Final = "bluegreen.dev/Names"
 """The type of the status condition whose message holds the names."""
@@ -65,6 +66,12 @@ class ObjectNames:
     def services(self) -> set[str]:
         """The names of all Services."""
         return {name for fields in (self.strategy, *self.routers.values()) for name in fields.values()}
+
+    def router_specs(self, record: Record) -> list[RouterSpec]:
+        """Return the routers of the last usable spec. If any has another kind than `service`, only names are known."""
+        if self.routers or not self.strategy:
+            return [RouterSpec(name=name, options=options) for name, options in self.routers.items()]
+        return [RouterSpec("", route.name) for route in active_routes(record) if route.name != RouterSpec().name]
 
     def update_conditions(self, conditions: Sequence[Any], now: datetime) -> list[Any]:
         """Return a copy of a Rollout's status `conditions` that stores these names."""

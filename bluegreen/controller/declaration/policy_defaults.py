@@ -29,6 +29,7 @@ from bluegreen.controller.declaration.fallback_rollout import (
     has_had_dependencies,
     with_windows,
 )
+from bluegreen.controller.declaration.object_names import stored_names
 from bluegreen.controller.declaration.spec_reader import SpecReader
 from bluegreen.controller.runtime.cached_client import CachedClient
 from bluegreen.controller.status.conditions import Condition, merge_conditions
@@ -36,6 +37,7 @@ from bluegreen.controller.status.parser import conditions_in
 from bluegreen.core.gates import Stage
 from bluegreen.core.record import NO_REVISION, Record
 from bluegreen.core.spec import Rollout, RouterSpec
+from bluegreen.core.spec.omitted_policy import require_routers_kept
 from bluegreen.errors import PermanentBackendError, RecordConflict
 from bluegreen.manifests import Loaded
 from bluegreen.manifests.kinds.policy import DefaultFor
@@ -115,6 +117,8 @@ class AttemptDefaults:
             stages = set(Stage)
             lacks_after = has_had_dependencies(record)
             self.again_s = AGAIN_S
+        if record is not None:
+            require_routers_kept(loaded.rollouts[0].policy, stored_names(declared).router_specs(record))
         before = self._logged_problem
         self._logged_problem = why
         if why and why != before:

@@ -18,6 +18,7 @@ from bluegreen.core.units import backoff_s
 from bluegreen.deployment.backend_settings import backend_settings
 from bluegreen.deployment.engines.host import EngineHost
 from bluegreen.deployment.engines.opener import BackendOpener
+from bluegreen.engine.declaration import check_replacement
 from bluegreen.engine.engine import Engine, driver_of
 from bluegreen.engine.events import Observer
 from bluegreen.engine.providers import FUNCTION
@@ -132,7 +133,7 @@ class ManagedRollout:
             backend = successor.backend
             if self.engine:  # it is stopped only for a rollout that can replace it
                 validate(rollout, backend, running=True)
-                await backend.records.load()
+                check_replacement(await backend.records.load(), rollout)
                 if backend.prepare is not None:
                     await backend.prepare(rollout)
             await self._stop()  # it must not release the new rollout with the old routers
@@ -144,6 +145,7 @@ class ManagedRollout:
             if engine is None:
                 raise
             validate(rollout, engine.backend, running=False)
+            check_replacement(await engine.backend.records.load(), rollout)
             await self._stop()
             engine = await self._start(rollout, desired, take_over)
         await driver_of(engine).decided()
