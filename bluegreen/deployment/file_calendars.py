@@ -71,11 +71,10 @@ async def check_calendars(
 
     namespace = rollout.namespace
     declared = [calendar_of(body) for body in objects if body.get("kind") == "ReleaseCalendar"]
-    by_name = (
-        entry.calendar for entry in declared if entry.selects(namespace, {}) and not entry.needs_labels(namespace)
-    )
+    # Without the namespace's labels, a calendar that selects by them may be a freeze of this namespace.
+    possible = (entry.calendar for entry in declared if entry.needs_labels(namespace) or entry.selects(namespace, {}))
     if not declared or (calendars := await store.calendars()) is None:
-        return tuple(by_name)
+        return tuple(possible)
     uninstalled = list[Calendar]()
     now = datetime.now(UTC)
     due = now + timedelta(seconds=rollout.progress_deadline_seconds + rollout.strategy.auto_promotion_seconds)
@@ -92,20 +91,19 @@ async def check_calendars(
             may_apply = labels is None or entry.selects(namespace, labels)
             if is_installed or not may_apply:
                 continue
-            uninstalled += [] if labels is None else [entry.calendar]
+            uninstalled.append(entry.calendar)
             if (closes := _first_closed(entry.calendar, opens)) is None:
                 continue
             problem = hold_line(entry) or f"promotion would be held from {closes:%Y-%m-%d %H:%M} UTC"
             problem += f", but this version of ReleaseCalendar {entry.calendar.name} is not installed"
-            if labels is not None and closes <= max(due, opens) and not closure(in_force, closes):
+            if closes <= max(due, opens) and not closure(in_force, closes):
                 name = f"{namespace}/{rollout.name}"
                 caveat = _MAY_BE_RUNNING.format(name=name) if await store.controlled(name) else ""
                 raise CommandError(f"{problem}; nothing was applied: {remedy}, or leave it out of the files{caveat}")
-            effect = "it holds nothing" if labels is None else "a controller or another command ignores it"
-            report(f"warning: {problem}, so {effect}: {remedy}")
+            report(f"warning: {problem}, so a controller or another command ignores it: {remedy}")
     except (PermanentBackendError, SpecError) as error:  # they may be installed, or the release may be a rollback
         report(f"warning: cannot check whether the ReleaseCalendars in the files are installed: {error}")
-        return tuple(by_name)
+        return tuple(possible)
     return tuple(uninstalled)
 
 

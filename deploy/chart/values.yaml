@@ -52,5 +52,5 @@ features:
   ingressWeights: false
   # `approvals` in a policy, on Kubernetes 1.30 or newer
   approvals: false
-  # All ServiceAccounts may read ReleaseCalendars, so that freezes apply to pipelines
+  # All authenticated accounts may read ReleaseCalendars, which every release needs
   calendar-readers: true

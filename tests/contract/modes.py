@@ -44,6 +44,10 @@ EXCLUSIONS: Final = {
         ("controller", "engines"), "commands only ask the controller or the operator, and never do the work themselves"
     ),
     "eviction": {"machine": "nothing evicts a process"},
+    "RBAC": {"machine": "one machine has no accounts: the owner of the state directory can read all of it"},
+    "a job on a cluster": dict.fromkeys(
+        ("machine", "controller", "engines"), "only such a job combines its own files with an account's permissions"
+    ),
 }
 """What a scenario may need, the modes that lack it, and why. An entry also covers its mode on the real cluster."""
 

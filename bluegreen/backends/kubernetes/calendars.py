@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import logging
 from collections.abc import Mapping
 from contextlib import aclosing
 from typing import TYPE_CHECKING, Final
@@ -22,7 +21,10 @@ if TYPE_CHECKING:
     from bluegreen.manifests.kinds.windows import DeclaredCalendar
 
 _DISCOVERY: Final = Kind(RELEASE_CALENDAR.version, "APIResourceList", "")
-log = logging.getLogger("bluegreen")
+_GRANT: Final = (
+    "ask a cluster administrator to apply the ClusterRole bluegreen-calendars and its binding from bluegreen install, "
+    "or the output of bluegreen rbac --calendars"
+)
 
 
 @frozen
@@ -42,16 +44,18 @@ class CalendarList:
         """Return True if a selector depends on the labels of this namespace."""
         return any(entry.needs_labels(namespace) for entry in self.calendars)
 
-    def invalid_error(self) -> PermanentBackendError | None:
-        """Return the error that holds all promotions if a calendar is invalid, because it may be meant as a freeze."""
+    def error(self) -> PermanentBackendError | None:
+        """Return the error that holds all promotions if a calendar is unreadable or invalid: it may be a freeze."""
+        if self.forbidden:
+            return PermanentBackendError("this account may not list releasecalendars.bluegreen.dev", remedy=_GRANT)
         if not self.invalid:
             return None
         return PermanentBackendError(self.invalid[0], remedy="correct or delete that calendar")
 
-    def selected(self, namespace: str, labels: Mapping[str, str] | None) -> tuple[Calendar, ...]:
-        """Return the calendars that apply to a namespace. If `labels` is None, omit those that depend on them."""
-        decided = (entry for entry in self.calendars if labels is not None or not entry.needs_labels(namespace))
-        return tuple(entry.calendar for entry in decided if entry.selects(namespace, labels or {}))
+    async def selected(self, api: Api, namespace: str) -> tuple[Calendar, ...]:
+        """Return the calendars that apply to a namespace. Raises `BackendError` if they need its unreadable labels."""
+        labels = await namespace_labels(api, namespace) if self.needs_labels(namespace) else {}
+        return tuple(entry.calendar for entry in self.calendars if entry.selects(namespace, labels))
 
 
 class CalendarLister:
@@ -126,41 +130,23 @@ def _parse(body: Object) -> DeclaredCalendar | str:
 class ClusterCalendars:
     """The calendars of a rollout that runs without the controller. Calling it returns those that apply.
 
-    A calendar that the account may not read is left out. With `warns`, each such case is logged once. A temporary
-    failure or an invalid calendar raises `BackendError`, which holds the promotion until a read succeeds.
+    A calendar that is unreadable or invalid raises `BackendError`, which holds the promotion until a read succeeds.
     """
 
     call_timeout_s = CALL_TIMEOUT_S
 
-    def __init__(self, api: Api, *, warns: bool) -> None:
+    def __init__(self, api: Api) -> None:
         self._api = api
         self._lister = CalendarLister(api)
-        self._warns = warns
-        self._warned = set[str]()
         self._seen = LastObserved("")
 
     async def __call__(self, rollout: Rollout) -> tuple[Calendar, ...]:
         """Return the rollout's calendars, from uncached reads."""
-        namespace = rollout.namespace
-        remedy = "bluegreen rbac --calendars prints the permissions"
-        labels = None
-        try:
-            listed = await self._lister.read()
-            if listed.needs_labels(namespace):
-                try:
-                    labels = await namespace_labels(self._api, namespace)
-                except Forbidden:
-                    cause = f"this account may not get namespace {namespace}"
-                    self._warn(f"release calendars that select namespaces by label are ignored: {cause}; {remedy}")
-        except PermanentBackendError as error:
-            self._warn(f"release calendars and freezes are ignored: {error}")
-            return ()
-        if listed.forbidden:
-            self._warn(f"release calendars and freezes are ignored: this account may not list them; {remedy}")
-        calendars = listed.selected(namespace, labels)
+        listed = await self._lister.read()
+        calendars = await listed.selected(self._api, rollout.namespace)
         self._seen.observe(listed.version if calendars or listed.invalid else "")
-        if invalid := listed.invalid_error():
-            raise invalid
+        if error := listed.error():
+            raise error
         return calendars
 
     async def changed(self) -> None:
@@ -168,8 +154,3 @@ class ClusterCalendars:
         version = self._seen.wait()
         self._seen.value = ""
         await (wait_for_calendars(self._api, version) if version else asyncio.Event().wait())
-
-    def _warn(self, message: str) -> None:
-        if self._warns and message not in self._warned:
-            self._warned.add(message)
-            log.warning("%s", message)

@@ -233,7 +233,7 @@ def install(
 @click.command("rbac")
 @manifest_option
 @click.option("--account", default="bluegreen", show_default=True, help="Name of the ServiceAccount.")
-@click.option("--calendars", is_flag=True, help="Add a ClusterRole to read release calendars, so that freezes apply.")
+@click.option("--calendars", is_flag=True, help="Add a ClusterRole to read release calendars, which releases need.")
 @checking_command
 async def rbac(common: CommonOptions, screen: Screen, files: tuple[str, ...], account: str, calendars: bool) -> Exit:
     """Print the ServiceAccount, Role and RoleBinding needed to release a manifest.

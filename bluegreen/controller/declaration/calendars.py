@@ -14,14 +14,14 @@ from datetime import datetime
 from typing import Final
 
 from bluegreen.backends.kubernetes.cache.informer import CacheMiss, Mark
-from bluegreen.backends.kubernetes.calendars import CalendarList, CalendarLister, namespace_labels, wait_for_calendars
+from bluegreen.backends.kubernetes.calendars import CalendarList, CalendarLister, wait_for_calendars
 from bluegreen.backends.kubernetes.client.api import CALL_TIMEOUT_S, Api
 from bluegreen.backends.kubernetes.client.kinds import RELEASE_CALENDAR
 from bluegreen.controller.runtime.cached_client import CachedClient
 from bluegreen.core.snapshot import Unobserved
 from bluegreen.core.spec import Rollout
 from bluegreen.core.spec.windows import Calendar
-from bluegreen.errors import BackendError, PermanentBackendError
+from bluegreen.errors import BackendError
 
 CALENDARS: Final[Mark] = f"{RELEASE_CALENDAR.plural}.{RELEASE_CALENDAR.group} "
 """The mark of the rollouts that are reconciled when a calendar changes."""
@@ -29,24 +29,18 @@ UNAVAILABLE_S: Final = 30.0
 """Seconds between two reads while the CRD is missing or the permission is lacking."""
 RETRY_S: Final = 5.0
 """Seconds until the next read after a failed read or watch."""
-_REMEDY: Final = "apply the output of bluegreen install again, which grants the permission"
 log = logging.getLogger("bluegreen")
 
 
 class CalendarCache:
-    """The calendars of all rollouts of a controller. `on_change` is called when a read has a new result.
-
-    A controller for one namespace (`namespaced`) usually has only a Role, which cannot grant access to calendars. If it
-    may not list them, none apply. For any other controller, that holds all promotions.
-    """
+    """The calendars of all rollouts of a controller. `on_change` is called when a read has a new result."""
 
     call_timeout_s = CALL_TIMEOUT_S
 
-    def __init__(self, api: Api, on_change: Callable[[], None], *, namespaced: bool = False) -> None:
+    def __init__(self, api: Api, on_change: Callable[[], None]) -> None:
         self._api = api
         self._lister = CalendarLister(api)
         self._on_change = on_change
-        self._namespaced = namespaced
         self._listed: CalendarList | None = None
         """The result of the last read, or None if it failed."""
         self._logged = ""
@@ -63,8 +57,8 @@ class CalendarCache:
         """Return the rollout's calendars, from uncached reads. Raises `BackendError` if any is unknown."""
         try:
             listed = await self._refresh()
-            error = self._error(listed)
-            calendars = () if error else await _selected(listed, self._api, rollout.namespace)
+            error = listed.error()
+            calendars = () if error else await listed.selected(self._api, rollout.namespace)
         except BaseException:  # the engine cancels a slow read
             self._unread.add(rollout.namespace)
             raise
@@ -79,9 +73,9 @@ class CalendarCache:
             cache.marks.add(CALENDARS)
         if self._listed is None or rollout.namespace in self._unread:
             raise CacheMiss("the release calendars have not been read")
-        if error := self._error(self._listed):
+        if error := self._listed.error():
             return Unobserved(now, str(error), permanent=True)
-        return await _selected(self._listed, cache, rollout.namespace)
+        return await self._listed.selected(cache, rollout.namespace)
 
     @asynccontextmanager
     async def watching(self) -> AsyncGenerator[None]:
@@ -130,26 +124,8 @@ class CalendarCache:
             self._on_change()
         return listed
 
-    def _error(self, listed: CalendarList) -> PermanentBackendError | None:
-        """Return the reason why no promotion may start, or None."""
-        if listed.forbidden and not self._namespaced:
-            return PermanentBackendError("the controller may not list releasecalendars.bluegreen.dev", remedy=_REMEDY)
-        return listed.invalid_error()
-
     def _log(self, listed: CalendarList) -> None:
-        message = ""
-        if error := self._error(listed):
-            message = f"promotions are held because the release calendars cannot be read: {error}"
-        elif listed.forbidden:
-            message = (
-                "release calendars and freezes do not apply: this controller manages one namespace, and may not list "
-                "releasecalendars.bluegreen.dev; see docs/how-to/windows-and-approvals.md"
-            )
+        message = str(listed.error() or "")
         if message and message != self._logged:
-            log.warning("%s", message)
+            log.warning("promotions are held because the release calendars cannot be read: %s", message)
         self._logged = message
-
-
-async def _selected(listed: CalendarList, api: Api, namespace: str) -> tuple[Calendar, ...]:
-    labels = await namespace_labels(api, namespace) if listed.needs_labels(namespace) else None
-    return listed.selected(namespace, labels)

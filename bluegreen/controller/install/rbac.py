@@ -78,7 +78,7 @@ FEATURES: Final[Mapping[str, str]] = {
     "gatewayApi": "routers of kind `gatewayApi`",
     "ingressWeights": "routers of kind `ingressWeights`",
     APPROVALS: "`approvals` in a policy, on Kubernetes 1.30 or newer",
-    CALENDAR_READERS: "all ServiceAccounts may read ReleaseCalendars, so that freezes apply to pipelines",
+    CALENDAR_READERS: "all authenticated accounts may read ReleaseCalendars, which every release needs",
 }
 """A description of each feature whose RBAC permissions are optional."""
 USUAL: Final = ("istio", "job", "Deployment", "PodTemplate", "Secret", "notifications", CALENDAR_READERS)

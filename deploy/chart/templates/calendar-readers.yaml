@@ -16,5 +16,5 @@ metadata:
   labels: {app.kubernetes.io/part-of: bluegreen}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: 'bluegreen-calendars:{{ .Release.Namespace }}'}
 subjects:
-- {apiGroup: rbac.authorization.k8s.io, kind: Group, name: 'system:serviceaccounts'}
+- {apiGroup: rbac.authorization.k8s.io, kind: Group, name: 'system:authenticated'}
 {{- end }}

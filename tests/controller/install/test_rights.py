@@ -70,7 +70,7 @@ def test_each_cluster_role_for_users_can_list_calendars_for_the_note_about_a_fre
         assert any("releasecalendars" in rule["resources"] and "list" in rule["verbs"] for rule in role["rules"])
 
 
-def test_only_a_cluster_wide_installation_grants_anything_to_all_service_accounts() -> None:
-    assert "system:serviceaccounts" in printed()
-    assert "system:serviceaccounts" not in printed("--without=calendar-readers") + printed("--namespaced")
+def test_only_a_cluster_wide_installation_grants_anything_to_all_accounts() -> None:
+    assert "system:authenticated" in printed()
+    assert "system:authenticated" not in printed("--without=calendar-readers") + printed("--namespaced")
     assert CliRunner().invoke(program, ["install", "--namespaced", "--with=calendar-readers"]).exit_code == 2

@@ -1,0 +1,66 @@
+"""Real accounts with only the printed permissions, on a real API server."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+
+import pytest
+import yaml
+
+from bluegreen.backends.kubernetes.client.api import connect
+from bluegreen.controller.install import calendar_readers
+from bluegreen.controller.manager import ManagerOptions, run_manager
+from bluegreen.manifests import load_path
+from tests.backends.kubernetes.test_rbac import allowed
+from tests.cluster.cluster import Cluster
+from tests.controller.program import installed
+from tests.controller.test_calendars import MANIFEST, bluegreen, install_calendars
+from tests.controller.world import RBAC, World, beside, template
+
+pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.nightly]
+
+
+def person(cluster: Cluster, manifest: Path, folder: Path) -> Path:
+    """Return the kubeconfig of a user who is not a ServiceAccount, and has the Role from `bluegreen rbac`."""
+    allowed(cluster, "default", [load_path(manifest)], folder)
+    role = {"kind": "Role", "name": "bluegreen"}
+    binding = {"metadata": {"name": "ada"}, "roleRef": role, "subjects": [{"kind": "User", "name": "ada"}]}
+    cluster.ask("POST", f"/apis/{RBAC}/v1/namespaces/default/rolebindings", json.dumps(binding))
+    access = yaml.safe_load(cluster.kubeconfig.read_text())
+    access["users"][0]["user"]["as"] = "ada"
+    (folder / "ada").write_text(yaml.safe_dump(access))
+    return folder / "ada"
+
+
+def let_all_read_calendars(cluster: Cluster) -> None:
+    for body in calendar_readers("bluegreen"):
+        cluster.ask("POST", f"/apis/{RBAC}/v1/{body['kind'].lower()}s", json.dumps(body))
+
+
+def test_a_person_with_the_role_obeys_a_freeze(own_cluster: Cluster, tmp_path: Path) -> None:
+    file = tmp_path / "till.yaml"
+    file.write_text(MANIFEST % "v1")
+    ada = person(own_cluster, file, tmp_path)
+    install_calendars(own_cluster)
+    bluegreen(own_cluster.kubeconfig, "freeze", "--why", "outage")
+    assert "releasecalendars" in bluegreen(ada, "run", "-f", str(file), code=4)
+    let_all_read_calendars(own_cluster)
+    assert "bluegreen-freeze (outage)" in bluegreen(ada, "run", "-f", str(file), code=4)
+    bluegreen(own_cluster.kubeconfig, "unfreeze")
+    bluegreen(ada, "run", "-f", str(file))
+
+
+async def test_a_namespaced_controller_promotes_once_it_may_list_calendars(
+    own_cluster: Cluster, tmp_path: Path
+) -> None:
+    install_calendars(own_cluster)
+    access = installed(own_cluster, "default", tmp_path, namespaced=True)
+    options = ManagerOptions(str(access), namespace="default", instance="test", metrics_port=0, leader_elect=False)
+    async with connect(kubeconfig=str(own_cluster.kubeconfig)) as api:
+        with beside(run_manager(options)):
+            shop = await World(api, "default", "test").declare(template("v1"))
+            await shop.becomes("Progressing", "may not list releasecalendars")
+            let_all_read_calendars(own_cluster)
+            await shop.scale(2)  # any step reads the calendars again, sooner than the periodic retry
+            await shop.becomes("Healthy")
