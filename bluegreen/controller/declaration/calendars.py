@@ -50,6 +50,7 @@ class CalendarCache:
         self._succeeded = 0
         """The number of the last read that succeeded."""
         self._available = asyncio.Event()
+        self._watch_timeout: asyncio.Timeout | None = None
         self._unread = set[str]()
         """The namespaces for which the last read failed. The cache must not contradict that."""
 
@@ -91,7 +92,7 @@ class CalendarCache:
         while True:
             try:
                 if version := (await self._refresh()).version:
-                    await wait_for_calendars(self._api, version)
+                    await self._wait_for_change(version)
                 else:
                     self._available.clear()
                     with suppress(TimeoutError):
@@ -101,6 +102,15 @@ class CalendarCache:
                 if not isinstance(error, BackendError):
                     log.exception("the watch on releasecalendars failed and will be restarted")
                 await asyncio.sleep(RETRY_S)
+
+    async def _wait_for_change(self, version: str) -> None:
+        """Wait until a calendar changes, or a read is forbidden: a watch does not report the permission's return."""
+        try:
+            with suppress(TimeoutError):
+                async with asyncio.timeout(None) as self._watch_timeout:
+                    await wait_for_calendars(self._api, version)
+        finally:
+            self._watch_timeout = None
 
     async def _refresh(self) -> CalendarList:
         """Return the result of a read that started after this call. Concurrent callers share one read."""
@@ -119,6 +129,8 @@ class CalendarCache:
             self._succeeded = self._reads
         if listed.version:
             self._available.set()
+        elif self._watch_timeout and not self._watch_timeout.expired():
+            self._watch_timeout.reschedule(0)
         if listed != previous:
             self._log(listed)
             self._on_change()
