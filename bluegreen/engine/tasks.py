@@ -24,7 +24,7 @@ from bluegreen.engine.known_secrets import KnownSecrets
 from bluegreen.engine.providers import find_provider
 from bluegreen.engine.secrets import secrets_of
 from bluegreen.engine.unexpected_errors import UnexpectedErrors
-from bluegreen.errors import BackendError, PermanentBackendError, error_text, is_permanent
+from bluegreen.errors import BackendError, PermanentBackendError, error_text, is_permanent, is_unexpected
 from bluegreen.io.version import installation_problem
 from bluegreen.ports import Backend, Hooks, MetricProvider, NoData, Reading
 from bluegreen.ports.abilities import secret_refs_of
@@ -35,6 +35,7 @@ from bluegreen.ports.masking import in_result
 from bluegreen.ports.measured_release import set_measured_release
 from bluegreen.ports.metric_secrets import allow_secrets
 from bluegreen.ports.task_obstacles import listen_for_obstacles, report_obstacle
+from bluegreen.ports.withheld_text import WITHHOLDS_TEXT
 
 POLL_S = 0.5
 """Seconds between polls of a running hook."""
@@ -227,6 +228,8 @@ class Tasks:
                 )
         except Exception as error:
             what = f"{task.key.run} {task.key.metric}".rstrip()
+            if WITHHOLDS_TEXT.get() and is_unexpected(error):  # a library's exception may quote the response
+                secrets["exception"] = str(error)
             self._unexpected.log(what, error, partial(self.known_secrets.masked_text, secrets))
             message = error_text(error, task.timeout_s)
             retry = not is_permanent(error)

@@ -7,6 +7,7 @@ It is started when the first test asks for it. `BLUEGREEN_CLUSTER` names one tha
 
 from __future__ import annotations
 
+import json
 import os
 from collections.abc import AsyncGenerator, Generator, Iterator
 from contextlib import ExitStack, contextmanager, suppress
@@ -18,6 +19,7 @@ import pytest
 
 from bluegreen.backends.kubernetes.cache.informer import Informers
 from bluegreen.backends.kubernetes.client.api import Api, connect
+from bluegreen.controller.install import calendar_readers
 from tests.cluster.cache import Missing
 from tests.cluster.cluster import Cluster
 from tests.cluster.control_plane import ControlPlane, control_plane
@@ -71,7 +73,12 @@ def cluster(pytestconfig: pytest.Config) -> Iterator[Cluster]:
     """The cluster that all tests share, which knows Argo's kinds. Whoever wants to break it takes `own_cluster`."""
     with skipping(), ExitStack() as stack:
         there = network(pytestconfig)
-        yield Cluster(Path(RUNNING), there) if RUNNING else stack.enter_context(control_plane(there, argo=True))
+        shared = Cluster(Path(RUNNING), there) if RUNNING else stack.enter_context(control_plane(there, argo=True))
+        # Any test may install the CRD of the calendars, and an account that may not list them then promotes nothing.
+        for body in calendar_readers("tests"):
+            path = f"/apis/{body['apiVersion']}/{body['kind'].lower()}s/{body['metadata']['name']}?fieldManager=tests"
+            shared.ask("PATCH", path, json.dumps(body), content="application/apply-patch+yaml")
+        yield shared
 
 
 @pytest.fixture

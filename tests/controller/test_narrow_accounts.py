@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import json
+import threading
+from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 
 import pytest
@@ -64,3 +66,38 @@ async def test_a_namespaced_controller_promotes_once_it_may_list_calendars(
             let_all_read_calendars(own_cluster)
             await shop.scale(2)  # any step reads the calendars again, sooner than the periodic retry
             await shop.becomes("Healthy")
+
+
+def test_a_response_that_quotes_a_secret_of_the_pods_is_not_shown(own_cluster: Cluster, tmp_path: Path) -> None:
+    url = "postgres://till:tangerine-42@db/till"
+
+    class Health(BaseHTTPRequestHandler):
+        def do_GET(self) -> None:
+            self.send_response(400)
+            self.end_headers()
+            self.wfile.write(f"cannot connect to {url}".encode())
+
+    def write(version: str) -> None:
+        rollout, service = yaml.safe_load_all(MANIFEST % version)
+        rollout["spec"]["template"]["spec"]["containers"][0]["envFrom"] = [{"secretRef": {"name": "db"}}]
+        rollout["spec"]["strategy"]["blueGreen"]["prePromotionAnalysis"] = {"templates": [{"templateName": "health"}]}
+        web = {"url": f"http://127.0.0.1:{server.server_port}/"}
+        metric = {"name": "health", "successCondition": "result == 'ok'", "provider": {"web": web}}
+        head = {"apiVersion": "argoproj.io/v1alpha1", "kind": "AnalysisTemplate", "metadata": {"name": "health"}}
+        file.write_text(yaml.safe_dump_all([rollout, service, {**head, "spec": {"metrics": [metric]}}]))
+
+    file = tmp_path / "till.yaml"
+    secret = {"metadata": {"name": "db"}, "stringData": {"URL": url}}
+    own_cluster.ask("POST", "/api/v1/namespaces/default/secrets", json.dumps(secret))
+    with HTTPServer(("127.0.0.1", 0), Health) as server:
+        threading.Thread(target=server.serve_forever).start()
+        try:
+            write("v1")
+            ada = person(own_cluster, file, tmp_path)
+            bluegreen(ada, "run", "-f", str(file))
+            write("v2")
+            output = bluegreen(ada, "run", "-f", str(file), code=3)
+        finally:
+            server.shutdown()
+    assert "HTTP 400" in output
+    assert "tangerine" not in output + str(own_cluster.ask("GET", "/api/v1/namespaces/default/configmaps"))

@@ -1,6 +1,7 @@
 """Every secret of a rollout is masked in the results of all its hooks and measurements."""
 
 import asyncio
+from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
@@ -47,7 +48,7 @@ def record_after(folder: Path, old: Any, new: Any, result: Any = None, **fields:
     async def measure(_query: Any) -> Any:
         if isinstance(result, Exception):
             raise result
-        return result
+        return next(result) if isinstance(result, Iterator) else result
 
     async def main() -> Record:
         world = memory.World(first)

@@ -17,6 +17,7 @@ from bluegreen.errors import BackendError, PermanentBackendError
 from bluegreen.io.http_client import HttpFailure, HttpFailureKind
 from bluegreen.io.proxy_environment import PROXY_LOGIN
 from bluegreen.io.retry_after import retry_after_s
+from bluegreen.ports.withheld_text import quotable
 
 EXCERPT_MAX: Final = 200
 """Maximum number of characters of a server's own message that an error includes."""
@@ -71,7 +72,7 @@ def request_error(place: str, failure: HttpFailure) -> BackendError:
 
 def excerpt(body: str) -> str:
     """Return a one-line summary of an error response's body: its error message if it has one, or else its text."""
-    line = " ".join(_TAG.sub(" ", _error_in(body)).split())[: EXCERPT_MAX + 1]
+    line = " ".join(_TAG.sub(" ", _error_in(quotable(body))).split())[: EXCERPT_MAX + 1]
     line = "".join(char if char.isprintable() else "?" for char in line)
     if len(line) <= EXCERPT_MAX:
         return line

@@ -34,6 +34,7 @@ from bluegreen.core.spec import JSON, Rollout
 from bluegreen.errors import BackendError, PermanentBackendError
 from bluegreen.ports.incarnation import INCARNATION, run_digest, shared_prefix
 from bluegreen.ports.task_obstacles import report_obstacle
+from bluegreen.ports.withheld_text import quotable
 
 RETRY_S: Final = 1.0
 """Seconds between retries while the API server is unreachable, and between checks of a Job that is stopping."""
@@ -102,7 +103,7 @@ class Jobs:
         # Before Kubernetes 1.31, a Job has failed while its pods are still terminating.
         if result is None or (result.error and await self._is_stopping(name)):
             return None
-        log = log_tail(result.log)
+        log = quotable(log_tail(result.log))
         if not result.error:
             return Outcome(key, result.started_at, result.finished_at, value={"job": name, "output": log})
         error = f"Job {name}: {result.error}" + (f": {log}" if log else "")
