@@ -82,7 +82,7 @@ def test_a_response_that_quotes_a_secret_of_the_pods_is_not_shown(own_cluster: C
         rollout["spec"]["template"]["spec"]["containers"][0]["envFrom"] = [{"secretRef": {"name": "db"}}]
         rollout["spec"]["strategy"]["blueGreen"]["prePromotionAnalysis"] = {"templates": [{"templateName": "health"}]}
         web = {"url": f"http://127.0.0.1:{server.server_port}/"}
-        metric = {"name": "health", "successCondition": "result == 'ok'", "provider": {"web": web}}
+        metric = {"name": "health", "consecutiveErrorLimit": 0, "provider": {"web": web}}
         head = {"apiVersion": "argoproj.io/v1alpha1", "kind": "AnalysisTemplate", "metadata": {"name": "health"}}
         file.write_text(yaml.safe_dump_all([rollout, service, {**head, "spec": {"metrics": [metric]}}]))
 

@@ -39,7 +39,7 @@ def test_no_verdict_becomes_a_success_and_no_text_is_kept(
 @pytest.mark.parametrize("passes", [True, False])
 def test_the_texts_of_two_revisions_can_still_be_compared(tmp_path: Path, passes: bool) -> None:
     pages = iter([PAGE, PAGE if passes else f"{PAGE}/other"])
-    metric = Metric("page", "page", success_condition="result.preview == result.active", both=True)
+    metric = Metric("page", "page", {"of": "{{revision}}"}, "result.preview == result.active")
     record = record_after(tmp_path, {}, UNREADABLE, pages, pre_promotion_analysis=Analysis((metric,)))
     assert isinstance(record.phase, Healthy if passes else Degraded)
     assert "tangerine" not in dump_record(record)
