@@ -41,11 +41,16 @@ def redacted(value: JSON, secrets: Mapping[str, str], *, public: str = "") -> JS
     A number is masked only if it equals a whole secret (482913 or 482913.0), not if it merely contains one.
     A secret or a fragment that occurs in the text `public` is kept.
     """
+    return redactor(secrets, public=public)(value)
+
+
+def redactor(secrets: Mapping[str, str], *, public: str = "") -> Callable[[JSON], JSON]:
+    """Return a function that does what `redacted` does. For many values, that is much faster."""
     texts = {text for secret in secrets.values() for text in (secret, *passwords_in(secret))}
     forms = {form for secret in texts for form in _forms(secret) if form not in public}
     patterns = sorted(forms, key=len, reverse=True)
     numbers = {secret.strip() for secret in texts} & forms
-    return _redacted(value, patterns, numbers, {}) if patterns else value
+    return lambda value: _redacted(value, patterns, numbers, {}) if patterns else value
 
 
 def in_result(value: JSON, secrets: Mapping[str, str]) -> bool:

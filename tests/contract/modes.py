@@ -45,6 +45,13 @@ EXCLUSIONS: Final = {
     ),
     "eviction": {"machine": "nothing evicts a process"},
     "RBAC": {"machine": "one machine has no accounts: the owner of the state directory can read all of it"},
+    "a replica's log file": dict.fromkeys(
+        ("cluster", "controller", "engines"),
+        "the kubelet gives a pod its Secrets, and `kubectl logs` has its log",
+    ),
+    "an operator's object": dict.fromkeys(
+        ("machine", "cluster", "controller"), "files have no generation, and the controller reads the latest object"
+    ),
     "a job on a cluster": dict.fromkeys(
         ("machine", "controller", "engines"), "only such a job combines its own files with an account's permissions"
     ),

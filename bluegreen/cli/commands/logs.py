@@ -60,7 +60,7 @@ async def logs(
 
     Lines are sorted by time, and each starts with its revision and replica. By default, only revisions that have live
     traffic or are being released are included. Colors and other control characters are removed. With -o json, each line
-    is one JSON object, with the text as it was written.
+    is one JSON object, with the text as it was written. On one machine, the rollout's secrets are masked.
 
     On Kubernetes, the logs are those of the containers that fail, including init containers, and of the one that the
     annotation kubectl.kubernetes.io/default-container names. If there is none, the first container is used. A pod with

@@ -13,7 +13,7 @@ from attrs import evolve, frozen
 from bluegreen.backends.local.runtime.env_sources import SECRET, Inputs, references, resolve
 from bluegreen.backends.local.runtime.pod import LocalPod, read_pod
 from bluegreen.backends.local.runtime.process import MARKER, Launch, launch
-from bluegreen.backends.local.secrets import read_reference
+from bluegreen.backends.local.secrets import DirectorySecrets, read_reference
 from bluegreen.backends.local.state import logs
 from bluegreen.backends.local.state.declarations import RevisionSettings, SecretCopies, read_settings
 from bluegreen.backends.local.state.state_dir import Place
@@ -46,6 +46,8 @@ class Launcher:
         """Return how to start the replica. Raises `BackendError` if a secret that it needs is missing."""
         settings = read_settings(self.store, revision.id)
         pod = await self._with_values(pod, revision.id, replica.number)
+        if settings and settings.external and isinstance(self.secrets, DirectorySecrets):
+            SecretCopies(self.place).note_external_directory(self.secrets._directory)
         start = with_settings(
             pod, revision.id, settings, port=replica.port, marker=replica.marker, folder=revision.folder
         )
@@ -81,17 +83,23 @@ class Launcher:
     async def masking(self, revision: RevisionId, pod: LocalPod) -> Callable[[str], str]:
         """Return a function that masks the rollout's secrets in a replica's output, so that it can be stored."""
         try:
-            inputs = await self._inputs(revision, pod)
+            values = await self.secret_values(revision, pod)
         except BackendError:
             return lambda _text: ""  # without the values, they cannot be recognized
-        values = {
-            value: value
+        return lambda text: str(redacted(text, {value: value for value in values}))
+
+    async def secret_values(self, revision: RevisionId, pod: LocalPod | None) -> set[str]:
+        """Return the values to mask in a replica's output. Raises `BackendError` if the revision's are unreadable."""
+        copied = {value for value in SecretCopies(self.place).secret_values() if len(value) >= SECRET_MIN}
+        if pod is None:
+            return copied
+        inputs = await self._inputs(revision, pod)
+        return copied | {
+            value
             for reference in references(pod.variables)
             for value in inputs.get(reference.id, {}).values()
             if reference.kind == SECRET and (reference.key or len(value) >= SECRET_MIN)
         }
-        values |= {value: value for value in SecretCopies(self.place).secret_values() if len(value) >= SECRET_MIN}
-        return lambda text: str(redacted(text, values))
 
     async def _with_values(self, pod: LocalPod, revision: RevisionId, number: int) -> LocalPod:
         fields = {"metadata.name": f"{self.place.name}-{revision}-{number}", "metadata.namespace": self.place.namespace}

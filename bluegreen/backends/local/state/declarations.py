@@ -151,6 +151,18 @@ class SecretCopies:
             return False
         return pid != os.getpid() and pid == DriverLock(self.place).holder()
 
+    def note_external_directory(self, directory: Path) -> None:
+        """Record where replicas get the secrets that have no copy, so that other processes can mask them."""
+        with suppress(BackendError):  # a full disk must not prevent a start
+            if self.external_directory() != str(directory):
+                self._write(self._folder / "external", str(directory))
+
+    def external_directory(self) -> str:
+        """Return what `note_external_directory` has recorded, or ""."""
+        with suppress(OSError, ValueError):
+            return (self._folder / "external").read_text()
+        return ""
+
     def fingerprint(self, value: JSON) -> str:
         """Return an HMAC of the value. Unlike a plain hash, it does not help to guess a weak password."""
         path = self.place.folder / "inputs.key"
