@@ -10,12 +10,12 @@ from attrs import evolve, frozen
 
 from bluegreen.core.check_gate import has_hold, with_hold, without_hold
 from bluegreen.core.history import note_declaration
-from bluegreen.core.record import Record
+from bluegreen.core.record import OwnerGeneration, Record
 from bluegreen.core.snapshot import WorkloadsState
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.core.spec.omitted_policy import require_routers_kept
 from bluegreen.engine.driver import Driver
-from bluegreen.errors import IllegalCommand, Problem, RecordConflict, SpecError
+from bluegreen.errors import IllegalCommand, Problem, RecordConflict, SpecError, StaleCommand
 from bluegreen.ports import Backend, Stored
 from bluegreen.ports.abilities import DeclaringWorkloads, RevisionDeclarer, has_ability
 
@@ -46,8 +46,15 @@ async def revision_to_apply(backend: Backend, rollout: Rollout, stored: Stored) 
     return (await backend.workloads.observe(rollout)).template
 
 
-def check_replacement(stored: Stored, rollout: Rollout) -> None:
-    """Raise `SpecError` if `rollout`, a complete new one, must not replace the stored one."""
+def require_latest(source: OwnerGeneration | None, latest: OwnerGeneration | None) -> None:
+    """Raise `StaleCommand` if `source` is an earlier generation of the same object than `latest`."""
+    if source and latest and source.is_before(latest):
+        raise StaleCommand(f"generation {source.generation} was not applied, because {latest.generation} is newer")
+
+
+def check_replacement(stored: Stored, rollout: Rollout, source: OwnerGeneration | None) -> None:
+    """Raise `SpecError` or `StaleCommand` if `rollout`, a complete new one, must not replace the stored one."""
+    require_latest(source, stored.record.applied_from if stored.record else None)
     if stored.rollout is not None:
         require_routers_kept(rollout.policy, stored.rollout.policy.routers)
 
@@ -61,11 +68,12 @@ async def declare(
     hold: bool = False,
     applied: bool = False,
     amend: Amendment | None = None,
+    source: OwnerGeneration | None = None,
 ) -> Declaration:
     """Replace the stored rollout with `change(stored)`, and try again if another process saves first.
 
     `applied` is True if the result of `change` is a complete new rollout, not a modification of the stored one.
-    `amend` changes the record in the same save.
+    `amend` changes the record in the same save. `source` is the object that the rollout was built from.
 
     With `hold`, the revision cannot be promoted until its check gate is approved. An existing hold remains for as long
     as the same revision is declared and is not stable. Raises `IllegalCommand` if the store cannot keep a hold.
@@ -78,7 +86,7 @@ async def declare(
             message = f"this engine manages {name!r}, not {rollout.name!r}"
             raise SpecError([Problem(("metadata", "name"), message, "use a separate engine for each rollout")])
         if applied:
-            check_replacement(stored, rollout)
+            check_replacement(stored, rollout, source)
         declarer = declarer_of(backend)
         if declarer and (applied or stored.rollout is None or rollout.template != stored.rollout.template):
             rollout = await declarer.declare(rollout, stored.rollout, applied=applied)
@@ -94,6 +102,8 @@ async def declare(
             record = note_declaration(record, previous, without_hold(rollout), revision, by, driver.clock.now())
         if record and is_stable and await _replaces_unstarted(driver, record, previous, rollout):
             record = evolve(record, is_return=True)  # no attempt will start and note it
+        if source and (record is None or record.applied_from != source):
+            record = evolve(record or Record.new(driver.clock.now()), applied_from=source)
         if previous:  # a router that only the record names is taken for a Python program's
             record = without_routers(record, _router_names(previous) - _router_names(rollout))
         if await try_save(driver, stored, record, rollout):

@@ -150,6 +150,18 @@ class DependencyNeed:
 
 
 @frozen
+class OwnerGeneration:
+    """The `metadata.uid` and `metadata.generation` of the operator's object from which a rollout was built."""
+
+    uid: str
+    generation: int
+
+    def is_before(self, other: OwnerGeneration | None) -> bool:
+        """Return True if `other` is a later generation of the same object."""
+        return other is not None and other.uid == self.uid and other.generation > self.generation
+
+
+@frozen
 class Restriction:
     """An entry of the policy's `approvals`, `after` or `windows`.
 

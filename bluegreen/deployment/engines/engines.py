@@ -8,6 +8,7 @@ from contextlib import AsyncExitStack
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal, Self
 
+from bluegreen.core.record import OwnerGeneration
 from bluegreen.core.spec import Rollout
 from bluegreen.deployment.engines.managed import DesiredRollout, ManagedRollout
 from bluegreen.deployment.engines.opener import BackendOpener, Connect, opener_for
@@ -70,16 +71,17 @@ class Engines:
             await run_to_completion(asyncio.gather(*self._closing.values()))
 
     async def apply(self, rollout: Rollout | Callable[[Any], Rollout], *, owner: object = None, by: str = "") -> Engine:
-        """Store `rollout` as the desired state, and return its running engine. An unchanged rollout needs no request.
+        """Store `rollout` as the desired state, and return its running engine. An unchanged object needs no request.
 
         `owner` is your Kubernetes object. Deleting it deletes the rollout's objects. `by` is the history's author.
 
         `rollout` can be a function that builds the rollout from `owner`, with the owner's name and namespace. An
         exception in that function then counts as an invalid spec.
 
-        Raises `SpecError` for an invalid spec. Any other error, such as a `BackendError`, is raised too, and the call
-        is repeated in the background until the next `apply` or `forget`. In both cases, the error is logged and the
-        stored rollout keeps running. A cancelled call continues in the background.
+        Raises `SpecError` for an invalid spec, and `StaleCommand` if any process has applied a later generation of
+        `owner`. Any other error, such as a `BackendError`, is raised too, and the call is repeated in the background
+        until the next `apply` or `forget`. In all cases, the error is logged and the stored rollout keeps running.
+        A cancelled call continues in the background.
         """
         if self._opener is None:
             raise CommandError("the engines are not running: use `async with Engines(...) as engines:`")
@@ -92,7 +94,10 @@ class Engines:
         built = rollout if isinstance(rollout, Rollout) else _build(rollout, owner, key)
         if key not in self._rollouts:
             self._rollouts[key] = ManagedRollout(key, self._opener, self._observers, self._closing.get(key))
-        return await self._rollouts[key].apply(DesiredRollout(built, owner, _metadata(owner, "uid"), by))
+        uid = _metadata(owner, "uid")
+        generation = _metadata(owner, "generation") or ""
+        source = OwnerGeneration(uid, int(generation)) if uid and generation.isdecimal() else None
+        return await self._rollouts[key].apply(DesiredRollout(built, owner, uid, by, source))
 
     def get(self, name: str, namespace: str = "default") -> Engine | None:
         """Return the rollout's running engine, or None.

@@ -13,21 +13,24 @@ from typing import Any, Final
 from attrs import evolve, frozen
 
 from bluegreen.core.python_gates import with_code_of
+from bluegreen.core.record import OwnerGeneration
 from bluegreen.core.spec import Rollout
 from bluegreen.core.units import backoff_s
 from bluegreen.deployment.backend_settings import backend_settings
 from bluegreen.deployment.engines.host import EngineHost
 from bluegreen.deployment.engines.opener import BackendOpener
-from bluegreen.engine.declaration import check_replacement
+from bluegreen.engine.declaration import check_replacement, require_latest
 from bluegreen.engine.engine import Engine, driver_of
 from bluegreen.engine.events import Observer
 from bluegreen.engine.providers import FUNCTION
 from bluegreen.engine.unexpected_errors import UnexpectedErrors
 from bluegreen.engine.validation import validate
-from bluegreen.errors import BluegreenError, CommandError, DriverBusy, SpecError
+from bluegreen.errors import BluegreenError, CommandError, DriverBusy, SpecError, StaleCommand
 
 RETRY_MAX_S: Final = 15.0
 """The longest pause, in seconds, before a failed `apply` is repeated or an engine is started again."""
+_REFUSALS: Final = (SpecError, StaleCommand)
+"""The errors of an `apply` that has stored nothing, and that would fail again."""
 log = logging.getLogger("bluegreen")
 
 
@@ -39,6 +42,7 @@ class DesiredRollout:
     owner: object
     uid: str | None
     by: str
+    source: OwnerGeneration | None = None
 
 
 class ManagedRollout:
@@ -62,6 +66,7 @@ class ManagedRollout:
         """The call for whose owner the engine runs, and that has the code of its gates."""
         self._applied: Rollout | None = None
         """The rollout that was last stored for that owner."""
+        self._applied_from: OwnerGeneration | None = None
         self._pending: DesiredRollout | None = None
         """The last call, if it has failed and must be repeated."""
         self._retrying: asyncio.Task[None] | None = None
@@ -101,12 +106,13 @@ class ManagedRollout:
 
     async def _apply_or_resume(self, desired: DesiredRollout) -> Engine:
         """Apply a rollout. If that fails, make sure that the stored one runs: it may have a release to roll back."""
+        require_latest(desired.source, self._pending.source if self._pending else None)
         self._pending = None
         try:
             engine = await self._apply(desired)
         except Exception as error:
             self._log("cannot apply", error)
-            if not await self._resume(desired) or not isinstance(error, SpecError):
+            if not await self._resume(desired) or not isinstance(error, _REFUSALS):
                 self._pending = desired
                 self._retry_soon()
             raise
@@ -118,7 +124,8 @@ class ManagedRollout:
         if isinstance(rollout, SpecError):
             raise rollout.with_traceback(None)
         is_same_owner = self._running is not None and self._running.uid == desired.uid
-        is_unchanged = is_same_owner and rollout == self._applied
+        # Another process may have applied a generation in between, so a new one is stored even with the same rollout.
+        is_unchanged = is_same_owner and rollout == self._applied and desired.source == self._applied_from
         if is_unchanged:
             await self._resume(desired)  # storing it again would reverse an `undo`
         engine = self.engine
@@ -133,7 +140,7 @@ class ManagedRollout:
             backend = successor.backend
             if self.engine:  # it is stopped only for a rollout that can replace it
                 validate(rollout, backend, running=True)
-                check_replacement(await backend.records.load(), rollout)
+                check_replacement(await backend.records.load(), rollout, desired.source)
                 if backend.prepare is not None:
                     await backend.prepare(rollout)
             await self._stop()  # it must not release the new rollout with the old routers
@@ -145,7 +152,7 @@ class ManagedRollout:
             if engine is None:
                 raise
             validate(rollout, engine.backend, running=False)
-            check_replacement(await engine.backend.records.load(), rollout)
+            check_replacement(await engine.backend.records.load(), rollout, desired.source)
             await self._stop()
             engine = await self._start(rollout, desired, take_over)
         await driver_of(engine).decided()
@@ -153,13 +160,14 @@ class ManagedRollout:
 
     async def _store(self, engine: Engine, rollout: Rollout, desired: DesiredRollout) -> None:
         try:
-            await engine.apply(rollout, by=desired.by)
+            await engine._apply(rollout, desired.by, source=desired.source)
         except Exception as error:
-            if not isinstance(error, SpecError):
+            if not isinstance(error, _REFUSALS):
                 self._applied = None  # the write may have landed
             raise
         self._run_for(desired)
         self._applied = evolve(rollout, template=deepcopy(dict(rollout.template)))  # the caller may edit its own
+        self._applied_from = desired.source
         if self._opener.compare is not None:
             with suppress(BluegreenError):
                 await self._opener.compare(rollout)
