@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Mapping
+from datetime import UTC, datetime
 from typing import Any
 
 from attrs import evolve
@@ -57,9 +58,16 @@ def _is_object_of(body: Object, run: AnalysisRun) -> bool:
 def _parse(number: int, entry: Mapping[str, Any], run: AnalysisRun) -> Measurement:
     phase = phase_in(entry)
     kind = ResultKind.ERROR if phase is AnalysisPhase.ERROR else ResultKind.VALUE
-    started_at = parse_time(entry.get("startedAt"), run.started_at)
-    finished_at = parse_time(entry.get("finishedAt"), started_at)
+    started_at = _time(entry.get("startedAt"), run.started_at)
+    finished_at = _time(entry.get("finishedAt"), started_at)
     return Measurement(number, phase, kind, entry.get("message", ""), started_at, finished_at, _value(entry))
+
+
+def _time(text: object, default: datetime) -> datetime:
+    """Return the time that the controller wrote, whatever the reader's clock says, or `default` if there is none."""
+    latest = datetime.max.replace(tzinfo=UTC)
+    moment = parse_time(text, latest)
+    return default if moment == latest else moment
 
 
 def _value(entry: Mapping[str, Any]) -> JSON:
