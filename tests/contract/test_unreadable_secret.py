@@ -2,12 +2,12 @@
 
 import json
 from typing import Any
-from unittest.mock import AsyncMock, patch
+from unittest.mock import patch
 
 import pytest
 
 from bluegreen.backends.kubernetes.client.kinds import ANALYSIS_RUN, CONFIG_MAP, ROLLOUT, SECRET
-from bluegreen.backends.kubernetes.jobs.completion import JobWatcher
+from bluegreen.backends.kubernetes.jobs import hooks
 from bluegreen.metrics.http.client import Reply
 from bluegreen.metrics.web import Web
 from tests.contract.accounts import forbidden
@@ -62,7 +62,7 @@ async def test_a_response_is_judged_but_not_quoted(shop: Shop, answer: Any, cond
 
 @scenario(needs="RBAC")
 async def test_the_log_of_a_hook_is_not_quoted(shop: Shop) -> None:
-    with forbidden(shop, SECRET), patch.object(JobWatcher, "_log", AsyncMock(return_value=TEXT)):
+    with forbidden(shop, SECRET), patch.object(hooks, "log_tail", return_value=TEXT):
         await release_v2(shop, migration=True)
         await shop.serves("v2")
     assert shop.world.migrations() == ["v2"]
