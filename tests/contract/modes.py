@@ -45,6 +45,17 @@ EXCLUSIONS: Final = {
     ),
     "eviction": {"machine": "nothing evicts a process"},
     "a Service object": {"machine": "the proxy connects to the port that it gave each replica"},
+    "RBAC": {"machine": "one machine has no accounts: the owner of the state directory can read all of it"},
+    "a replica's log file": dict.fromkeys(
+        ("cluster", "controller", "engines"),
+        "the kubelet gives a pod its Secrets, and `kubectl logs` has its log",
+    ),
+    "an operator's object": dict.fromkeys(
+        ("machine", "cluster", "controller"), "files have no generation, and the controller reads the latest object"
+    ),
+    "a job on a cluster": dict.fromkeys(
+        ("machine", "controller", "engines"), "only such a job combines its own files with an account's permissions"
+    ),
 }
 """What a scenario may need, the modes that lack it, and why. An entry also covers its mode on the real cluster."""
 EXCLUSIONS["a CI job on a cluster"] = EXCLUSIONS["a CI job"] | EXCLUSIONS["a Service object"]
