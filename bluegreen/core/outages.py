@@ -10,7 +10,7 @@ from typing import Final
 from attrs import evolve
 
 from bluegreen.core.actions import router_names
-from bluegreen.core.record import Record
+from bluegreen.core.record import Paused, Record
 from bluegreen.core.snapshot import Everything, Observed, RevisionState, Shown, Snapshot, WorkloadsState
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.core.units import plural
@@ -121,8 +121,9 @@ def unserved_text(routers: Iterable[str]) -> str:
 
 
 def wrong_routes(record: Record, snapshot: Snapshot) -> dict[str, str]:
-    """Describe, by name, each router that has left the stable revision although no other one is being released."""
-    if record.stable is None or record.current != record.stable:
+    """Describe, by name, each router that has left the stable revision although no other one may have the traffic."""
+    is_held = isinstance(record.phase, Paused) and not record.waived()
+    if record.stable is None or (record.current != record.stable and not is_held):
         return {}
     return {
         name: f"router {name} has a wrong route, until a supervisor switches it back to revision {record.stable}"
@@ -219,7 +220,7 @@ def is_stopping(revision: RevisionState) -> bool:
 
 
 def replica_shortfall(rollout: Rollout, record: Record | None, snapshot: Snapshot) -> str:
-    """Describe each active revision that has fewer available replicas than desired. Return "" if there is none.
+    """Describe each active revision that lacks a port, or has too few available replicas. Return "" if none does.
 
     If a router cannot be observed, the stable revision is assumed to be active on it.
     """
@@ -227,6 +228,8 @@ def replica_shortfall(rollout: Rollout, record: Record | None, snapshot: Snapsho
         return ""
     if rollout.replicas and (unknown := unknown_live_revision(snapshot)):
         return unknown_replicas_text(unknown)
+    if rollout.replicas and (port := missing_port_text(snapshot, record)):
+        return port
     state = snapshot.workloads.value
     stable = record.stable if record else None
     active = {layer.seen.value.active for layer in snapshot.layers if isinstance(layer.seen, Observed)}

@@ -16,9 +16,8 @@ from typing import Final, Literal
 
 from attrs import evolve, frozen
 
-from bluegreen.core.gate_names import AFTER_GATE_PREFIX, APPROVAL_GATE_PREFIX, UNFIT_GATE, WINDOW_GATE
-from bluegreen.core.gates import PROMOTION
-from bluegreen.core.python_gates import STAND_IN_NAMES
+from bluegreen.core.gate_end import GateEnd, operator_end
+from bluegreen.core.gate_names import AFTER_GATE_PREFIX, UNFIT_GATE, WINDOW_GATE
 from bluegreen.core.record import Paused, PauseReason, Promoting, Record
 from bluegreen.core.retirement import failed_hook
 from bluegreen.core.standing import COMPLETED, GIVEN_UP, Standing, standing_of
@@ -99,11 +98,12 @@ def _risk_of_skipping(gate: str) -> str:
 
 
 def _gate_buttons(gate: str, reason: PauseReason | None) -> tuple[Button, ...]:
-    if not gate or reason is PauseReason.SPEC or gate in STAND_IN_NAMES.values():
+    end = operator_end(gate, reason)
+    if not gate or end in (GateEnd.RESUME, GateEnd.REPAIR):
         return ()
-    if gate == PROMOTION:
+    if end is GateEnd.PROMOTE:
         return (PROMOTE,)
-    if gate.startswith(APPROVAL_GATE_PREFIX):
+    if end is GateEnd.APPROVAL:
         approve = f"Your approval of {gate} is recorded under your name."
         reject = f"Your rejection of {gate} is recorded under your name, and aborts the release."
         return (

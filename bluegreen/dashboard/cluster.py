@@ -38,6 +38,7 @@ from bluegreen.client.stores.cluster import ClusterRollout, ClusterRolloutStore,
 from bluegreen.controller.declaration.object_names import stored_names
 from bluegreen.controller.status.parser import status_in
 from bluegreen.controller.status.record_condition import record_in
+from bluegreen.core.gate_end import GateEnd, operator_end
 from bluegreen.core.gate_names import APPROVAL_GATE_PREFIX, WINDOW_GATE
 from bluegreen.core.outages import reports_outage
 from bluegreen.core.record import Promoting, Record, is_frozen
@@ -231,7 +232,7 @@ class Permissions:
 
     async def refusal(self, kind: Kind, namespace: str, name: str, button: Button) -> str:
         """Return why the user may not use this button, or an empty string."""
-        if button.gate.startswith(APPROVAL_GATE_PREFIX):
+        if operator_end(button.gate) is GateEnd.APPROVAL:
             return await self._approval_refusal(namespace, button.gate.removeprefix(APPROVAL_GATE_PREFIX))
         if not await self._is_denied(namespace, "patch", kind.group, kind.plural, "status", name):
             return ""

@@ -19,7 +19,8 @@ from typing import Final
 
 from attrs import evolve, frozen
 
-from bluegreen.core.gate_names import AFTER_GATE_PREFIX, APPROVAL_GATE_PREFIX, WINDOW_GATE
+from bluegreen.core.gate_end import GateEnd, gate_end
+from bluegreen.core.gate_names import AFTER_GATE_PREFIX, WINDOW_GATE
 from bluegreen.core.gates import PROMOTION
 from bluegreen.core.outages import reports_outage
 from bluegreen.core.record import Degraded, Paused, PauseReason, Promoting, Record, Rollback
@@ -202,16 +203,17 @@ def _status(record: Record) -> tuple[RowGroup, str]:
 
 
 def _wait_status(record: Record, phase: Paused | Promoting) -> tuple[RowGroup, str]:
-    if phase.reason is PauseReason.SPEC:
+    end = gate_end(record)
+    if end is GateEnd.RESUME:
         return RowGroup.ACTION, "Paused"
     if record.approved(phase.gate):
         return RowGroup.PROGRESS, _SAVED.get(phase.gate, "Approval saved")
     if phase.gate == WINDOW_GATE:
-        return RowGroup.PROGRESS if phase.until else RowGroup.ACTION, "Window closed"
+        return RowGroup.PROGRESS if end is GateEnd.ITSELF else RowGroup.ACTION, "Window closed"
     if phase.gate.startswith(AFTER_GATE_PREFIX):
         return RowGroup.PROGRESS, "Awaits dependency"
     if phase.reason is PauseReason.INCONCLUSIVE:
         return RowGroup.ACTION, "Inconclusive"
-    if phase.reason is PauseReason.PERSON or phase.gate.startswith(APPROVAL_GATE_PREFIX):
-        return RowGroup.ACTION, "Ready to promote" if phase.gate == PROMOTION else "Needs approval"
+    if phase.reason is PauseReason.PERSON or end is GateEnd.APPROVAL:
+        return RowGroup.ACTION, "Ready to promote" if end is GateEnd.PROMOTE else "Needs approval"
     return RowGroup.PROGRESS, "Timed pause" if phase.reason is PauseReason.CLOCK else "Checking"

@@ -16,9 +16,10 @@ from attrs import evolve
 from bluegreen.backends.gateways.webhook import Webhook
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import NotFound
-from bluegreen.backends.kubernetes.client.kinds import JOB, POD, REPLICA_SET, SERVICE, Kind, Object
+from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, JOB, POD, REPLICA_SET, SERVICE, Kind, Object
 from bluegreen.core.snapshot import NOTHING, RouterState, Slot, Target
 from bluegreen.engine.clock import Clock
+from bluegreen.errors import BackendError
 from tests.cluster.node.pod import PREFIX, duration_s, script
 from tests.contract.manifest import NAME, PREVIEW
 from tests.contract.world import SLOW_START_S, START_S, Health, World
@@ -110,6 +111,32 @@ class ClusterWorld(World):
     def migration(self) -> dict[str, Any]:
         pod = {"restartPolicy": "Never", "containers": [{"name": "migrate", "command": ["migrate"]}]}
         return {"job": {"spec": {"template": {"spec": pod}}}}
+
+    def failing_hook(self) -> dict[str, Any]:
+        hook = self.migration()
+        hook["job"]["spec"]["backoffLimit"] = 0
+        hook["job"]["spec"]["template"]["metadata"] = {"annotations": {f"{PREFIX}result": "failure"}}
+        return hook
+
+    async def create(self, kind: Kind, body: Object) -> None:
+        await self._api.create(kind, self._namespace, body)
+
+    async def select(self, revision: str) -> None:
+        """Switch the active Service by hand."""
+        await self._api.patch(SERVICE, self._namespace, NAME, {"spec": {"selector": {HASH_LABEL: revision}}})
+
+    @contextmanager
+    def unreachable(self) -> Generator[None]:
+        """Let every request but the world's own fail while the block lasts."""
+        call = type(self._api)._call
+
+        async def fail(api: Api, *arguments: Any) -> Any:
+            if api is not self._api:
+                raise BackendError("the API server does not answer")
+            return await call(api, *arguments)
+
+        with patch.object(type(self._api), "_call", fail):
+            yield
 
     def _pods(self, build: str | None = None) -> list[Object]:
         """Return the replicas that are not terminating, of one build or of all."""

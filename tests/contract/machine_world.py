@@ -84,6 +84,9 @@ class MachineWorld(World):
     def migration(self) -> dict[str, Any]:
         return {"command": ["sh", "-c", 'echo "$BLUEGREEN_IMAGE" >> "$0"', str(self._migrations)]}
 
+    def failing_hook(self) -> dict[str, Any]:
+        return {"command": ["false"]}
+
     def port(self, service: str) -> int:
         return self._ports[service]
 

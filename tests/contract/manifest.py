@@ -21,8 +21,14 @@ GATEWAY: Final = [
 ]
 """The value for `routers` with a router that uses pod addresses. `ClusterWorld.gateway` answers in its place."""
 
-_SPEC: Final = ("replicas", "progressDeadlineSeconds", "rollbackWindow", "revisionHistoryLimit")
-_POLICY: Final = ("onFailure", "settleSeconds", "drain", "routers")
+_SPEC: Final = (
+    "replicas",
+    "progressDeadlineSeconds",
+    "progressDeadlineAbort",
+    "rollbackWindow",
+    "revisionHistoryLimit",
+)
+_POLICY: Final = ("onFailure", "settleSeconds", "drain", "routers", "after", "hooks")
 _METRIC: Final = {
     "name": "error-rate",
     "interval": "1s",

@@ -40,6 +40,10 @@ EXCLUSIONS: Final = {
     "a Rollout object": dict.fromkeys(
         ("machine", "cluster", "engines"), "only the controller has an object whose `status.abort` Argo's tools write"
     ),
+    "a controller": dict.fromkeys(
+        ("machine", "cluster", "engines"),
+        "only the controller runs a rollout that no command has checked or supervises",
+    ),
     "no supervisor": dict.fromkeys(
         ("controller", "engines"), "commands only ask the controller or the operator, and never do the work themselves"
     ),

@@ -34,7 +34,8 @@ class Shop:
         self.report = None
         """The report of the last job."""
         self._files = (folder / f"shop-{number}.yaml" for number in count())
-        self._namespace = namespace
+        self.folder = folder
+        self.namespace = namespace
         self._is_virtual = is_virtual
         self._fields: dict[str, Any] = {}
 
@@ -60,10 +61,14 @@ class Shop:
         """Release the build with `bluegreen run` and these options."""
         return await self.user.run(self._write(build, {}), *words)
 
+    def manifest(self, build: str) -> Path:
+        """Return the path of a manifest for the build."""
+        return self._write(build, {})
+
     def _write(self, build: str, fields: dict[str, Any]) -> Path:
         self._fields |= fields
         path = next(self._files)
-        objects = documents(self.world, self._namespace, build, self._fields)
+        objects = documents(self.world, self.namespace, build, self._fields)
         path.write_text("".join(f"---\n{json.dumps(body)}\n" for body in objects))  # faster to write than block style
         return path
 

@@ -6,8 +6,8 @@ import asyncio
 import inspect
 import os
 from abc import ABC, abstractmethod
-from collections.abc import Awaitable, Coroutine
-from contextlib import suppress
+from collections.abc import AsyncGenerator, Awaitable, Coroutine
+from contextlib import asynccontextmanager, suppress
 from contextvars import ContextVar
 from functools import partial
 from itertools import count
@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import Any, Final
 
 import yaml
+from attrs import frozen
 
 from bluegreen import Engines, deploy_async
 from bluegreen.backends import kubernetes
@@ -30,6 +31,9 @@ from bluegreen.controller.controller import Controller
 from bluegreen.core import commands
 from bluegreen.core.exit_code import Exit, code_of
 from bluegreen.core.record import Degraded, Healthy, Paused, PauseReason, Record
+from bluegreen.dashboard.cluster import ClusterSource, watch_cluster
+from bluegreen.dashboard.rollout_page import RolloutPage
+from bluegreen.dashboard.rows import RolloutRow
 from bluegreen.engine.engine import Engine
 from bluegreen.errors import BluegreenError
 from bluegreen.manifests import load_path
@@ -50,6 +54,22 @@ def spawn[T](work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
         return asyncio.create_task(work)
     finally:
         PROCESS.reset(token)
+
+
+@frozen
+class Dashboard:
+    """What the dashboard shows of the rollout."""
+
+    source: ClusterSource
+    namespace: str
+
+    async def row(self) -> RolloutRow:
+        (row,) = (await self.source.listing()).rows
+        return row
+
+    async def page(self) -> str:
+        page = RolloutPage(self.source, self.namespace, NAME, "/", "")
+        return page.page(await page.layout(), None)
 
 
 class User(ABC):
@@ -103,7 +123,7 @@ class CliUser(User):
     """Uses the command line and `deploy_async`, on one machine or on a cluster. `place` has the options for that."""
 
     def __init__(self, **place: Any) -> None:
-        self._place = place
+        self.place = place
 
     async def _supervise(self) -> object:
         return await self._cli("serve")
@@ -114,7 +134,7 @@ class CliUser(User):
 
     async def job(self, manifest: Path, **options: Any) -> ReleaseReport:
         """Run a CI job, and return its report."""
-        return await spawn(deploy_async(manifest, **self._place, **options))
+        return await spawn(deploy_async(manifest, **self.place, **options))
 
     async def command(
         self, name: str, to_revision: int | None = None, *, full: bool = False, waits: bool = True, revision: str = ""
@@ -146,6 +166,16 @@ class CliUser(User):
         """Run a command on the rollout with these options, and return its exit code."""
         return await spawn(self._cli(name, NAME, *words))
 
+    async def listed(self) -> list[dict[str, Any]]:
+        """Return what `list -o json` prints."""
+        return await self._printed("list")
+
+    @asynccontextmanager
+    async def dashboard(self) -> AsyncGenerator[Dashboard]:
+        """Follow the cluster as `bluegreen dashboard` does."""
+        async with watch_cluster(None, self.place["namespace"], None) as source:
+            yield Dashboard(source, self.place["namespace"])
+
     async def _printed(self, *words: str) -> Any:
         printed = []
         screen = Screen(OutputFormat.JSON)
@@ -159,7 +189,7 @@ class CliUser(User):
         given = command.make_context(name, list(words)).params
         options = {option: value for option, value in given.items() if option not in _COMMON}
         screen = screen or Screen()
-        common = CommonOptions(**{"state_dir": None, **self._place}, output=screen.output, debug=False)
+        common = CommonOptions(**{"state_dir": None, **self.place}, output=screen.output, debug=False)
         try:
             async with common.closing:
                 return await inspect.unwrap(command.callback)(common, screen, **options) or Exit.OK
@@ -251,7 +281,17 @@ class EnginesUser(User):
         return (await self._engine.status()).data()
 
     async def history(self) -> list[dict[str, Any]]:
-        return await CliUser(backend="kubernetes", namespace=self._namespace).history()
+        return await self._terminal.history()
+
+    def __getattr__(self, name: str) -> Any:
+        """An operator's rollouts can be read with the command line and the dashboard too."""
+        if name not in ("cli", "report", "listed", "dashboard"):
+            raise AttributeError(name)
+        return getattr(self._terminal, name)
+
+    @property
+    def _terminal(self) -> CliUser:
+        return CliUser(backend="kubernetes", namespace=self._namespace)
 
     @property
     def _engine(self) -> Engine:

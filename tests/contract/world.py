@@ -69,6 +69,10 @@ class World(ABC):
     def migration(self) -> dict[str, Any]:
         """Return the fields of a hook that runs here, and that `migrations` sees."""
 
+    @abstractmethod
+    def failing_hook(self) -> dict[str, Any]:
+        """Return the fields of a hook that fails here."""
+
     def port(self, service: str) -> int:
         """Return the port of a Service."""
         return 80

@@ -28,7 +28,8 @@ from bluegreen.client.signals import StopSignal
 from bluegreen.client.state import RolloutState
 from bluegreen.client.stores.base import RolloutHandle
 from bluegreen.client.stores.observe import Inspection, RolloutReader
-from bluegreen.core.gate_names import APPROVAL_GATE_PREFIX, WINDOW_GATE
+from bluegreen.core.gate_end import GateEnd, operator_end
+from bluegreen.core.gate_names import WINDOW_GATE
 from bluegreen.core.spec import JSON
 from bluegreen.core.verdict import Goal
 from bluegreen.engine.follow import PolledSource, follow
@@ -85,7 +86,7 @@ async def get(
     from bluegreen.cli.output.render import tree
 
     screen.draw(tree(view, view.at, screen.no_supervisor))
-    if view.gate == WINDOW_GATE or view.gate.startswith(APPROVAL_GATE_PREFIX):
+    if view.gate == WINDOW_GATE or operator_end(view.gate) is GateEnd.APPROVAL:
         print_how_to_continue(common, screen, handle.name, view)
     for notice in await hold_notices(common, [handle]) if view.phase != "Paused" else ():
         echo(notice, err=True)

@@ -17,10 +17,10 @@ from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.retirement_notices import hook_notices
 from bluegreen.client.state import RolloutState
 from bluegreen.client.stores.base import RolloutHandle
-from bluegreen.core.gate_names import AFTER_GATE_PREFIX, APPROVAL_GATE_PREFIX, UNFIT_GATE, WINDOW_GATE
-from bluegreen.core.gates import PROMOTION
+from bluegreen.core.gate_end import GateEnd, operator_end
+from bluegreen.core.gate_names import AFTER_GATE_PREFIX, APPROVAL_GATE_PREFIX, WINDOW_GATE
 from bluegreen.core.hook_runs import due_abort_gates
-from bluegreen.core.python_gates import STAND_IN_NAMES, MissingGate
+from bluegreen.core.python_gates import MissingGate
 from bluegreen.core.record import RECOVERING, Degraded, Paused, PauseReason, Reason, Record, WaiverKind
 from bluegreen.core.verdict import Ending
 from bluegreen.errors import BluegreenError, driver_words
@@ -232,18 +232,19 @@ def continuation_hints(
     name = shlex.quote(name)
     revision = f" --revision {current}{common.flags}"
     approve = f"bluegreen approve {name} --gate {shlex.quote(gate.removeprefix(APPROVAL_GATE_PREFIX))}"
-    if reason == PauseReason.SPEC or (is_paused and phase == Paused.__name__):
+    end = operator_end(gate, reason)
+    if end is GateEnd.RESUME or (is_paused and phase == Paused.__name__):
         yield f"To continue: bluegreen resume {name}{common.flags}"
         return
-    if gate == UNFIT_GATE:
+    if end is GateEnd.OVERRULE:
         yield "To keep the stable revision: apply its manifest again"
         yield f"To release this revision anyway: {approve}{revision}"
         return
     if reason == PauseReason.INCONCLUSIVE:
         yield f"To measure again: bluegreen promote {name}{revision}"
-    if gate in ("", PROMOTION):
+    if end is GateEnd.PROMOTE:
         yield f"To continue: bluegreen promote {name}{revision}"
-    elif gate.startswith(APPROVAL_GATE_PREFIX):
+    elif end is GateEnd.APPROVAL:
         yield f"To approve: {approve}{revision}"
         yield f"To reject: {approve} --reject --why REASON{revision}"
     elif gate.startswith(AFTER_GATE_PREFIX):
@@ -252,7 +253,7 @@ def continuation_hints(
         yield f"To check its name and state: bluegreen list{common.flags}"
         yield from () if is_supervised else (f"To promote when it is ready: {serve}",)
         yield f"To stop waiting for {other}: {approve} --why REASON{revision}"
-    elif gate in STAND_IN_NAMES.values():
+    elif end is GateEnd.REPAIR:
         yield "To continue: fix the cause, so that the controller can read the release's gates"
     elif gate == WINDOW_GATE:
         yield PENDING_PROMOTION

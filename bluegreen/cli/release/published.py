@@ -21,8 +21,9 @@ from bluegreen.client.controlled.status_text import status_lines
 from bluegreen.client.job.job import Job
 from bluegreen.client.stores.base import RolloutHandle
 from bluegreen.client.stores.observe import read_state
+from bluegreen.core.gate_end import GateEnd, gate_end
 from bluegreen.core.gate_names import WINDOW_GATE
-from bluegreen.core.record import Healthy, Paused, PauseReason, Promoting
+from bluegreen.core.record import Healthy, Paused, Promoting
 from bluegreen.core.standing import GIVEN_UP, standing_of
 from bluegreen.core.verdict import Ending
 from bluegreen.errors import BluegreenError
@@ -75,7 +76,7 @@ async def _print_hints(common: CommonOptions, screen: Screen, handle: RolloutHan
     if current.is_abort_pending:
         screen.echo("An abort was requested, and the controller has not recorded it yet.")
         return
-    if phase.until is None or phase.gate == WINDOW_GATE or phase.reason is PauseReason.INCONCLUSIVE:
+    if gate_end(current.record) is not GateEnd.ITSELF or phase.gate == WINDOW_GATE:
         pause = (phase.revision, type(phase).__name__, phase.reason, phase.gate)
         is_abort_safe = not current.record.is_return and not await _is_stable_down(handle, current)
         for hint in continuation_hints(

@@ -20,8 +20,8 @@ from bluegreen.backends.kubernetes.client.kinds import Object
 from bluegreen.controller.status.command_requests import ABORTS, UNDO, CommandRequest, argo_fields, requests_in
 from bluegreen.controller.status.parser import status_in
 from bluegreen.core import commands
-from bluegreen.core.gate_names import APPROVAL_GATE_PREFIX, UNFIT_GATE
-from bluegreen.core.gates import PROMOTION
+from bluegreen.core.gate_end import GateEnd, operator_end
+from bluegreen.core.gate_names import APPROVAL_GATE_PREFIX
 from bluegreen.core.history import with_entry
 from bluegreen.core.record import (
     Degraded,
@@ -63,9 +63,14 @@ class PauseCondition:
     gate: str
 
     @property
+    def end(self) -> GateEnd:
+        """What an operator does to pass the gate."""
+        return operator_end(self.gate)
+
+    @property
     def needs_approve(self) -> bool:
         """True if only `bluegreen approve` ends the pause. Scripts that promote every pause must not pass it."""
-        return self.gate == UNFIT_GATE or self.gate.startswith(APPROVAL_GATE_PREFIX)
+        return self.end in (GateEnd.OVERRULE, GateEnd.APPROVAL)
 
 
 @frozen
@@ -157,7 +162,7 @@ def _same_request(request: CommandRequest, record: Record) -> dict[str, bool]:
     match request.command:
         case "promote-full":
             return {"promoteFull": True}
-        case "promote" if pause and (pause.gate == PROMOTION or pause.reason == INCONCLUSIVE):
+        case "promote" if pause and (pause.end is GateEnd.PROMOTE or pause.reason == INCONCLUSIVE):
             return {"pauseConditions": False}
         case "approve" if pause and pause.gate == request.gate and pause.reason != INCONCLUSIVE:
             return {"pauseConditions": False}
@@ -233,10 +238,10 @@ def _resume(declared: Object, pause: PauseCondition) -> _Command:
         command = f"bluegreen approve {metadata['name']} --gate {gate} --backend kubernetes -n {metadata['namespace']}"
         raise IllegalCommand(f"promote does not pass the gate {pause.gate}; {who} must run: {command}")
 
-    who = "an operator" if pause.gate == UNFIT_GATE else "an approver"
+    who = "an operator" if pause.end is GateEnd.OVERRULE else "an approver"
     if pause.needs_approve:
         return refuse
-    if pause.gate == PROMOTION or pause.reason == INCONCLUSIVE:
+    if pause.end is GateEnd.PROMOTE or pause.reason == INCONCLUSIVE:
         return commands.promote
     return partial(commands.approve, gate=pause.gate)
 

@@ -22,8 +22,8 @@ from bluegreen.core.events import (
     OutageBegan,
     events,
 )
+from bluegreen.core.gate_end import GateEnd, operator_end
 from bluegreen.core.gate_names import APPROVAL_GATE_PREFIX
-from bluegreen.core.gates import PROMOTION
 from bluegreen.core.json_values import printable
 from bluegreen.core.outages import missing_port_text, unserved_routers, with_unready_reasons
 from bluegreen.core.record import Entry, EntryKind, Paused, Reason, Record, Rollback, elapsed
@@ -151,10 +151,11 @@ def _approval_needed(change: RecordChange, gate: str) -> ReleaseEvent:
     after = change.after
     name, *options = change.selector
     short_gate = gate.removeprefix(APPROVAL_GATE_PREFIX)
-    request = ["promote", name] if gate == PROMOTION else ["approve", name, "--gate", short_gate]
+    is_promotion = operator_end(gate) is GateEnd.PROMOTE
+    request = ["promote", name] if is_promotion else ["approve", name, "--gate", short_gate]
     command = shlex.join(["bluegreen", *request, "--revision", str(after.current), *options])
     closed = closed_window(change.rollout, after, change.snapshot, change.at) if isinstance(after.phase, Paused) else ""
-    if gate == PROMOTION:
+    if is_promotion:
         summary = "needs a manual promotion, and an open release window" if closed else "is ready for promotion"
         return ReleaseEvent("approvalNeeded", change, after, summary, closed, gate=gate, command=command)
     summary = f"needs approval at gate {short_gate}"

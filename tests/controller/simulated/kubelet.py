@@ -43,9 +43,12 @@ class Kubelet(Machinery):
             self._running[key][0].see(change.body)
 
     def _complete(self, namespace: str, name: str) -> None:
-        if any(self._server.select(JOB, namespace, name=name)):
-            complete = {"type": "Complete", "status": "True", "lastTransitionTime": self._server.now().isoformat()}
-            self._server.patch(JOB, namespace, name, {"status": {"succeeded": 1, "conditions": [complete]}})
+        for job in list(self._server.select(JOB, namespace, name=name)):
+            fails = script({"metadata": {}, **job["spec"]["template"]}).get("result") == "failure"
+            at = self._server.now().isoformat()
+            end = {"type": "Failed" if fails else "Complete", "status": "True", "lastTransitionTime": at}
+            status = {"failed" if fails else "succeeded": 1, "conditions": [end]}
+            self._server.patch(JOB, namespace, name, {"status": status})
 
 
 class _Pod:

@@ -17,6 +17,7 @@ PACKAGES = (
     "bluegreen/cli",
     "bluegreen/controller",
     "bluegreen/client",
+    "bluegreen/dashboard",
     "bluegreen/engine",
     "bluegreen/operator",
     "tests/cluster/node",
