@@ -115,11 +115,14 @@ def progress_of(rollout: Rollout, record: Record, snapshot: Snapshot, now: datet
     routers = {layer.name: layer.seen.value for layer in snapshot.layers if isinstance(layer.seen, Observed)}
     unserved = unserved_routers(rollout, snapshot)
     shortfall = replica_shortfall(rollout, record, snapshot)
+    routes = tuple(map(_route, snapshot.layers))
+    targets = {route.revision for route in routes}
     serving = Serving(
         live=confirmed_live(snapshot),
         is_scaled_to_zero=not rollout.replicas,
         lacks_replicas=bool(shortfall or unserved),
-        has_unread_parts=workloads is None or len(routers) < len(snapshot.layers),
+        has_unread_parts=workloads is None or len(routers) < len(routes),
+        dead=targets.pop() if unserved and len(targets) == 1 else None,
     )
     if unserved and not shortfall and record.stable is not None:  # before that, no router has a route
         shortfall = unserved_text(unserved)
@@ -128,7 +131,7 @@ def progress_of(rollout: Rollout, record: Record, snapshot: Snapshot, now: datet
         declared=workloads.template if workloads else None,
         error=seen.error if isinstance(seen, Unobserved) else "",
         serving=serving,
-        routes=tuple(map(_route, snapshot.layers)),
+        routes=routes,
         shortfall="" if workloads and _rests_beside_unknown(record, workloads, snapshot) else shortfall,
         is_down=bool(unserved),
         is_switching=is_switching(record),

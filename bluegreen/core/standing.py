@@ -67,12 +67,17 @@ FAILED: Final = GIVEN_UP | {Standing.STALLED, Standing.FROZEN}
 
 @frozen
 class Serving:
-    """The state of live traffic. `live` is the revision that every router is confirmed to route to."""
+    """The state of live traffic.
+
+    `live` is the revision that every router is confirmed to route to. `dead` is the one that they all route to if none
+    of its replicas answers, because a router may then never confirm it.
+    """
 
     live: RevisionId | None = None
     is_scaled_to_zero: bool = False
     lacks_replicas: bool = False
     has_unread_parts: bool = False
+    dead: RevisionId | None = None
 
 
 UNKNOWN: Final = Serving()
@@ -109,7 +114,7 @@ def _after_failure(record: Record, serving: Serving) -> Standing:
         return Standing.FROZEN
     if record.stable is None:
         return Standing.ABANDONED
-    return Standing.ROLLED_BACK if serving.live == record.stable else Standing.ROLLING_BACK
+    return Standing.ROLLED_BACK if record.stable in (serving.live, serving.dead) else Standing.ROLLING_BACK
 
 
 def _after_completion(phase: Healthy, serving: Serving) -> Standing:

@@ -22,7 +22,7 @@ from tests.contract.shop import WARM, Shop
 from tests.contract.world import Health
 from tests.metrics.servers.running import free_port
 
-TWO_ROUTERS = [{"service": {}}, *GATEWAY]
+TWO_ROUTERS = {"routers": [{"service": {}}, *GATEWAY], "container": {"ports": [{"containerPort": 8080}]}}
 
 
 async def refuse(*_: object, **__: object) -> None:
@@ -32,7 +32,7 @@ async def refuse(*_: object, **__: object) -> None:
 @scenario(needs="a Service object")
 async def test_a_release_is_no_success_while_one_router_serves_the_old_revision(shop: Shop) -> None:
     with shop.world.gateway() as gateway:
-        await shop.release("v1", "v2", routers=TWO_ROUTERS, **WARM)
+        await shop.release("v1", "v2", **TWO_ROUTERS, **WARM)
         assert await shop.user.cli("status") == Exit.OK
         with patch.object(Webhook, "point", refuse):
             await gateway.point(Slot.ACTIVE, await shop.revision("v1"), if_version="")
@@ -46,7 +46,7 @@ async def test_a_release_is_no_success_while_one_router_serves_the_old_revision(
 @scenario(needs="a CI job on a cluster")
 async def test_a_job_and_an_abort_wait_for_every_router(shop: Shop) -> None:
     with shop.world.gateway() as gateway:
-        await shop.release("v1", "v2", routers=TWO_ROUTERS, **WARM)
+        await shop.release("v1", "v2", **TWO_ROUTERS, **WARM)
         v1 = await shop.revision("v1")
         with patch.object(Webhook, "point", refuse):
             await gateway.point(Slot.ACTIVE, v1, if_version="")
