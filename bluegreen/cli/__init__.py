@@ -5,7 +5,7 @@ Guarantees
       called the supervisor, reconciles a rollout. It acts on saved commands within a second. If no supervisor is
       running, the command reconciles the rollout itself.
     - A command exits with code 0 only if the requested state was observed, whichever process is the supervisor.
-      `engine.job.end_condition` implements this rule, and `command_ends` describes it for each command.
+      `core.verdict` implements this rule, and `command_ends` describes it for each command.
     - Tracebacks are printed only with `--debug`.
     - With `-o json` or `-o yaml`, standard output contains only the data.
     - Of a pod template, only the images are printed, because other fields may contain secrets.

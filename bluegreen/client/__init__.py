@@ -1,19 +1,18 @@
-"""Opens a backend by name and releases a manifest on it. `deploy()` and `bluegreen run` share this code.
+"""The client: everything that asks for a release, follows it and reports it. The library and the CLI share this code.
 
-deploy      the public `deploy()` and `deploy_async()`; `deploy_all` and `promote_and_undo` have the other calls for CI
-ci_call     what those calls share: their options, their signals and their exit codes
-lookup      finds a rollout or a revision by the name that a user gave
-run         the steps of one release: prepare, apply, reconcile or follow, report
-comparison  compares the manifest with the cluster before a release
+deploy      the public `deploy()`; `deploy_all`, `promote_and_undo` and `release` have the other calls
+ci_call     what those calls share: their options, their signals and their store
+run         the steps of one release: check the files, create what is missing, run the job
 order       releases several rollouts in the order of their `after` lists
-follow      reconciles the rollout, or follows the process that does and takes over when it exits
-hand_over   leaves the release to the controller, if the cluster has a Rollout object
-commands    sends promote, abort, approve and retry on any backend; `operator_command` defines them
-unstarted   refuses those commands while another revision is declared, but its release has not started
-controlled  the same commands for a Rollout object, as requests to its controller
-undo        plans and sends a rollback on any backend
+job         one request, followed to its end: its check, its abort and its report
+client      the interface to a rollout, with the kinds `stored` and `controlled`; `opening` chooses one
+stores      the rollouts in a state directory or a cluster; `lookup` finds one by its name
+comparison  compares the job's files with the cluster
+unstarted   finds the revision that a command applies to
+undo        plans a rollback
 dependents  finds the rollouts that a rollback or a deletion may break; `version_label` does so for a new image
-engines     the public `Engines`, which keeps an engine running for each object of an operator
-progress    where progress is shown
-stores      the rollouts in a state directory or a cluster; `stores.observe` reads one without changing it
+restart     restarts the replicas on one machine, and `cluster_restart` those of a Rollout object
+state       one observation, with the engine's next decision
+signals     stops a wait on a signal or a timeout
+output      where progress is shown
 """

@@ -26,12 +26,16 @@ from bluegreen.core.record import (
     Promoting,
     Record,
     Rollback,
+    WaiverKind,
+    has_ended,
     is_called_off,
     is_given_up,
     is_promoted,
+    is_rollback,
     is_undo_target,
     rejection_of,
     waits_aborted,
+    waiver_kind,
 )
 from bluegreen.core.retirement import failed_hook, scheduled
 from bluegreen.core.spec import RevisionId
@@ -94,7 +98,7 @@ def verdict(goal: Goal, record: Record, progress: Progress) -> Ending:
     """Return whether a caller that waits for `goal` has its answer."""
     if goal.rollback:
         ending = _rollback_verdict(goal, record, progress)
-    elif progress.spec_error:
+    elif progress.spec_error and not _ignores_invalid_spec(record):
         return Ending(Exit.DEGRADED)
     elif progress.declared is None:
         return _unobserved(progress)
@@ -129,6 +133,12 @@ def has_failed_for(goal: Goal, record: Record, progress: Progress) -> bool:
     if progress.overruled and goal.revision == progress.declared:
         return True
     return progress.declared in (None, record.current) and standing_of(record) in FAILED
+
+
+def _ignores_invalid_spec(record: Record) -> bool:
+    """Return True for an unfinished rollback or `promote --full`, which the controller completes with any spec."""
+    is_forced = is_rollback(record) or waiver_kind(record) is WaiverKind.PROMOTE_FULL
+    return record.undo is not None or (is_forced and not has_ended(record))
 
 
 def _before_the_attempt(revision: RevisionId | None, record: Record, progress: Progress) -> Ending | None:

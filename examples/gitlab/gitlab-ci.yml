@@ -28,7 +28,7 @@ release:
     - >-
       bluegreen run -f deploy/ --backend kubernetes --namespace shop
       --image "$CI_REGISTRY_IMAGE:$CI_COMMIT_SHA"
-      --timeout 1200 --abort-on-stop --rollback-timeout 300
+      --timeout 1200 --rollback-timeout 300
       --report release.xml --report release.html
   artifacts:
     when: always

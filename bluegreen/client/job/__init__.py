@@ -1,12 +1,9 @@
-"""One release from start to finish, as `release()`, `deploy()` and `bluegreen run` carry it out.
+"""One request of a rollout, from start to finish.
 
-job             `ReleaseJob` applies the rollout, runs the caller's check, and aborts if it is stopped
-outcome         what an observation means for the job: released, refused, superseded and so on
-evidence        collects the job's observations, and builds the report
-report          `ReleaseReport`
-check           calls the caller's check
-end_condition   when a command that follows a release can exit
-state           one observation, with the engine's next decision
-signals         stops a wait on a signal or a timeout
-exit_code       the exit codes
+job       `Job` makes the request, passes readings to `verdict`, and aborts its attempt if it must
+check     runs the caller's test of the preview
+limits    the time limits for a rollback and for a dependency
+evidence  collects the job's readings, and builds the report
+outcome   the report's result and reason: released, refused, superseded and so on
+report    `ReleaseReport`
 """

@@ -24,9 +24,9 @@ from bluegreen.client.output import ProgressOutput, show_retry
 from bluegreen.client.signals import StopSignal
 from bluegreen.core.exit_code import SIGNALLED, Exit
 from bluegreen.core.operator_command import Command, CommandName
+from bluegreen.core.progress import Progress
 from bluegreen.core.record import Degraded, Reason, Record, has_ended, is_undo_target, waits_aborted
 from bluegreen.core.spec import RevisionId, Rollout
-from bluegreen.core.standing import Standing, standing_of
 from bluegreen.core.verdict import NOT_DONE, Ending, Goal, Until, verdict
 from bluegreen.engine.clock import Clock
 from bluegreen.engine.follow import with_retries
@@ -311,10 +311,12 @@ class Job:
             return ending
         if stopped is None and self.check.is_awaited(reading):
             return NOT_DONE
-        if ending.code is Exit.DEGRADED and standing_of(record) is Standing.STALLED:
-            self._give_up(record)
-        if self._abort is not None and self._needs_abort(record) and not (progress.overruled or progress.spec_error):
-            return NOT_DONE
+        cannot_start = progress.overruled or (progress.spec_error and record.current != self.goal.revision)
+        if self._needs_abort(record) and not cannot_start:
+            if ending.code is Exit.DEGRADED and self.options.abort_on_stop and self._abort is None:
+                self._give_up(record, progress)
+            if self._abort is not None:
+                return NOT_DONE
         revision = self.goal.revision
         is_returning = revision is not None and (is_rolling_back(revision, record) or waits_aborted(record, revision))
         if ending.code is None and stopped is not None and self._abort is not None and not is_returning:
@@ -330,12 +332,13 @@ class Job:
 
     # Aborting.
 
-    def _give_up(self, record: Record) -> None:
-        """Abort a stalled attempt. It could otherwise recover and go live after the job has reported its failure."""
-        assert isinstance(record.phase, Degraded)
-        if self.options.abort_on_stop and self._abort is None and self._needs_abort(record):
+    def _give_up(self, record: Record, progress: Progress) -> None:
+        """Abort an attempt that could otherwise recover, and go live after the job has reported its failure."""
+        if isinstance(record.phase, Degraded):
             self.evidence.stalled = record.phase.why
             self._start_abort("give-up", record.phase.why)
+        elif progress.spec_error:  # the revision is not at fault
+            self._start_abort("interrupt", "the Rollout's spec is invalid")
 
     def _needs_abort(self, record: Record) -> bool:
         """Return True if the job's release is unfinished, or has yet to start.
