@@ -20,7 +20,7 @@ from tests.backends.kubernetes.test_rbac import allowed
 from tests.backends.kubernetes.virtual_services import SUBSETS, Shop, to
 from tests.controller.reconcilers.test_service_cleanup_cluster import healthy
 from tests.controller.shop import template
-from tests.controller.test_calendars import MANIFEST, bluegreen
+from tests.controller.test_calendars import MANIFEST, bluegreen, let_all_read_calendars
 from tests.controller.world import World, account, beside
 from tests.support.waiting import until
 
@@ -47,6 +47,7 @@ async def serve_only(cluster, version):
 @pytest.mark.parametrize("later", ["v1beta1", "v1"])
 async def test_routes_are_switched_and_reset_if_istio_serves_only_v1beta1(own_cluster, tmp_path, later):
     own_cluster.define(bluegreen_crds())
+    let_all_read_calendars(own_cluster)
     access = tmp_path / "kubeconfig"
     access.write_text(account(own_cluster, "controller"))
     async with connect(kubeconfig=str(own_cluster.kubeconfig)) as api:

@@ -11,13 +11,12 @@ import pytest
 import yaml
 
 from bluegreen.backends.kubernetes.client.api import connect
-from bluegreen.controller.install import calendar_readers
 from bluegreen.controller.manager import ManagerOptions, run_manager
 from bluegreen.manifests import load_path
 from tests.backends.kubernetes.test_rbac import allowed
 from tests.cluster.cluster import Cluster
 from tests.controller.program import installed
-from tests.controller.test_calendars import MANIFEST, bluegreen, install_calendars
+from tests.controller.test_calendars import MANIFEST, bluegreen, install_calendars, let_all_read_calendars
 from tests.controller.world import RBAC, World, beside, template
 
 pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.nightly]
@@ -33,11 +32,6 @@ def person(cluster: Cluster, manifest: Path, folder: Path) -> Path:
     access["users"][0]["user"]["as"] = "ada"
     (folder / "ada").write_text(yaml.safe_dump(access))
     return folder / "ada"
-
-
-def let_all_read_calendars(cluster: Cluster) -> None:
-    for body in calendar_readers("bluegreen"):
-        cluster.ask("POST", f"/apis/{RBAC}/v1/{body['kind'].lower()}s", json.dumps(body))
 
 
 def test_a_person_with_the_role_obeys_a_freeze(own_cluster: Cluster, tmp_path: Path) -> None:

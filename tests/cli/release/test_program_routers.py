@@ -15,6 +15,7 @@ from tests.cli.in_memory import Machine, MemoryRollout, play
 from tests.support.schema_1 import migrated
 
 BOTH = (RouterSpec(), RouterSpec("webhook", "edge"))
+WITHOUT_EDGE = {"policy": {"routers": [{"service": {}}]}}
 
 
 async def released_by_program(machine, *, is_declared=False):
@@ -79,7 +80,7 @@ def test_a_router_that_is_removed_under_serve_is_not_taken_for_a_programs(tmp_pa
     machine = Machine(tmp_path)
 
     async def scenario():
-        plain = load(machine.write())
+        plain = load(machine.write(spec=WITHOUT_EDGE))
         routed = evolve(plain, policy=evolve(plain.policy, routers=BOTH))
         world = machine.worlds["shop"] = memory.World(routed)
         await deploy_async(routed, backend=memory.backend_for(world))
@@ -102,7 +103,8 @@ def test_a_router_that_was_dropped_holds_no_command(dropped_by, tmp_path):
         before = world.live()
         if dropped_by == "program":
             assert (await deploy_async(world.stored.rollout, backend=memory.backend_for(world))).ok
-        result = await machine("run", "-f", machine.write(image="shop:v3", autoPromotionEnabled=False))
+        manifest = machine.write(image="shop:v3", autoPromotionEnabled=False, spec=WITHOUT_EDGE)
+        result = await machine("run", "-f", manifest)
         assert (result.code, "router edge" in result.text) == (4, dropped_by != "program")
         assert (await machine("promote", "shop")).code == 0
         assert world.live() != before
