@@ -15,7 +15,19 @@ from tests.cli.in_memory import Machine, MemoryRollout, play
 from tests.support.schema_1 import migrated
 
 BOTH = (RouterSpec(), RouterSpec("webhook", "edge"))
-WITHOUT_EDGE = {"policy": {"routers": [{"service": {}}]}}
+POLICY = """---
+apiVersion: bluegreen.dev/v1alpha1
+kind: RolloutPolicy
+metadata: {name: shop}
+spec: {rolloutRef: {name: shop}}
+"""
+
+
+def with_policy(manifest):
+    """Add a policy that has only the default router."""
+    with open(manifest, "a") as file:
+        file.write(POLICY)
+    return manifest
 
 
 async def released_by_program(machine, *, is_declared=False):
@@ -80,7 +92,7 @@ def test_a_router_that_is_removed_under_serve_is_not_taken_for_a_programs(tmp_pa
     machine = Machine(tmp_path)
 
     async def scenario():
-        plain = load(machine.write(spec=WITHOUT_EDGE))
+        plain = load(with_policy(machine.write()))
         routed = evolve(plain, policy=evolve(plain.policy, routers=BOTH))
         world = machine.worlds["shop"] = memory.World(routed)
         await deploy_async(routed, backend=memory.backend_for(world))
@@ -103,7 +115,7 @@ def test_a_router_that_was_dropped_holds_no_command(dropped_by, tmp_path):
         before = world.live()
         if dropped_by == "program":
             assert (await deploy_async(world.stored.rollout, backend=memory.backend_for(world))).ok
-        manifest = machine.write(image="shop:v3", autoPromotionEnabled=False, spec=WITHOUT_EDGE)
+        manifest = with_policy(machine.write(image="shop:v3", autoPromotionEnabled=False))
         result = await machine("run", "-f", manifest)
         assert (result.code, "router edge" in result.text) == (4, dropped_by != "program")
         assert (await machine("promote", "shop")).code == 0
