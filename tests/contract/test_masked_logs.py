@@ -43,7 +43,7 @@ async def test_logs_masks_a_secret_or_prints_no_line(shop: Shop, holder: str) ->
     if holder == "serve":  # only the supervisor has the value, so the state directory has no copy
         await shop.release("v0")
         await shop.user.stop()
-        supervisor = CliUser(**shop.user._place, secrets=secret.parent)
+        supervisor = CliUser(**shop.user.place, secrets=secret.parent)
         shop.user._supervisor = spawn(supervisor._supervise())
         await shop.until((shop.world.state_dir / f"default.{NAME}/secrets/supervisor").exists, "serve runs")
         # Here they share one process, which `run` would take for its own.

@@ -13,7 +13,7 @@ async def test_each_measurement_has_its_own_time(shop: Shop) -> None:
     await shop.release("v1", "v2", prePromotionAnalysis=ERROR_RATE)
     await shop.settle()
     is_operator = isinstance(shop.user, EnginesUser)
-    reader = CliUser(backend="kubernetes", namespace=shop._namespace) if is_operator else shop.user
+    reader = CliUser(backend="kubernetes", namespace=shop.namespace) if is_operator else shop.user
     report = next(shop._files).with_suffix(".md")
     await reader._printed("report", NAME, "--to", str(report))
     rows = [line for line in report.read_text().splitlines() if "result < 0.05" in line.replace("&lt;", "<")]

@@ -73,7 +73,7 @@ async def test_a_rollout_without_its_policy_releases_nothing(shop: Shop) -> None
         await release_v1(shop)
         manifest = edited(shop, "v2", without_policy)
         if isinstance(shop.user, ControllerUser):
-            await shop.user._api.delete(ROLLOUT_POLICY, shop._namespace, NAME)  # as a GitOps tool prunes it
+            await shop.user._api.delete(ROLLOUT_POLICY, shop.namespace, NAME)  # as a GitOps tool prunes it
             await shop.user.sync(manifest)
             await shop.becomes("Degraded")
         elif isinstance(shop.user, EnginesUser):
@@ -109,7 +109,7 @@ async def test_a_policy_without_the_router_removes_it_and_can_then_be_left_out(s
         await shop.serves("v2")
         await shop.becomes("Healthy")
         if isinstance(shop.user, ControllerUser):
-            await shop.user._api.delete(ROLLOUT_POLICY, shop._namespace, NAME)
+            await shop.user._api.delete(ROLLOUT_POLICY, shop.namespace, NAME)
         await shop.user.sync(edited(shop, "v3", without_policy))
         await shop.serves("v3")
         assert nginx.state.active == before

@@ -16,7 +16,7 @@ OWNER_TYPE = {"apiVersion": CONFIG_MAP.version, "kind": CONFIG_MAP.name}
 async def apply(shop: Shop, engines: Engines, build: str, generation: int) -> None:
     """Apply the build as this generation of the owner. The owner exists, or Kubernetes would delete what it owns."""
     api = shop.world._api
-    owner = await api.apply(CONFIG_MAP, shop._namespace, "app", {"metadata": {"name": "app"}} | OWNER_TYPE)
+    owner = await api.apply(CONFIG_MAP, shop.namespace, "app", {"metadata": {"name": "app"}} | OWNER_TYPE)
     owner = {**OWNER_TYPE, "metadata": {**owner["metadata"], "generation": generation}}
     await spawn(engines.apply(load_path(shop._write(build, {})), owner=owner))
 

@@ -115,6 +115,7 @@ async def test_no_command_reports_success_without_the_port(shop: Shop) -> None:
     assert await shop.user.cli("undo", "--timeout", "20") != Exit.OK
     await is_down(shop, 9090)
     assert await shop.user.cli("status", "--timeout", "3") != Exit.OK
+    assert await shop.job("v1", container=declares(8080), timeout_s=5) != Exit.OK
 
 
 @pytest.mark.parametrize("target", [8080, "login"])

@@ -19,9 +19,9 @@ from tests.contract.shop import WARM, Shop
 
 def freeze_by_label(shop: Shop) -> dict:
     """Return a freeze that selects no namespace, which only the labels show."""
-    spec = {"windows": [{"kind": "deny"}], "namespaceSelector": {"matchLabels": {"frozen": shop._namespace}}}
+    spec = {"windows": [{"kind": "deny"}], "namespaceSelector": {"matchLabels": {"frozen": shop.namespace}}}
     head = {"apiVersion": RELEASE_CALENDAR.version, "kind": RELEASE_CALENDAR.name}
-    return {**head, "metadata": {"name": shop._namespace}, "spec": spec}
+    return {**head, "metadata": {"name": shop.namespace}, "spec": spec}
 
 
 @contextmanager
@@ -68,7 +68,7 @@ async def test_a_release_waits_while_a_calendar_selects_by_labels_that_it_may_no
             assert shop.served == ["v1"]
     finally:
         with suppress(NotFound):
-            await api.delete(RELEASE_CALENDAR, "", shop._namespace)
+            await api.delete(RELEASE_CALENDAR, "", shop.namespace)
     await shop.serves("v2")
 
 

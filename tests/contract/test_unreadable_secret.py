@@ -32,7 +32,7 @@ async def release_v2(shop: Shop, condition: str = "true", **fields: Any) -> None
 
 async def stored(shop: Shop) -> str:
     """Return the status, the history, and the objects that hold the record and the measurements."""
-    objects = [(await shop.world._api.list(kind, shop._namespace))[0] for kind in (CONFIG_MAP, ROLLOUT, ANALYSIS_RUN)]
+    objects = [(await shop.world._api.list(kind, shop.namespace))[0] for kind in (CONFIG_MAP, ROLLOUT, ANALYSIS_RUN)]
     return json.dumps([await shop.user.view(), await shop.user.history(), objects], default=str)
 
 

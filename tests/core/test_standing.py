@@ -17,7 +17,7 @@ from bluegreen.core.record import (
     Request,
 )
 from bluegreen.core.snapshot import NOTHING, Key, LayerSeen, Observed, RouterState, Snapshot, Unobserved
-from bluegreen.core.standing import Serving, Standing, confirmed_live, standing_of
+from bluegreen.core.standing import UNKNOWN, Serving, Standing, confirmed_live, standing_of
 from tests.support.worlds import V1, V2
 
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
@@ -76,7 +76,7 @@ CASES = [
 @pytest.mark.parametrize(("phase", "fields", "serving", "standing"), CASES)
 def test_an_attempt_stands_where_its_phase_and_the_traffic_say(phase, fields, serving, standing):
     record = Record(phase, **{"stable": V1, "current": V2, "attempt": 2, **fields})
-    assert standing_of(record, serving) is standing
+    assert standing_of(record, serving or UNKNOWN) is standing
 
 
 def test_every_standing_has_a_case():

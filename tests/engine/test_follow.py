@@ -11,7 +11,7 @@ from bluegreen.client.signals import StopSignal
 from bluegreen.core.exit_code import Exit
 from bluegreen.engine.engine import driver_of
 from bluegreen.engine.follow import EngineSource, PolledSource, follow
-from bluegreen.errors import BackendError
+from bluegreen.errors import BackendError, PermanentBackendError
 from bluegreen.testing.virtual_time import run
 from tests.client.test_supervise import AUTOMATIC, rollout
 
@@ -60,15 +60,19 @@ def test_a_view_that_is_known_is_judged_to_the_end_after_a_stop():
     assert run(main()) == "known"
 
 
-def test_an_error_of_the_source_reaches_the_caller():
+def test_a_wait_outlasts_transient_errors_of_its_source_but_no_other():
+    errors = [PermanentBackendError("forbidden", remedy="ask"), BackendError("down"), BackendError("down")]
+    reported = []
+
     async def fetch():
-        raise BackendError("down")
+        raise errors.pop()
 
     async def main():
-        await follow(PolledSource(fetch), itself, StopSignal(None, ()))
+        await follow(PolledSource(fetch), itself, StopSignal(None, ()), reported.append)
 
-    with pytest.raises(BackendError, match="down"):
+    with pytest.raises(PermanentBackendError, match="forbidden"):
         run(main())
+    assert len(reported) == 2
 
 
 def test_a_step_that_completes_while_a_view_is_judged_is_not_waited_for_again():

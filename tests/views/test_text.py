@@ -88,8 +88,9 @@ def test_a_running_hook_does_not_hide_a_problem() -> None:
     outage = look(OLD, state(OLD, 1, available=0), state(NEW, 2))
     misrouted = routed(RouterState(NEW, "v1"))
     late = hook_view(RUNNING, after_s=100_000)
-    for shown in (hook_view(retried), hook_view(RUNNING, outage), hook_view(RUNNING, misrouted), late):
+    for shown in (hook_view(retried), hook_view(RUNNING, outage), late):
         assert changes(None, shown)[0].startswith("Paused (Gate): stored message")
+    assert "wrong route" in changes(None, hook_view(RUNNING, misrouted))[0]
 
 
 def test_a_hook_result_is_shown_without_its_json() -> None:

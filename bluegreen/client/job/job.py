@@ -336,8 +336,9 @@ class Job:
         """Abort an attempt that could otherwise recover, and go live after the job has reported its failure."""
         if isinstance(record.phase, Degraded):
             self.evidence.stalled = record.phase.why
-            self._start_abort("give-up", record.phase.why)
-        elif progress.spec_error:  # the revision is not at fault
+            is_at_fault = record.phase.reason is Reason.PROGRESS_DEADLINE  # otherwise the next job tries it again
+            self._start_abort("give-up" if is_at_fault else "interrupt", record.phase.why)
+        elif progress.spec_error:
             self._start_abort("interrupt", "the Rollout's spec is invalid")
 
     def _needs_abort(self, record: Record) -> bool:

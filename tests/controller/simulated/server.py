@@ -71,6 +71,8 @@ class Server:
             case "list":
                 found = list(self.select(ask.kind, ask.namespace, **_selected(ask.query)))
                 return {"metadata": {"resourceVersion": str(self.version)}, "items": found}
+            case "create" if "metadata" not in ask.body:
+                raise Refusal(404, "this server answers no review")
             case "create":
                 return self.create(ask.kind, ask.namespace, ask.body)
             case "patch":

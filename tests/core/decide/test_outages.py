@@ -1,11 +1,12 @@
 """Live traffic with nothing behind it: whatever the phase, it is said."""
 
 import pytest
+from attrs import evolve
 
 from bluegreen import Healthy, Paused, Progressing, Promoting
 from bluegreen.core import commands
 from bluegreen.core.outages import reports_outage, wrong_routes
-from bluegreen.core.record import Reason
+from bluegreen.core.record import Promoting, Reason
 from bluegreen.core.snapshot import EVERYTHING, NOTHING, Foreign, Shown
 from bluegreen.core.spec import OnFailure
 from tests.support.worlds import V1, V2, healthy
@@ -54,12 +55,13 @@ def test_only_a_router_that_has_left_the_stable_revision_has_a_wrong_route() -> 
     assert (name, V1 in text) == ("mesh", True)
 
 
-def test_no_route_is_wrong_during_a_release() -> None:
+def test_a_route_to_the_new_revision_is_wrong_only_before_its_promotion() -> None:
     play = healthy(auto_promotion_enabled=False)
     play.apply("v2")
     play.go(5)
     play.world.point_elsewhere("edge", V2)
-    assert wrong_routes(play.memory, play.look()) == {}
+    assert list(wrong_routes(play.memory, play.look())) == ["edge"]
+    assert wrong_routes(evolve(play.memory, phase=Promoting(V2, play.now)), play.look()) == {}
 
 
 def test_scaled_to_zero_on_purpose_is_no_outage() -> None:
