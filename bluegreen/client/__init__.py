@@ -5,6 +5,7 @@ ci_call     what those calls share: their options, their signals and their store
 run         the steps of one release: check the files, create what is missing, run the job
 order       releases several rollouts in the order of their `after` lists
 job         one request, followed to its end: its check, its abort and its report
+status      waits for a result, and changes nothing
 client      the interface to a rollout, with the kinds `stored` and `controlled`; `opening` chooses one
 stores      the rollouts in a state directory or a cluster; `lookup` finds one by its name
 comparison  compares the job's files with the cluster

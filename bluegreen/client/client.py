@@ -17,6 +17,7 @@ from bluegreen.client.output import ProgressOutput
 from bluegreen.client.signals import StopSignal
 from bluegreen.client.state import RolloutState
 from bluegreen.client.stores.base import ManifestObject, RolloutHandle, RolloutStore
+from bluegreen.core.exit_code import Exit
 from bluegreen.core.operator_command import Command
 from bluegreen.core.progress import Progress
 from bluegreen.core.record import Record
@@ -43,9 +44,10 @@ class Reading:
         """Return the verdict, if it counts yet."""
         return verdict(goal, self.record, self.progress) if self.record and self.progress else NOT_DONE
 
-    def has_failed(self, goal: Goal) -> bool:
-        """Return True if a timeout should report the failure of the release."""
-        return bool(self.record and self.progress and has_failed_for(goal, self.record, self.progress))
+    def stop_code(self, goal: Goal, stopped: Exit) -> Exit:
+        """Return the exit code of a wait that a signal or the timeout has ended. A timeout does not hide a failure."""
+        has_failed = self.record and self.progress and has_failed_for(goal, self.record, self.progress)
+        return Exit.DEGRADED if has_failed and stopped is Exit.TIMED_OUT else stopped
 
 
 @frozen
@@ -67,7 +69,22 @@ type RecordChange = Callable[[Record, Rollout, datetime], Record]
 type Confirm = Callable[[Mapping[str, JSON], Record], None]
 
 
-class JobClient(Protocol):
+class Follower(Protocol):
+    """The part of a client that waits."""
+
+    published: Any = None
+    """The latest `RolloutObject` that was read, if the client reads a controller's status instead of observing."""
+
+    async def follow(
+        self, goal: Goal, judge: Judge, output: ProgressOutput, stop: StopSignal, request: Request | None
+    ) -> Ending:
+        """Call `request`, and then pass readings to `judge` until it ends the wait, or `stop` does.
+
+        The wait also ends if the rollout is deleted, or if nothing is running that could reach the goal.
+        """
+
+
+class JobClient(Follower, Protocol):
     """The part of a client that a `Job` uses."""
 
     async def record(self) -> Record | None:
@@ -87,14 +104,6 @@ class JobClient(Protocol):
 
     async def change_record(self, change: RecordChange) -> None:
         """Save the result of a check. Raises `RolloutGone`."""
-
-    async def follow(
-        self, goal: Goal, judge: Judge, output: ProgressOutput, stop: StopSignal, request: Request | None
-    ) -> Ending:
-        """Call `request`, and then pass readings to `judge` until it ends the wait, or `stop` does.
-
-        The wait also ends if the rollout is deleted, or if nothing is running that could reach the goal.
-        """
 
 
 class UndoSource(Protocol):
@@ -118,8 +127,6 @@ class Client(JobClient, Protocol):
     """Operates one rollout. The methods that change it return lines to show, and `follow` waits for their effect."""
 
     handle: RolloutHandle
-    published: Any = None
-    """The latest `RolloutObject` that was read, if the client reads a controller's status instead of observing."""
 
     def connected(self) -> AbstractAsyncContextManager[object]:
         """Let the calls in the block share one connection to the backend."""

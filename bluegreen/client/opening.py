@@ -11,7 +11,7 @@ from bluegreen.client.stores.base import RolloutHandle
 from bluegreen.client.stores.observe import Inspection
 
 if TYPE_CHECKING:
-    from bluegreen.client.client import Client
+    from bluegreen.client.client import Client, Follower
 
 
 def client_of(handle: RolloutHandle) -> Client:
@@ -23,6 +23,13 @@ def client_of(handle: RolloutHandle) -> Client:
     from bluegreen.client.stored.client import StoredClient
 
     return StoredClient(handle)
+
+
+def follower_of(handle: RolloutHandle) -> Follower:
+    """Return a client that only waits, and never supervises the rollout."""
+    from bluegreen.client.stored.watch import StoredWatcher
+
+    return client_of(handle) if handle.is_controlled else StoredWatcher(handle)
 
 
 def inspection_of(handle: RolloutHandle) -> Inspection:

@@ -148,7 +148,7 @@ def test_after_the_promotion_it_ends_where_only_a_person_can_go_on(cli: Cli, man
 def test_deleting_a_rollout_stops_its_hooks(cli: Cli, manifest: Manifest, tmp_path: Path) -> None:
     pid = tmp_path / "pid"
     slow = hook(f"echo $$ > {pid}.new; mv {pid}.new {pid}; sleep 600")
-    run = cli.start("run", "-f", manifest.write(policy={"hooks": {"beforePreview": [slow]}}))
+    run = cli.start("run", "-f", manifest.write(policy={"hooks": {"beforePreview": [slow]}}), "--no-abort-on-stop")
     until_blocking(pid.exists)
     run.terminate()
     run.communicate(timeout=60)

@@ -243,7 +243,7 @@ def test_run_says_that_it_waits_for_a_removed_hook_and_approve_ends_the_wait(rel
     @released
     async def _(machine: Machine) -> None:
         await machine("run", "-f", with_contract(machine), "--timeout", "60")
-        waited = await machine("run", "-f", machine.write(image="shop:v3"), "--timeout", "10")
+        waited = await machine("run", "-f", machine.write(image="shop:v3"), "--timeout", "10", "--no-abort-on-stop")
         assert waited.code is Exit.TIMED_OUT
         assert f"Waiting: hook {GATE} of the previous release must finish first, although it was removed" in waited.text
         assert ((await machine("approve", "--gate", GATE)).code, machine.live().ordinal) == (Exit.OK, 3)

@@ -9,6 +9,7 @@ from attrs import evolve
 
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.client.state import RolloutState
+from bluegreen.client.status import STATUS
 from bluegreen.core.actions import Prepare
 from bluegreen.core.commands import abort
 from bluegreen.core.snapshot import NOTHING, Target
@@ -21,7 +22,7 @@ from bluegreen.engine.observation import Observation
 from bluegreen.errors import IllegalCommand
 from bluegreen.ports import Stored
 from tests.cli.in_memory import Machine, play
-from tests.support.readings import STATUS, observed_ending
+from tests.support.readings import observed_ending
 from tests.support.worlds import V1, V2, healthy, released
 
 MANUAL = {"autoPromotionEnabled": False, "previewService": "shop-preview"}

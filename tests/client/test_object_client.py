@@ -66,6 +66,7 @@ class Scripted:
         self.metadata = {"name": "shop", "namespace": "default", "generation": 2, "resourceVersion": "1", "uid": "a"}
         self.rollout = {"apiVersion": ROLLOUT.version, "metadata": self.metadata, "spec": spec, "status": self.status}
         self.workload = {"metadata": {"generation": 2}, "spec": {"template": template()}}
+        self.document = self.rollout
         self.errors = {}
         self.applied = False
         self.took_s = 0
@@ -95,7 +96,7 @@ class Scripted:
             for at_s, target, fields in changes:
                 loop.call_later(at_s, target.update, fields)
             rollout = shop.rollout("default")
-            release = await object_job(self, ROLLOUT, self.rollout, rollout, JobOptions(**options), LoggedProgress())
+            release = await object_job(self, ROLLOUT, self.document, rollout, JobOptions(**options), LoggedProgress())
             with StopSignal(timeout_s, ()) as stop:
                 if received:
                     stop.receive(received)
@@ -294,3 +295,60 @@ def test_a_release_has_succeeded_only_if_every_router_confirms_it(second_route, 
     api.status |= published(play)
     report = api.release(timeout_s=5)
     assert (report.exit_code, report.live, api.status["phase"] == "Healthy") == (code, live, live is not None)
+
+
+def with_new_template(api):
+    """Let the apply replace v1, whose release Argo has completed. Its next status has only the new generation."""
+    applied = deepcopy(api.rollout["spec"])
+    api.status |= {"phase": "Healthy", "currentPodHash": "v1", "observedGeneration": "1"}
+    api.metadata["generation"] = 1
+    document = {**api.rollout, "spec": applied}
+    api.rollout["spec"] = {"template": template("v1")}
+
+    async def apply(*_):
+        api.rollout["spec"] = applied
+        api.metadata["generation"] = 2
+        api.status["observedGeneration"] = "2"
+        return deepcopy(api.rollout)
+
+    api.apply = apply
+    api.document = document
+
+
+def test_argos_status_for_a_scaled_rollout_is_not_taken_for_that_of_the_new_template():
+    api = Scripted()
+    with_new_template(api)
+    report = api.release((5, api.status, {**ABORTED, "currentPodHash": "v2"}))
+    assert (report.revision, report.exit_code) == ("v2", 3)
+
+
+def test_a_replicaset_that_argo_cannot_create_is_a_failure():
+    api = Scripted()
+    with_new_template(api)
+    refusal = {"type": "Progressing", "reason": "ReplicaSetCreateError", "message": "exceeded quota"}
+    api.status["conditions"] = [refusal]
+    report = api.release(abort_on_stop=True)
+    assert (report.exit_code, report.why, "abort" in api.status) == (3, "exceeded quota", False)
+
+
+def test_a_release_whose_spec_becomes_invalid_under_argo_is_aborted():
+    api = Scripted()
+    invalid = {"phase": "Degraded", "message": "InvalidSpec: no such AnalysisTemplate"}
+    assert api.release((5, api.status, invalid), abort_on_stop=True).exit_code == 3
+    assert api.status["abort"]
+
+
+@pytest.mark.parametrize(
+    ("spec", "status", "code"),
+    [
+        ({}, {"pauseConditions": [{"reason": "BlueGreenPause"}]}, Exit.OK),
+        ({"paused": True}, {"pauseConditions": [{"reason": "BlueGreenPause"}]}, Exit.PAUSED),
+        ({"strategy": {"blueGreen": {"autoPromotionEnabled": False}}}, {"controllerPause": True}, Exit.OK),
+    ],
+    ids=["timed", "timed, and paused by hand", "just promoted"],
+)
+def test_a_pause_of_argos_ends_the_job_only_if_it_needs_an_operator(spec, status, code):
+    api = Scripted()
+    api.rollout["spec"] |= spec
+    api.status |= {"phase": "Paused", **status}
+    assert api.release((20, api.status, HEALTHY)).exit_code == code

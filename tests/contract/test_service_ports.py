@@ -63,6 +63,16 @@ async def test_a_moved_probe_holds_the_release_although_the_file_moves_the_targe
 
 
 @scenario(needs=SERVICE)
+async def test_a_port_that_is_declared_only_later_was_served_before(shop: Shop) -> None:
+    await shop.world.set_target_port(8080)
+    await shop.sync("v1", container=probes(8081), autoPromotionEnabled=False)
+    await shop.becomes("Healthy")
+    await shop.sync("v2", container=probes(8081) | declares(8080))
+    await shop.becomes("Paused")
+    assert (await shop.user.cli("status"), (await shop.user.view())["down"]) == (Exit.PAUSED, False)
+
+
+@scenario(needs=SERVICE)
 async def test_a_full_promotion_overrides_the_hold(shop: Shop) -> None:
     await shop.release("v1", container=declares(8080))
     await shop.sync("v2", container=declares(9090))

@@ -10,9 +10,6 @@ from bluegreen.controller.status.record_condition import condition_of, record_in
 from bluegreen.core.verdict import Ending, Goal
 from tests.controller.objects import declared, status_now
 
-STATUS = Goal(only_reads=True)
-"""The goal of `bluegreen status`."""
-
 
 def observed_ending(goal: Goal, state: RolloutState) -> Ending:
     """Return the ending for a process that has observed the rollout itself."""

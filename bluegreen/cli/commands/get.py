@@ -20,18 +20,18 @@ from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.plain import echo
 from bluegreen.cli.output.progress import no_supervisor_notice
 from bluegreen.cli.output.screen import Screen
-from bluegreen.cli.release.next_steps import print_how_to_continue
+from bluegreen.cli.release.next_steps import print_how_to_continue, print_status
 from bluegreen.client.lookup import all_rollouts, find, find_any
-from bluegreen.client.opening import client_of, inspection_of
+from bluegreen.client.opening import follower_of, inspection_of
 from bluegreen.client.output import show_retry
 from bluegreen.client.signals import StopSignal
 from bluegreen.client.state import RolloutState
+from bluegreen.client.status import wait_for_result
 from bluegreen.client.stores.base import RolloutHandle
 from bluegreen.client.stores.observe import Inspection, RolloutReader
 from bluegreen.core.gate_end import GateEnd, operator_end
 from bluegreen.core.gate_names import WINDOW_GATE
 from bluegreen.core.spec import JSON
-from bluegreen.core.verdict import Goal
 from bluegreen.engine.follow import PolledSource, follow
 from bluegreen.errors import BluegreenError, SpecError
 from bluegreen.views.history import history_rows, history_table
@@ -262,14 +262,16 @@ async def status(common: CommonOptions, screen: Screen, name: str | None, timeou
 
     Example: bluegreen status shop --timeout 300
     """
-    from bluegreen.cli.release.result import print_result  # the other commands here need no job
-    from bluegreen.client.job.job import Job, JobOptions
-
-    client = client_of(await find_any(store_of(common), name))
-    job = Job(client, await client.rollout(), JobOptions(rollback_timeout_s=None, goal=Goal(only_reads=True)), screen)
+    handle = await find_any(store_of(common), name)
+    follower = follower_of(handle)
     with StopSignal(timeout_s) as stop:
-        ending = await job.run(stop, grace_s=None)
-    await print_result(common, screen, client, job, ending)
+        reading, ending = await wait_for_result(follower, screen, stop)
+    if follower.published is None:
+        print_status(common, screen, handle, reading.state, ending)
+    else:
+        from bluegreen.cli.release.published import print_published_status  # slow to import
+
+        await print_published_status(common, screen, handle, follower.published, ending, stop.received)
     screen.result(screen.last)
     return ending.code or Exit.OK
 

@@ -18,7 +18,6 @@ from bluegreen.cli.release.retirement_notices import failure_notices
 from bluegreen.client.controlled.inspection import ObjectInspection
 from bluegreen.client.controlled.rollout_object import RolloutObject
 from bluegreen.client.controlled.status_text import status_lines
-from bluegreen.client.job.job import Job
 from bluegreen.client.stores.base import RolloutHandle
 from bluegreen.client.stores.observe import read_state
 from bluegreen.core.gate_end import GateEnd, gate_end
@@ -32,18 +31,34 @@ from bluegreen.views.rollout import RolloutView
 _UNANSWERED: Final = "No controller has acted on the latest change, so this phase is out of date. Check that one runs."
 
 
-async def print_published(
-    common: CommonOptions, screen: Screen, handle: RolloutHandle, current: RolloutObject, job: Job, ending: Ending
+async def print_published_status(
+    common: CommonOptions,
+    screen: Screen,
+    handle: RolloutHandle,
+    current: RolloutObject,
+    ending: Ending,
+    stopped: Exit | None,
 ) -> None:
-    """Do what `print_result` describes, from the last version of the object that the command has read."""
-    if job.goal.only_reads:
-        if ending.code and screen.output is OutputFormat.TEXT and (view := await _observed_view(handle)):
-            screen.outage(view)
-        screen.echo("\n".join(status_lines(current)))
+    """Print the result of `status`, which has shown no progress."""
+    if ending.code and screen.output is OutputFormat.TEXT and (view := await _observed_view(handle)):
+        screen.outage(view)
+    screen.echo("\n".join(status_lines(current)))
+    await print_published(common, screen, handle, current, ending, stopped if ending.code is not Exit.PAUSED else None)
+
+
+async def print_published(
+    common: CommonOptions,
+    screen: Screen,
+    handle: RolloutHandle,
+    current: RolloutObject,
+    ending: Ending,
+    stopped: Exit | None,
+) -> None:
+    """Do what `print_result` describes. `stopped` is the stop on which the command leaves the release running."""
     if ending.reason:
         screen.echo(ending.reason)
-    if job.evidence.stopped and not job.evidence.has_aborted and ending.code:
-        cause = "timed out" if job.evidence.stopped is Exit.TIMED_OUT else "was stopped"
+    if stopped and ending.code:
+        cause = "timed out" if stopped is Exit.TIMED_OUT else "was stopped"
         screen.echo(f"The command {cause}. {'The controller continues.' if current.progress else _UNANSWERED}")
     if current.is_argos or ending.is_deleted:  # bluegreen's commands do not work under Argo's controller
         return

@@ -7,7 +7,7 @@ from attrs import evolve
 from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.options import CommonOptions
 from bluegreen.cli.output.screen import Screen
-from bluegreen.cli.release.next_steps import print_next_steps, print_status
+from bluegreen.cli.release.next_steps import print_next_steps
 from bluegreen.client.client import Client
 from bluegreen.client.job.job import Job
 from bluegreen.core.verdict import Ending
@@ -21,8 +21,7 @@ async def print_result(common: CommonOptions, screen: Screen, client: Client, jo
     if client.published is not None:
         from bluegreen.cli.release.published import print_published  # slow to import
 
-        await print_published(common, screen, client.handle, client.published, job, ending)
-    elif job.goal.only_reads:
-        print_status(common, screen, client.handle, job.evidence.state, ending)
+        left = None if job.evidence.has_aborted else job.evidence.stopped
+        await print_published(common, screen, client.handle, client.published, ending, left)
     else:
         await print_next_steps(common, client.handle, screen, ending, has_dependents=job.goal.has_dependents)

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from datetime import datetime
+from typing import Final
 
 from bluegreen.backends.kubernetes.client.kinds import Object
-from bluegreen.backends.kubernetes.rollout_client import ABORTED, RolloutStatus
+from bluegreen.backends.kubernetes.rollout_client import ABORTED, RolloutStatus, conditions_by_type
 from bluegreen.core.progress import OldRevision, Progress, Retirement, Route
 from bluegreen.core.record import (
     RECOVERING,
@@ -23,6 +24,8 @@ from bluegreen.core.record import (
 from bluegreen.core.spec import RevisionId
 from bluegreen.core.standing import Serving
 
+_CREATE_ERROR: Final = "ReplicaSetCreateError"
+
 
 def argo_release(body: Object, status: RolloutStatus, now: datetime) -> tuple[Record, Progress]:
     """Return the record and the progress. They describe the declared revision only if the status is `seen`."""
@@ -36,6 +39,9 @@ def argo_release(body: Object, status: RolloutStatus, now: datetime) -> tuple[Re
     request = Request("retry", current, "", now) if awaits_retry else None
     record = Record(_phase(body, status, now), current=current, stable=stable, request=request)
     fields = body["status"]
+    if status.reason == _CREATE_ERROR:  # the phase and the hash are still those of the previous release
+        error = conditions_by_type(body)["Progressing"].get("message") or _CREATE_ERROR
+        return record, Progress(spec_error=str(error))
     has_old = isinstance(record.phase, Healthy) and fields.get("replicas", 0) > fields.get("updatedReplicas", 0)
     progress = Progress(
         declared=current,
@@ -53,13 +59,23 @@ def _phase(body: Object, status: RolloutStatus, now: datetime) -> Phase:
     if status.aborted:
         reason = Reason.GATE_FAILED if _has_failed_analysis(body) else Reason.ABORTED
         return Degraded(current, now, reason, message, message)
-    if status.phase == Degraded.__name__:
+    spec = body["spec"]
+    fields = body["status"]
+    # Argo's first status after a revert keeps the failure of the release that was given up.
+    is_back = status.current == status.stable == status.active and fields.get("availableReplicas", 0) >= spec.get(
+        "replicas", 1
+    )
+    if status.phase == Degraded.__name__ and not is_back:
         return Degraded(current, now, Reason.PROGRESS_DEADLINE, message, message)
     if status.phase == Healthy.__name__:
         return Healthy(current, now, message)
-    if status.phase == Paused.__name__:
-        strategy = (body["spec"].get("strategy") or {}).get("blueGreen") or {}
-        is_timed = strategy.get("autoPromotionEnabled") is not False and status.pause == PauseReason.PERSON
+    is_resumed = (
+        fields.get("controllerPause") and not status.pause and not spec.get("paused")
+    )  # the phase follows later
+    if status.phase == Paused.__name__ and not is_resumed:
+        strategy = (spec.get("strategy") or {}).get("blueGreen") or {}
+        is_automatic = strategy.get("autoPromotionEnabled") is not False and not spec.get("paused")
+        is_timed = is_automatic and status.pause == PauseReason.PERSON
         return Paused(current, now, PauseReason.PERSON, message, until=now if is_timed else None)
     is_promoted = status.active == status.current != status.stable
     return Promoting(current, now, message) if is_promoted else Progressing(current, now, message)

@@ -33,7 +33,7 @@ from bluegreen.core.spec import BlueGreen, RevisionId, Rollout
 from bluegreen.core.spec.windows import Calendar
 from bluegreen.core.verdict import Ending, Goal
 from bluegreen.engine.follow import Countdown, PolledSource, follow, with_retries
-from bluegreen.errors import CommandError, Conflict
+from bluegreen.errors import CommandError, Conflict, StaleCommand
 
 if TYPE_CHECKING:
     from bluegreen.client.controlled.undo import ObjectSource
@@ -45,6 +45,8 @@ That covers a change of leader, and a slow write of the status.
 """
 NOTICE_S = 5.0
 """Seconds after which a command reports that no controller has recorded its request."""
+ARGO_LAG_S: Final = 30.0
+"""Seconds after which Argo is believed that a changed pod template has the same hash."""
 CONFIRM_POLL_S: Final = 0.2
 """Seconds between two reads while a change waits to be recorded."""
 
@@ -66,6 +68,8 @@ class ObjectClient(Client):
         self._uid = ""
         self._digest = ""
         """Identifies the pod template that `apply` has declared, until the controller has named its revision."""
+        self._replaced: tuple[str, Countdown] | None = None
+        """The revision that Argo had before `apply` changed the template, and for how long its status is in doubt."""
         self._receipts: list[Receipt] = []
         """The changes that the controller has yet to record."""
         self._forced: RevisionId | None = None
@@ -93,7 +97,18 @@ class ObjectClient(Client):
             raise RolloutGone(str(error)) from None
 
     def _reading(self, current: RolloutObject) -> Reading:
-        return Reading(current.record, None if self._receipts or self._is_replaced(current) else current.progress)
+        is_answered = not (self._receipts or self._is_replaced(current) or self._is_behind(current))
+        return Reading(current.record, current.progress if is_answered else None)
+
+    def _is_behind(self, current: RolloutObject) -> bool:
+        """Return True if Argo's status has the new generation, but still describes the previous pod template.
+
+        Argo writes such a status if the same change has scaled the Rollout, or if its last release was paused.
+        """
+        if self._replaced is None or (current.progress and current.progress.spec_error):
+            return False
+        revision, doubt = self._replaced
+        return current.status.current == revision and not doubt.is_over
 
     def _is_replaced(self, current: RolloutObject) -> bool:
         """Return True if another template was applied. A digest is unknown if the workload cannot be read."""
@@ -158,14 +173,19 @@ class ObjectClient(Client):
     async def apply(self, rollout: Rollout, by: str, *, hold: bool, retry: bool) -> Applied:
         assert self._document is not None  # set by `prepare`
         api = await self.handle.api()
+        before = await self._read()
         body, workload = await RolloutClient(api, rollout, self.handle.kind).declare(self._document)
         applied = RolloutObject.of(self.handle, api, body, workload, may_be_new=True, may_be_argos=True)
         self._uid = applied.status.uid
         self._digest = applied.status.digest
+        if before.is_argos and before.status.seen and before.status.digest != self._digest:
+            self._replaced = before.status.current, Countdown(ARGO_LAG_S)
         return Applied(None, applied.record, is_changed=not applied.status.seen)
 
     async def request(self, command: Command) -> None:
         while (current := await self._read()).is_argos:
+            if current.record.current != command.revision or not current.status.seen:  # the fields name no revision
+                raise StaleCommand(f"Argo is not known to be releasing revision {command.revision}")
             with suppress(Conflict):
                 return await current.patch_status(request_fields(command.name))
         await send_to_controller(self.handle, command)

@@ -97,7 +97,7 @@ class RolloutObject:
         is_invalid = (
             record is None and status.reason == INVALID_SPEC
         )  # the controller saves no record until it is valid
-        if may_be_new and (is_invalid or not status.phase):
+        if may_be_new and (not status.phase or (is_invalid and not (may_be_argos and status.current))):
             return RolloutObject(api, handle.kind, body, Record.new(now), workload)
         if may_be_argos:
             record, progress = argo_release(body, status, now)

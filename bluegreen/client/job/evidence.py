@@ -140,7 +140,7 @@ class JobEvidence:
     def outcome(self) -> JobOutcome | None:
         """Return how the release has ended according to the latest observation, or None if it has not ended."""
         reading = self.reading
-        if reading is None or reading.record is None or reading.progress is None or self.revision is None:
+        if reading is None or reading.record is None or reading.progress is None:
             return None
         outcome = None if self.awaits_retry else outcome_of(self.revision, reading.record, reading.progress)
         if outcome is None or outcome.reason == SUPERSEDED:

@@ -154,9 +154,7 @@ class Job:
 
     # Running and stopping.
 
-    async def run(
-        self, stop: StopSignal, request: Request | None = None, grace_s: float | None = STOP_GRACE_S
-    ) -> Ending:
+    async def run(self, stop: StopSignal, request: Request | None = None, grace_s: float = STOP_GRACE_S) -> Ending:
         """Make the request, and wait until the job ends. If it is stopped or cancelled first, abort as the options say.
 
         A stopped wait has `grace_s` seconds to return. A cancellation is raised again after the rollback. It has the
@@ -225,7 +223,7 @@ class Job:
             self._start_abort("interrupt", STOP_TEXTS[stop.received])
             self._is_ended = False  # a job that has just ended at a pause now has a rollback to wait for
 
-    async def _finish(self, wait: Wait, stop: StopSignal, grace_s: float | None) -> None:
+    async def _finish(self, wait: Wait, stop: StopSignal, grace_s: float) -> None:
         """If the job was stopped before its end, wait for any rollback, and then read once more for the report."""
         if self._is_ended or stop.received is None:
             return
@@ -264,8 +262,7 @@ class Job:
             return Ending(Exit.DEGRADED, outcome.why) if outcome and is_unchecked and evidence.has_check else ending
         if self._abort is not None:
             return self._after_abort(evidence.stopped)
-        has_failed = evidence.reading is not None and evidence.reading.has_failed(self.goal)
-        code = Exit.DEGRADED if has_failed and evidence.stopped is Exit.TIMED_OUT else evidence.stopped
+        code = (evidence.reading or Reading(None)).stop_code(self.goal, evidence.stopped)
         unfinished = _UNFINISHED_ROLLBACK if code is Exit.DEGRADED else _UNCONFIRMED_ROLLBACK
         return Ending(code, ending.reason or (unfinished if self.goal.rollback else ""))
 
@@ -285,7 +282,8 @@ class Job:
     async def _judge(self, reading: Reading) -> Ending:
         """Take note of a reading, act on it, and return whether the job can end."""
         self.check.raise_error()
-        declared = reading.progress.declared if reading.progress else None
+        progress = reading.progress
+        declared = progress.declared if progress and not progress.spec_error else None  # it would be an earlier one
         if self.applied is not None and self.applied.revision is None and declared is not None:
             self._note(evolve(self.applied, revision=declared))
         self.evidence.note(reading, self._clock.now())
@@ -315,8 +313,8 @@ class Job:
         if self._needs_abort(record) and not cannot_start:
             if ending.code is Exit.DEGRADED and self.options.abort_on_stop and self._abort is None:
                 self._give_up(record, progress)
-            if self._abort is not None:
-                return NOT_DONE
+            if self._abort is not None:  # Argo discards the abort of a release within its rollback window
+                return self._limits.ending(record, is_rolling_back=True) or NOT_DONE
         revision = self.goal.revision
         is_returning = revision is not None and (is_rolling_back(revision, record) or waits_aborted(record, revision))
         if ending.code is None and stopped is not None and self._abort is not None and not is_returning:
@@ -377,10 +375,10 @@ class Job:
                 return
             finally:
                 self._abort_sent.set()
-            await asyncio.sleep(0.2)
+            await asyncio.sleep(1.0 if self.evidence.has_aborted else 0.2)
 
 
-async def _until_stopped(wait: Wait, stop: StopSignal, grace_s: float | None, on_stop: Callable[[], None]) -> Ending:
+async def _until_stopped(wait: Wait, stop: StopSignal, grace_s: float, on_stop: Callable[[], None]) -> Ending:
     """Return the result of `wait(stop)`. On a stop, call `on_stop`, and cancel `wait` after `grace_s` seconds."""
     task = asyncio.create_task(wait(stop))
     try:

@@ -35,11 +35,11 @@ class JobOutcome:
         return self.result is ReleaseResult.LATE
 
 
-def outcome_of(revision: RevisionId, record: Record, progress: Progress) -> JobOutcome | None:
+def outcome_of(revision: RevisionId | None, record: Record, progress: Progress) -> JobOutcome | None:
     """Return how the release of `revision` has ended, or None if it is still in progress or is being rolled back."""
     if progress.spec_error:
         return JobOutcome(ReleaseResult.LATE, STALLED, progress.spec_error, Exit.DEGRADED)
-    if progress.declared is None:
+    if progress.declared is None or revision is None:
         return None
     if progress.overruled and revision == progress.declared:
         why = progress.overruled.why

@@ -16,7 +16,6 @@ from bluegreen.client.signals import StopSignal
 from bluegreen.client.state import RolloutState
 from bluegreen.client.stored.supervise import CommandSession
 from bluegreen.client.stored.undo import StoredSource
-from bluegreen.client.stored.watch import watch
 from bluegreen.client.stored.writer import RecordWriter
 from bluegreen.client.stores.base import ManifestObject, RolloutHandle, RolloutStore
 from bluegreen.client.stores.observe import read_state
@@ -193,7 +192,5 @@ class StoredClient(RecordWriter, Client):
                 await request()
 
         rollout = await self.rollout()
-        if goal.only_reads:
-            return await watch(self.handle, rollout, judge, output, stop)
         self._session = CommandSession(self.handle, output, stop, judge, save if request else None, self._calendars)
         return await self._session.run(rollout)

@@ -64,9 +64,9 @@ class StoredReading(Reading):
             return ending
         return _unconfirmed_rollback(state, stored, ending) or _unfinished_work(goal, state, state.decision) or ending
 
-    def has_failed(self, goal: Goal) -> bool:
+    def stop_code(self, goal: Goal, stopped: Exit) -> Exit:
         cannot_finish = goal.only_reads and self.state.driver is None  # code 5 then says that a supervisor is missing
-        return super().has_failed(goal) and not cannot_finish
+        return stopped if cannot_finish else super().stop_code(goal, stopped)
 
 
 def _unconfirmed_rollback(state: RolloutState, stored: Record, ending: Ending) -> Ending | None:

@@ -12,7 +12,6 @@ from bluegreen.backends import local
 from bluegreen.backends.default_backend import local_option
 from bluegreen.backends.local.declare.inputs import check_applied
 from bluegreen.backends.local.declare.sources import SecretSources
-from bluegreen.backends.local.replicas.masked_logs import masked_lines
 from bluegreen.backends.local.state import access, inventory
 from bluegreen.backends.local.state.declarations import SecretCopies
 from bluegreen.backends.local.state.lock import is_doomed, is_half_deleted
@@ -175,6 +174,8 @@ class LocalRollout(RolloutHandle):
     async def logs(
         self, revisions: Collection[RevisionId] | None, lines: int | None, since: datetime | None, *, follow: bool
     ) -> AsyncIterator[PrintedLine]:
+        from bluegreen.backends.local.replicas.masked_logs import masked_lines  # it parses pod templates
+
         written = read_lines(self._place, revisions, lines=lines, since=since, follow=follow)
         async for line in masked_lines(self._place, written):
             yield PrintedLine(line.log.revision, f"replica {line.log.number}", line.at, line.text)

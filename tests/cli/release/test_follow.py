@@ -86,7 +86,7 @@ def test_a_service_that_moves_to_another_port_moves_while_somebody_drives(cli: C
 def test_status_does_not_wait_for_what_nobody_drives(cli: Cli, manifest: Manifest) -> None:
     slow = {"initialDelaySeconds": 60, "httpGet": {"path": "/healthz", "port": 8080}}
     late = manifest.write(container={"readinessProbe": slow})
-    cli("run", "-f", late, "--timeout", "1", code=Exit.TIMED_OUT)
+    cli("run", "-f", late, "--timeout", "1", "--no-abort-on-stop", code=Exit.TIMED_OUT)
     alone = cli("status", code=Exit.TIMED_OUT).stdout
     assert alone.startswith("shop: Progressing")
     assert f"Start one with bluegreen serve shop --state-dir {cli.state_dir}" in alone
@@ -94,7 +94,7 @@ def test_status_does_not_wait_for_what_nobody_drives(cli: Cli, manifest: Manifes
 
 def test_ctrl_c_just_after_the_confirmation_prints_how_to_continue(cli: Cli, manifest: Manifest) -> None:
     cli("run", "-f", manifest.write(strategy={"autoPromotionSeconds": 600}))
-    command = cli.start("set", "image", "shop:v2")
+    command = cli.start("set", "image", "shop:v2", "--no-abort-on-stop")
     read_until(command, "Image updated")
     command.send_signal(signal.SIGINT)
     output, _ = command.communicate(timeout=60)

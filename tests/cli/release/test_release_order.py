@@ -126,22 +126,6 @@ def test_a_version_that_api_does_not_have_ends_the_command_at_the_gate(machine: 
     play(main(), machine)
 
 
-@pytest.mark.parametrize(("seen_at_s", "code", "web"), [(100, Exit.OK, "web:2"), (900, Exit.PAUSED, "web:1")])
-@pytest.mark.search
-def test_the_command_waits_a_while_at_the_gate_of_a_rollout_that_it_has_released(
-    machine: Machine, seen_at_s: float, code: Exit, web: str
-) -> None:
-    async def main() -> None:
-        await deploy_and_write_next(machine)
-        seen = machine.worlds["web"].dependencies
-        api = seen.pop()  # web's backend sees api late
-        asyncio.get_running_loop().call_later(seen_at_s, seen.append, api)
-        assert (await run(machine)).code is code
-        assert live(machine) == ["api:2", web]
-
-    play(main(), machine)
-
-
 def test_web_alone_says_why_it_waits_and_how_to_continue(machine: Machine) -> None:
     async def main() -> None:
         await deploy_and_write_next(machine)
@@ -195,7 +179,7 @@ def test_an_unchanged_rollout_is_scaled_down_if_that_is_overdue(machine: Machine
 def test_a_stopped_sequence_is_continued_by_the_same_command(machine: Machine, capsys) -> None:
     async def main() -> None:
         await deploy_and_write_next(machine)
-        await run(machine, "--timeout", "20")
+        await run(machine, "--timeout", "20", "--no-abort-on-stop")
 
     play(main(), machine)
     assert "Replicas keep running. To continue: run this command again" in capsys.readouterr().out

@@ -6,6 +6,7 @@ from attrs import evolve
 from bluegreen import Healthy, Paused, Progressing, Promoting
 from bluegreen.core import commands
 from bluegreen.core.outages import reports_outage, wrong_routes
+from bluegreen.core.record import Reason
 from bluegreen.core.snapshot import EVERYTHING, NOTHING, Foreign, Shown
 from bluegreen.core.spec import OnFailure
 from tests.support.worlds import V1, V2, healthy

@@ -33,6 +33,7 @@ pytestmark = pytest.mark.property
 
 KINDS = (Rollout, BlueGreen, RolloutPolicy, RouterSpec, ProbeSpec, Hook, Analysis, Metric, Comparison)
 ALWAYS_THE_SAME = {
+    "RolloutPolicy._is_omitted",
     "Rollout.name",
     "Rollout.paused_by_hand",
     "Rollout.forced_revision",

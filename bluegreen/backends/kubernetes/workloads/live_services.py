@@ -80,7 +80,7 @@ def _missing_ports(
 ) -> Iterator[MissingPort]:
     own = revisions[revision]
     others = dict(revisions)
-    if not all(map(own.lacks, targets)):
+    if not all(map(own.lacks, targets)) or (not own.declares_any and any(map(own.find, targets))):
         # A newer revision that only adds a port, such as one for metrics, takes no traffic away from this one.
         for newer in list(revisions)[list(revisions).index(revision) :]:
             if own.numbers.keys() <= revisions[newer].numbers.keys():

@@ -23,6 +23,8 @@ class PodPorts:
     """The ports that a pod declares or probes. `numbers` maps each of their names and numbers to the number."""
 
     numbers: Mapping[Port, int]
+    declares_any: bool = True
+    """False if they all come from probes. The pod may then well listen on others."""
 
     @staticmethod
     def of(pod: Mapping[str, Any]) -> PodPorts:
@@ -30,10 +32,11 @@ class PodPorts:
         spec = pod.get("spec") or {}
         sidecars = (init for init in spec.get("initContainers") or () if init.get("restartPolicy") == "Always")
         numbers = dict[Port, int]()
-        for container in (*(spec.get("containers") or ()), *sidecars):
+        containers = (*(spec.get("containers") or ()), *sidecars)
+        for container in containers:
             for port, number in _container_ports(container):
                 numbers.setdefault(port, number)
-        return PodPorts(numbers)
+        return PodPorts(numbers, any(container.get("ports") for container in containers))
 
     def find(self, target: Port) -> int | None:
         """Return the port to which a Service with this target port connects, or None for an unknown name."""
