@@ -6,10 +6,9 @@ Only `spec.restartAt` and the object's status are used, as with `kubectl argo ro
 from __future__ import annotations
 
 from datetime import UTC, datetime, timedelta
-from functools import partial
 
 from bluegreen.backends.kubernetes.client.api import Api
-from bluegreen.backends.kubernetes.client.errors import NotFound
+from bluegreen.backends.kubernetes.client.errors import NotFound, NotInstalled
 from bluegreen.backends.kubernetes.client.kinds import Kind, Object
 from bluegreen.backends.kubernetes.rollout_client import INVALID_SPEC, conditions_by_type, reason_in
 from bluegreen.client.controlled import client
@@ -32,8 +31,18 @@ async def restart_pods(
     unobserved = f"no controller has observed Rollout {name}, so no pod was restarted. Start the controller"
     waits_for = ""
 
+    async def read() -> Object:
+        try:
+            return await api.get(kind, namespace, name)
+        except NotInstalled:
+            raise
+        except NotFound:
+            return {}
+
     async def judge(current: Object) -> Ending | None:
         nonlocal waits_for
+        if not current:
+            return Ending(Exit.DEGRADED, f"Rollout {name} was deleted")
         if not _is_observed(current, requested):
             return Ending(stop.received or Exit.TIMED_OUT, unobserved) if answer.is_over else None
         ending = _ending(current, requested)
@@ -42,11 +51,7 @@ async def restart_pods(
             progress.echo(f"{name}: Waiting: {waits_for}")
         return ending.if_final()
 
-    source = PolledSource(partial(api.get, kind, namespace, name), requested)
-    try:
-        ending = await follow(source, judge, stop)
-    except NotFound:
-        return Ending(Exit.DEGRADED, f"Rollout {name} was deleted")
+    ending = await follow(PolledSource(read, requested), judge, stop)
     unfinished = f"the restart has not finished ({waits_for}). The controller continues it"
     return ending or Ending(stop.received, unfinished if waits_for else unobserved)
 

@@ -1,6 +1,8 @@
 """`deploy()` for a rollout that exists as a Rollout object, which the controller releases."""
 
 import asyncio
+import subprocess
+import sys
 
 import pytest
 import yaml
@@ -82,6 +84,7 @@ async def test_later_jobs_promote_retry_and_undo(world, cluster, tmp_path, monke
 
     def call(function, timeout_s=120, **options):
         name = f"{world.namespace}/shop"
+        options |= {"abort_on_stop": False} if function is promote else {}
         return asyncio.to_thread(function, name, backend="kubernetes", timeout_s=timeout_s, **options)
 
     async with meter(0, 1) as service:
@@ -123,8 +126,9 @@ async def test_an_unverified_promotion_is_reported(world, cluster, monkeypatch, 
         await shop.release("v2")
         await shop.becomes("Paused")
         options = {"backend": "kubernetes", "namespace": world.namespace, "timeout_s": timeout_s}
-        report = await asyncio.to_thread(promote, "shop", revision=2, **options)
-        assert (report.reason, await shop.live()) == (reason, live)
+        program = f"import bluegreen; print(bluegreen.promote('shop', revision=2, **{options}).reason)"
+        printed = await asyncio.to_thread(subprocess.check_output, [sys.executable, "-c", program], text=True)
+        assert (printed.strip(), await shop.live()) == (reason, live)
 
 
 async def test_the_status_of_an_engine_says_that_a_controller_manages_the_rollout(world, cluster):

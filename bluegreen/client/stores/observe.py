@@ -9,7 +9,7 @@ from bluegreen.core.spec import Rollout
 from bluegreen.engine.clock import Clock
 from bluegreen.engine.observation import Observation, WorldReader
 from bluegreen.engine.tasks import Tasks
-from bluegreen.errors import RecordError
+from bluegreen.errors import BluegreenError
 from bluegreen.ports import Backend, Stored
 from bluegreen.views.rollout import RolloutView
 
@@ -29,7 +29,7 @@ class RolloutReader:
         """
         try:
             observation = await self._world.observe()
-        except RecordError:
+        except BluegreenError:
             await self._require_rollout()
             raise
         if observation.stored.rollout is None or await self._handle.is_being_deleted():

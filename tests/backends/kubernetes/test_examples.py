@@ -1,6 +1,7 @@
 """What the examples do on a cluster: a CI job, and a controller of one's own."""
 
 import asyncio
+import sys
 from collections.abc import Awaitable, Callable
 from pathlib import Path
 
@@ -56,7 +57,10 @@ async def test_a_ci_job_releases_and_says_what_became_of_it(
     await shop.expose(api, namespace, "shop-preview")
     image = image_behind(api, namespace, "shop")
     for wanted in ("shop:v1", "shop:v2"):
-        assert await asyncio.to_thread(ci_release.main, manifest, wanted) == 0
+        job = await asyncio.create_subprocess_exec(
+            sys.executable, "-m", ci_release.__name__, manifest, wanted, cwd=ROOT
+        )
+        assert await job.wait() == 0
         assert await image() == wanted
 
 

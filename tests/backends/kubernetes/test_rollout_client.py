@@ -14,6 +14,7 @@ from bluegreen.client.controlled import client
 from bluegreen.client.job.job import JobOptions
 from bluegreen.client.signals import StopSignal
 from bluegreen.controller.install import bluegreen_crds
+from bluegreen.core.verdict import Ending
 from bluegreen.errors import CommandError
 from tests.backends.kubernetes import shop
 from tests.client.test_object_client import object_job
@@ -40,7 +41,7 @@ async def answering(api: Api, kind: Kind, namespace: str, phases: list[str]) -> 
             observed = str(generation) if kind is ROLLOUT else generation
             for phase in phases.pop(0).split():
                 status = {"phase": phase, "observedGeneration": observed, "message": "as it is"}
-                status |= {"currentPodHash": "new", "blueGreen": {"activeSelector": "new"}}
+                status |= {"currentPodHash": f"v{done}", "blueGreen": {"activeSelector": f"v{done}"}}
                 await api.patch(kind, namespace, "shop", {"status": status}, part="status")
                 await asyncio.sleep(0.3)
         await asyncio.sleep(0.1)
@@ -69,14 +70,14 @@ async def test_a_rollout_with_a_controller_is_declared_and_followed(
     with pytest.raises(CommandError, match="change the manifest's apiVersion"):
         await rollout.declare(declared(OWN_ROLLOUT if kind is ROLLOUT else ROLLOUT, "shop:v2"))
 
-    async def released(image: str, stop: StopSignal) -> Exit | None:
+    async def released(image: str, stop: StopSignal) -> Ending:
         job = await object_job(api, kind, declared(kind, image), shop.rollout(namespace), JobOptions(), Screen())
-        return (await job.run(stop, job.apply)).code
+        return await job.run(stop, job.apply)
 
     controller = asyncio.create_task(answering(api, kind, namespace, ["Progressing Healthy", "Progressing Degraded"]))
     for image, code in (("shop:v2", Exit.OK), ("shop:v3", Exit.DEGRADED)):
         with StopSignal(timeout_s=30) as stop:
-            assert await released(image, stop) is code
+            assert (await released(image, stop)).code is code
         found = await api.get(kind, namespace, "shop")
         assert found["spec"]["template"]["spec"]["containers"][0]["image"] == image
     await controller
@@ -84,6 +85,6 @@ async def test_a_rollout_with_a_controller_is_declared_and_followed(
 
     monkeypatch.setattr(client, "ANSWER_S", 0.1)
     with StopSignal(timeout_s=30) as stop:
-        code = await released("shop:v4", stop)
-    assert code is Exit.TIMED_OUT
-    assert "No controller has observed Rollout" in capsys.readouterr().out
+        ending = await released("shop:v4", stop)
+    assert ending.code is Exit.TIMED_OUT
+    assert "No controller has observed Rollout" in ending.reason

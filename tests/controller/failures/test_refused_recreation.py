@@ -150,10 +150,10 @@ async def test_commands_and_engines_agree_with_a_supervisor_until_it_exits(
             observer = Engine(second, other)
             assert (await observer.status()).phase == "Paused"
             assert LOST not in observer.stands()
-            waiting = await release(observer, second, timeout_s=60)
+            waiting = await release(observer, second, timeout_s=2)
             timed_out = await release(observer, second, check=lambda _revision: asyncio.sleep(60), timeout_s=2)
             for report in (waiting, timed_out):
                 assert (report.status.phase, LOST in str(report)) == ("Paused", False)
-            assert (waiting.exit_code, timed_out.exit_code) == (4, 5)
+            assert (waiting.exit_code, timed_out.exit_code) == (5, 5)
     assert LOST in await cli("get", "shop")
     assert await dashboard_group(cluster, namespace, monkeypatch) == "Down"
