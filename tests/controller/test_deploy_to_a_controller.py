@@ -23,7 +23,7 @@ pytestmark = [pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(300)]
 
 async def test_the_controller_releases_and_a_stopped_or_overtaken_job_fails(world, cluster, tmp_path, monkeypatch):
     monkeypatch.setenv("KUBECONFIG", str(cluster.kubeconfig))
-    shop = await world.deploy(strategy={"autoPromotionSeconds": 1})
+    shop = await world.deploy(strategy={"autoPromotionSeconds": 1, "scaleDownDelaySeconds": 0})
     live = await shop.get()
 
     def deploy(version, ready_after="0s", **options):
