@@ -90,7 +90,8 @@ async def release_manifest(
 
     async def apply() -> None:
         await job.apply()
-        if several and is_unchanged(job) and not (job.goal.has_dependents or _has_work_due(job)):
+        needs_retirement = job.goal.has_dependents or _has_work_due(job)
+        if several and is_unchanged(job) and not needs_retirement:
             job.goal = evolve(job.goal, until=Until.HEALTHY)
 
     finished = await finish(client, job, await job.run(stop, apply))

@@ -30,10 +30,10 @@ async def compare(
         report(f"warning: {text}")
 
     objects = _with_namespaces(objects, rollout)
-    is_controlled = revisions.body is not None
+    has_object = revisions.body is not None
     template = await released_template(api, rollout, objects, revisions, warn)
     problems = list[str]()
-    if is_controlled:
+    if has_object:
         from bluegreen.client.comparison.spec import compare_spec  # slow to import
 
         problems = await compare_spec(api, rollout, objects, warn)
@@ -49,7 +49,7 @@ async def compare(
     for problem in problems:
         warn(problem)
     await warn_of_services(api, rollout, objects, warn)
-    if names := _not_applied(objects, is_controlled=is_controlled):
+    if names := _not_applied(objects, has_object=has_object):
         report(f"note: bluegreen does not apply these objects, so use kubectl apply for them: {', '.join(names)}")
 
 
@@ -69,8 +69,8 @@ def _with_namespaces(objects: Sequence[Object], rollout: Rollout) -> list[Object
     return placed
 
 
-def _not_applied(objects: Sequence[Object], *, is_controlled: bool) -> list[str]:
+def _not_applied(objects: Sequence[Object], *, has_object: bool) -> list[str]:
     used = {"Rollout", "Service"}
-    if not is_controlled:
+    if not has_object:
         used |= {"RolloutPolicy", "AnalysisTemplate", "ClusterAnalysisTemplate"}
     return [f"{obj['kind']} {obj['metadata']['name']}" for obj in objects if obj["kind"] not in used]

@@ -68,7 +68,8 @@ class RolloutObject:
             raise NoSuchRollout(f"Rollout {handle.name} was deleted")
         workload = await watched_workload(api, body)
         current = RolloutObject.of(handle, api, body, workload, may_be_new=may_be_new, may_be_argos=may_be_argos)
-        if current.record.current and body["spec"].get("template") and not (current.status.seen or may_be_argos):
+        needs_revisions = not (current.status.seen or may_be_argos)
+        if needs_revisions and current.record.current and body["spec"].get("template"):
             with suppress(BackendError):  # an abort must not depend on it
                 bodies, _ = await api.list(REPLICA_SET, handle.namespace, labels=f"{ROLLOUT_LABEL}={handle.plain}")
                 return evolve(current, revisions=read_revisions(bodies))
@@ -94,10 +95,11 @@ class RolloutObject:
         now = datetime.now(UTC)
         if record is not None and not is_written_by_argo(body):
             return RolloutObject(api, handle.kind, body, record, workload)
-        is_invalid = (
-            record is None and status.reason == INVALID_SPEC
-        )  # the controller saves no record until it is valid
-        if may_be_new and (not status.phase or (is_invalid and not (may_be_argos and status.current))):
+        # The controller saves no record until the spec is valid.
+        is_invalid = record is None and status.reason == INVALID_SPEC
+        has_argo_release = may_be_argos and bool(status.current)
+        is_new = not status.phase or (is_invalid and not has_argo_release)
+        if may_be_new and is_new:
             return RolloutObject(api, handle.kind, body, Record.new(now), workload)
         if may_be_argos:
             record, progress = argo_release(body, status, now)

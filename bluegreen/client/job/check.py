@@ -139,7 +139,9 @@ class CheckRunner:
         revision = self._evidence.revision
         seen = reading.state.observation if reading.state else None
         record = seen.stored.record if seen else None
-        if self._check is None or seen is None or record is None or revision is None or record.current != revision:
+        if self._check is None or seen is None or record is None:
+            return False
+        if revision is None or record.current != revision:
             return False
         phase = record.phase
         task = self.tasks.get(record.attempt)

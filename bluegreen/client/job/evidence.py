@@ -156,8 +156,8 @@ class JobEvidence:
             return outcome
         if self._check_failure:
             return evolve(outcome, reason=CHECK_FAILED)
-        if self.stalled:
-            return evolve(outcome, reason=STALLED, why=outcome.why if self.stalled in outcome.why else self.stalled)
+        if self.stalled:  # Argo's status has no history, and does not repeat the reason of an abort
+            return evolve(outcome, reason=STALLED, why=outcome.why if reading.record.history else self.stalled)
         if self.stopped is not None and self._was_interrupted(reading.record):
             return evolve(outcome, reason=stop_reason(self.stopped), code=self.stopped)
         return outcome
@@ -235,10 +235,12 @@ class JobEvidence:
             return JobOutcome(ReleaseResult.REFUSED, "deleted", "the rollout was deleted", Exit.DEGRADED)
         if ending is not None and ending.is_superseded and self.revision is None:
             return JobOutcome(ReleaseResult.REFUSED, SUPERSEDED, ending.reason, Exit.DEGRADED)
-        if outcome is not None and self.stopped is not None and outcome.reason == SUPERSEDED and not self.applied:
+        if outcome is None:
+            return self._unfinished()
+        if self.stopped is not None and outcome.reason == SUPERSEDED and not self.applied:
             why = "the job was stopped, and its rollout is not applied"
             return JobOutcome(outcome.result, stop_reason(self.stopped), why, self.stopped)
-        return outcome or self._unfinished()
+        return outcome
 
     def report(self, now: datetime) -> ReleaseReport:
         """Return the report of a job that ends at `now`."""

@@ -130,7 +130,9 @@ class Job:
     async def _retry_if_due(self, record: Record | None) -> bool:
         """Request a new attempt if the revision had failed before this job. Return True if one was requested."""
         revision = self.goal.revision
-        if not self._may_retry or record is None or revision is None or record.current != revision:
+        if not self._may_retry or revision is None:
+            return False
+        if record is None or record.current != revision:
             return False
         before = self.applied.before if self.applied else None
         had_failed = before is not None and is_rolling_back(revision, before) and before.attempt == record.attempt
@@ -248,7 +250,8 @@ class Job:
         except Exception as error:  # the report then says that the traffic is unknown
             self.evidence.last_error = error_text(error, LAST_READ_S)
         record = self.evidence.reading.record if self.evidence.reading else None
-        if self._abort is not None and self.evidence.applied and (record is None or self._needs_abort(record)):
+        may_continue = record is None or self._needs_abort(record)
+        if self._abort is not None and self.evidence.applied and may_continue:
             self.evidence.last_error = "; ".join(filter(None, (self.evidence.last_error, _NOT_ABORTED)))
 
     def _final(self, ending: Ending) -> Ending:
@@ -317,7 +320,8 @@ class Job:
                 return self._limits.ending(record, is_rolling_back=True) or NOT_DONE
         revision = self.goal.revision
         is_returning = revision is not None and (is_rolling_back(revision, record) or waits_aborted(record, revision))
-        if ending.code is None and stopped is not None and self._abort is not None and not is_returning:
+        has_nothing_to_await = self._abort is not None and not is_returning
+        if ending.code is None and stopped is not None and has_nothing_to_await:
             return Ending(stopped, ending.reason)
         is_unfinished = is_returning and not self.goal.rollback and self.evidence.outcome() is None
         return ending.if_final() or self._limits.ending(record, is_rolling_back=is_unfinished) or ending
