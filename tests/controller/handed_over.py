@@ -16,7 +16,9 @@ def deploying(shop, folder, spec, *others, **options):
     rollout = {"apiVersion": shop.kind.version, "kind": "Rollout", "metadata": metadata, "spec": spec}
     path = folder / f"{uuid4().hex}.yaml"
     path.write_text(yaml.safe_dump_all([rollout, *others]))
-    return asyncio.create_task(deploy_async(path, backend="kubernetes", **{"timeout_s": 120, "until": "healthy", **options}))
+    return asyncio.create_task(
+        deploy_async(path, backend="kubernetes", **{"timeout_s": 120, "until": "healthy", **options})
+    )
 
 
 async def a_rewritten_template_is_still_the_jobs_own(world, folder):
