@@ -2,8 +2,8 @@
 
 import pytest
 
-from bluegreen.cli.exit_codes import Exit
 from bluegreen.core.events import events
+from bluegreen.core.exit_code import Exit
 from bluegreen.engine.events import Decided, SnapshotTaken
 from bluegreen.notifications.policy.events import RecordChange, events_in
 from tests.cli.in_memory import Machine, play

@@ -7,7 +7,7 @@ from typing import Final
 
 from attrs import frozen
 
-from bluegreen.cli.exit_codes import Exit
+from bluegreen.core.exit_code import Exit
 
 
 @frozen

@@ -1,11 +1,10 @@
-"""Chooses the exit code of a command from its error, or from the results of several releases."""
+"""Chooses the exit code for the results of several releases, and lists the codes for the help."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable
 
-from bluegreen.core.exit_code import Exit as Exit
-from bluegreen.core.exit_code import code_of as code_of
+from bluegreen.core.exit_code import Exit
 
 _WORST_FIRST = (
     Exit.INTERRUPTED,

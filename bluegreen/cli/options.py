@@ -16,9 +16,9 @@ import click
 from attrs import field, frozen
 
 from bluegreen.backends.default_backend import BACKEND_VARIABLE, local_option
-from bluegreen.cli.exit_codes import Exit, code_of
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.plain import clean_log_messages, echo
+from bluegreen.core.exit_code import Exit, code_of
 from bluegreen.errors import BluegreenError, SpecError
 from bluegreen.io.version import installation_problem
 

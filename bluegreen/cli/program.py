@@ -12,10 +12,11 @@ from typing import TYPE_CHECKING, Any, Final
 import click
 
 from bluegreen.cli.command_ends import COMMAND_ENDS
-from bluegreen.cli.exit_codes import EPILOG, Exit
+from bluegreen.cli.exit_codes import EPILOG
 from bluegreen.cli.options import UNUSED_OPTIONS, CommonOptions, command
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.plain import echo
+from bluegreen.core.exit_code import Exit
 
 if TYPE_CHECKING:
     from bluegreen.cli.output.screen import Screen

@@ -162,9 +162,9 @@ def release(words: list[str]) -> tuple[int, dict[str, object]]:
 def promote_or_undo(command: str, given: dict[str, Any]) -> tuple[int, dict[str, object]]:
     """Do what `release` does, with the library's function. Unlike the command, that reports, and aborts on a stop."""
     import bluegreen
-    from bluegreen.cli.exit_codes import code_of
     from bluegreen.cli.output.screen import Screen
     from bluegreen.cli.release.report_files import ReportFiles
+    from bluegreen.core.exit_code import code_of
     from bluegreen.errors import BluegreenError
 
     logging.basicConfig(level=logging.INFO, stream=sys.stdout, format="%(message)s")

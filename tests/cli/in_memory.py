@@ -15,13 +15,13 @@ import yaml
 from attrs import define, field, frozen
 
 from bluegreen.backends import memory
-from bluegreen.cli.exit_codes import Exit, code_of
 from bluegreen.cli.options import CommonOptions
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.program import program
 from bluegreen.client.stores import local as local_rollouts
 from bluegreen.client.stores.base import RolloutHandle, RolloutStore
+from bluegreen.core.exit_code import Exit, code_of
 from bluegreen.core.snapshot import RevisionState
 from bluegreen.core.spec import Rollout
 from bluegreen.engine import Engine

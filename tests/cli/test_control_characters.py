@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 from rich.console import Console
 
-from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.output.screen import Screen
 from bluegreen.client.stores.observe import read_state
+from bluegreen.core.exit_code import Exit
 from bluegreen.views.text import one_line, terminal_safe
 from tests.cli.in_memory import Machine, MemoryRollout, play
 from tests.cli.support import PATIENCE_S, Cli, Manifest

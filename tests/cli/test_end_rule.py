@@ -9,7 +9,7 @@ import pytest
 from attrs import evolve
 
 from bluegreen.backends import memory
-from bluegreen.cli.exit_codes import Exit
+from bluegreen.core.exit_code import Exit
 from bluegreen.core.record import Write
 from bluegreen.core.snapshot import NOTHING
 from bluegreen.manifests import load_path

@@ -15,8 +15,8 @@ import yaml
 from attrs import evolve, frozen
 from junitparser import JUnitXml
 
-from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.program import program
+from bluegreen.core.exit_code import Exit
 from tests.cli.support import PATIENCE_S, ROOT, Cli, Manifest, environment
 from tests.cluster import conda
 from tests.support.waiting import until_blocking

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from bluegreen.cli.exit_codes import Exit
+from bluegreen.core.exit_code import Exit
 from tests.cli.support import Cli, Manifest
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(180)]

@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from bluegreen.cli.exit_codes import Exit
+from bluegreen.core.exit_code import Exit
 from tests.cli.support import Cli, Manifest, ask, read_until
 from tests.support.waiting import until_blocking
 

@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner, Result
 
-from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.program import program
+from bluegreen.core.exit_code import Exit
 from tests.cli.support import ROOT
 
 MINIMAL = (ROOT / "examples" / "minimal.yaml").read_text()

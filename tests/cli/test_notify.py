@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from bluegreen import deploy
-from bluegreen.cli.exit_codes import Exit
+from bluegreen.core.exit_code import Exit
 from tests.cli.support import Cli, Manifest, read_until
 from tests.notifications.receiver import receiving
 from tests.support.waiting import until_blocking

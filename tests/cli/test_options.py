@@ -10,10 +10,10 @@ from click.testing import CliRunner
 
 from bluegreen.backends import local
 from bluegreen.backends.local.state.faults import delete_command
-from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.options import CommonOptions, command
 from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.program import program
+from bluegreen.core.exit_code import Exit
 from tests.cli.test_usage import invoke
 
 

@@ -19,10 +19,9 @@ import pytest
 from click.testing import CliRunner
 
 from bluegreen.cli.command_ends import COMMAND_ENDS
-from bluegreen.cli.exit_codes import Exit, code_of
 from bluegreen.cli.options import run_to_exit_code
 from bluegreen.cli.program import COMMANDS, program
-from bluegreen.errors import Conflict, IllegalCommand, Problem, RecordDamaged, RolloutDegraded, SpecError, WaitTimedOut
+from bluegreen.core.exit_code import Exit
 from tests.cli.support import BLUEGREEN, ROOT, Cli, Manifest, environment
 
 EXIT_CODES_PAGE = ROOT / "docs" / "reference" / "exit-codes.md"
@@ -71,18 +70,6 @@ def test_the_help_of_every_command_ends_with_its_exit_codes() -> None:
     assert set(COMMAND_ENDS) == {" ".join(words) for words in ALL}
     for words, command in ALL.items():
         assert command.epilog == COMMAND_ENDS[" ".join(words)].text()
-
-
-def test_an_error_says_by_its_exit_code_whose_fault_it_is() -> None:
-    found = [
-        code_of(SpecError([Problem(("spec",), "is wrong")])),
-        code_of(IllegalCommand("there is nothing to promote")),
-        code_of(RolloutDegraded(None)),
-        code_of(WaitTimedOut("too late")),
-        code_of(Conflict("it changed")),
-        code_of(RecordDamaged("it is no record")),
-    ]
-    assert found == [Exit.BAD_INPUT, Exit.BAD_INPUT, Exit.DEGRADED, Exit.TIMED_OUT, Exit.BACKEND, Exit.BACKEND]
 
 
 def test_a_fault_of_the_program_is_a_line_and_its_traceback_a_file(capsys: pytest.CaptureFixture[str]) -> None:

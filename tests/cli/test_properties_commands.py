@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 
 from bluegreen.backends import memory
 from bluegreen.backends.memory.objects import revision_of
-from bluegreen.cli.exit_codes import Exit
+from bluegreen.core.exit_code import Exit
 from bluegreen.core.record import is_given_up
 from tests.cli.in_memory import Machine, Said, play
 

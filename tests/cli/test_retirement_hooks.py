@@ -13,7 +13,7 @@ from junitparser import JUnitXml
 
 from bluegreen import deploy_async, load, release
 from bluegreen.backends import memory
-from bluegreen.cli.exit_codes import Exit
+from bluegreen.core.exit_code import Exit
 from bluegreen.core.snapshot import Key, Outcome
 from bluegreen.engine import Engine
 from bluegreen.testing import virtual_time

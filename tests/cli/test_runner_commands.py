@@ -5,10 +5,10 @@ import json
 import pytest
 import yaml
 
-from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.plain import echo
 from bluegreen.cli.output.screen import Screen
+from bluegreen.core.exit_code import Exit
 from tests.cli.support import Cli, Manifest
 from tests.cli.test_github_action import active_commands
 

@@ -7,11 +7,11 @@ from unittest.mock import Mock
 import pytest
 from attrs import evolve
 
-from bluegreen.cli.exit_codes import Exit
 from bluegreen.client.state import RolloutState
 from bluegreen.client.status import STATUS
 from bluegreen.core.actions import Prepare
 from bluegreen.core.commands import abort
+from bluegreen.core.exit_code import Exit
 from bluegreen.core.snapshot import NOTHING, Target
 from bluegreen.core.spec import OnFailure, ProbeSpec, RouterSpec
 from bluegreen.core.verdict import Goal, Until

@@ -10,8 +10,8 @@ from click.testing import CliRunner, Result
 
 from bluegreen import cli
 from bluegreen.cli.commands.verify import _format_report
-from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.program import COMMANDS, HELP_SECTIONS, program
+from bluegreen.core.exit_code import Exit
 from bluegreen.testing.verification import Assumptions, Report
 from tests.cli.in_memory import Machine, play
 

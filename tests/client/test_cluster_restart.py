@@ -2,8 +2,8 @@
 
 import pytest
 
-from bluegreen.cli.exit_codes import Exit
 from bluegreen.client.cluster_restart import _ending
+from bluegreen.core.exit_code import Exit
 
 ABORTED = {"type": "Progressing", "reason": "RolloutAborted", "message": "aborted"}
 INVALID = {"type": "InvalidSpec", "reason": "InvalidSpec", "message": "service shop-activ not found"}

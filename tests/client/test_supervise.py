@@ -13,7 +13,6 @@ from attrs import define, evolve
 from bluegreen import Backend, Degraded, Engine, Healthy, Paused, Promoting, Rollout
 from bluegreen.backends import memory
 from bluegreen.backends.memory.objects import revision_of
-from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.output.screen import Screen
 from bluegreen.client.client import Judge, Reading
 from bluegreen.client.opening import client_of
@@ -22,6 +21,7 @@ from bluegreen.client.stored.supervise import CommandSession
 from bluegreen.client.stores.base import RolloutHandle
 from bluegreen.client.stores.given import GivenBackendRollout
 from bluegreen.client.unstarted import current_revision
+from bluegreen.core.exit_code import Exit
 from bluegreen.core.gates import Answer, CannotSay, Gate, No, Release, Stage, WaitUntil, Yes
 from bluegreen.core.record import PauseReason
 from bluegreen.core.snapshot import Key, Outcome

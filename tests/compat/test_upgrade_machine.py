@@ -7,7 +7,7 @@ import subprocess
 
 import pytest
 
-from bluegreen.cli.exit_codes import Exit
+from bluegreen.core.exit_code import Exit
 from tests.cli.conftest import manifest
 from tests.cli.state.conftest import shop
 from tests.cli.support import PATIENCE_S, environment

@@ -10,11 +10,11 @@ import pytest
 
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.kinds import ROLLOUT
-from bluegreen.cli.exit_codes import Exit
 from bluegreen.client.cluster_restart import restart_pods
 from bluegreen.client.controlled import client
 from bluegreen.client.output import LoggedProgress
 from bluegreen.client.signals import StopSignal
+from bluegreen.core.exit_code import Exit
 from tests.cli.support import BLUEGREEN, ROOT, Manifest
 from tests.cluster.cluster import Cluster
 from tests.controller.reconcilers.rollout.test_pod_restarts import minded, spec_of, status, uids

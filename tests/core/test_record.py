@@ -5,7 +5,7 @@ from datetime import timedelta
 from attrs import evolve
 
 from bluegreen import Progressing, Record
-from bluegreen.core.record import Approval, LayerMemory, Waiver, elapsed
+from bluegreen.core.record import Approval, LayerMemory, Waiver, active_routes, elapsed
 from bluegreen.core.snapshot import RouterState, Slot
 from tests.support.worlds import START, V1, V2
 
@@ -53,3 +53,8 @@ def test_a_preview_slot_in_an_object_of_its_own_has_its_own_token() -> None:
     assert shared.token(Slot.ACTIVE) == shared.token(Slot.PREVIEW) == "a7"
     apart = evolve(shared, preview_version="p3")
     assert (apart.token(Slot.ACTIVE), apart.token(Slot.PREVIEW)) == ("a7", "p3")
+
+
+def test_a_preview_route_is_not_an_active_one() -> None:
+    record = evolve(Record.new(START), layers=(LayerMemory("edge"), LayerMemory("edge/preview")))
+    assert [route.name for route in active_routes(record)] == ["edge"]

@@ -5,9 +5,10 @@ from datetime import UTC, datetime
 import pytest
 from attrs import evolve
 
+from bluegreen.codec import dump_value, load_value
 from bluegreen.core.exit_code import Exit
 from bluegreen.core.gate_end import GateEnd, gate_end
-from bluegreen.core.progress import OldRevision, Overruled, Progress, Retirement, Route
+from bluegreen.core.progress import OldRevision, Overruled, Progress, Retirement, Route, progress_of
 from bluegreen.core.record import (
     CalledOff,
     Degraded,
@@ -20,11 +21,15 @@ from bluegreen.core.record import (
     Reason,
     Record,
     Request,
+    Retained,
     Rollback,
     Undo,
 )
+from bluegreen.core.restrictions.dependencies import RELEASE_S, clears_in_s
+from bluegreen.core.snapshot import WorkloadsState
 from bluegreen.core.standing import Serving
 from bluegreen.core.verdict import Goal, Until, has_failed_for, verdict
+from tests.support.worlds import released
 
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
 V1, V2, V3 = "v1", "v2", "v3"
@@ -158,3 +163,32 @@ def test_a_timeout_reports_only_the_failure_of_the_declared_revision(record, pro
 )
 def test_how_a_gate_ends(record, end):
     assert gate_end(record) is end
+
+
+@pytest.mark.parametrize(
+    ("record", "template", "seconds"),
+    [
+        (RELEASED, V2, 0),
+        (RELEASED, V3, 0),
+        (evolve(RELEASED, retained=(Retained("v0", 10), Retained(V1, 30))), V2, 30),
+        (evolve(RELEASED, retained=(Retained(V1, None),)), V2, None),
+        (STARTING, V2, RELEASE_S),
+        (evolve(AT_PAUSE, phase=evolve(AT_PAUSE.phase, until=NOW)), V2, RELEASE_S),
+        (AT_PAUSE, V2, None),
+        (ABORTED, V2, None),
+        (ABORTED, V3, 0),
+    ],
+)
+def test_when_a_dependency_clears_by_itself(record, template, seconds):
+    assert clears_in_s(record, WorkloadsState(template)) == seconds
+
+
+@pytest.mark.parametrize("progress", [UNREAD, on(V2, old=old(V1, Retirement.DELAYED), overruled=Overruled(V2, "no"))])
+def test_a_published_progress_reads_back_whole(progress):
+    assert load_value(dump_value(progress), Progress) == progress
+
+
+def test_an_old_revision_without_a_delay_is_kept():
+    play = released()
+    record = evolve(play.memory, retained=(Retained(play.memory.previous, None),))
+    assert [old.state for old in progress_of(play.rollout, record, play.look(), play.now).old] == [Retirement.KEPT]

@@ -17,8 +17,8 @@ from hypothesis import strategies as st
 from bluegreen.backends.local import DriverLock, LocalRecords, place
 from bluegreen.backends.local.state.state_dir import Place
 from bluegreen.cli import main
-from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.program import program
+from bluegreen.core.exit_code import Exit
 from bluegreen.manifests import load_path
 from tests.fuzz.bounds import bounded
 from tests.support.worlds import healthy

@@ -8,8 +8,8 @@ import pytest
 import yaml
 from click.testing import CliRunner
 
-from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.program import program
+from bluegreen.core.exit_code import Exit
 from bluegreen.manifests import load, read, read_text
 from tests.manifests.problems import assert_exactly, refused
 from tests.manifests.test_manifests_errors import MINIMAL, said_of

@@ -9,7 +9,7 @@ import pytest
 import yaml
 from attrs import frozen
 
-from bluegreen.cli.exit_codes import Exit
+from bluegreen.core.exit_code import Exit
 from tests.cli.conftest import cli as cli
 from tests.cli.conftest import manifest as manifest
 from tests.cli.support import BLUEGREEN, PATIENCE_S, ROOT, Cli, Manifest

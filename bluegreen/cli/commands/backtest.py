@@ -15,11 +15,11 @@ import click
 from attrs import asdict
 from rich.text import Text
 
-from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.options import CommonOptions, checking_command, manifest_option, secrets_option
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.plain import echo
 from bluegreen.cli.output.screen import Screen
+from bluegreen.core.exit_code import Exit
 from bluegreen.core.units import plural
 from bluegreen.errors import BluegreenError
 from bluegreen.reports.backtest import summary

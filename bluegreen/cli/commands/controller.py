@@ -12,10 +12,10 @@ from typing import Any
 import click
 
 from bluegreen.cli.commands.preflight import show_skipped_rollouts
-from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.options import CommonOptions, checking_command, manifest_option, run_to_exit_code, seconds
 from bluegreen.cli.output.screen import Screen
 from bluegreen.client.signals import StopSignal
+from bluegreen.core.exit_code import Exit
 from bluegreen.manifests import read
 
 IMAGE = f"bluegreen:{version('bluegreen')}"

@@ -13,7 +13,6 @@ from rich.text import Text
 from rich.tree import Tree
 
 from bluegreen.backends import memory
-from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.options import KUBERNETES, CommonOptions, manifest_option, reconciling_command, timeout_option
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.render import add_measurements
@@ -22,6 +21,7 @@ from bluegreen.client.signals import StopSignal
 from bluegreen.client.stores.secrets import check_secrets, secrets_in
 from bluegreen.core.analysis.job_results import JOB
 from bluegreen.core.analysis.run import RunContext, advance, definition_of
+from bluegreen.core.exit_code import Exit
 from bluegreen.core.json_values import printable
 from bluegreen.core.runs import AnalysisPhase, AnalysisRun
 from bluegreen.core.spec import Analysis, BlueGreen, RevisionId, Rollout

@@ -7,13 +7,13 @@ from typing import TYPE_CHECKING
 
 import click
 
-from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.lookup import store_of
 from bluegreen.cli.options import LOCAL, CommonOptions, reconciling_command
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.plain import echo
 from bluegreen.cli.output.screen import Screen
 from bluegreen.client.signals import StopSignal
+from bluegreen.core.exit_code import Exit
 
 if TYPE_CHECKING:
     from bluegreen.dashboard.source import RolloutSource

@@ -8,7 +8,6 @@ import sys
 import click
 from attrs import evolve
 
-from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.lookup import store_of
 from bluegreen.cli.options import CommonOptions, command
 from bluegreen.cli.output.screen import Screen
@@ -21,6 +20,7 @@ from bluegreen.client.stores.base import NoSuchRollout, RolloutHandle
 from bluegreen.client.undo import plan_undo
 from bluegreen.client.version_label import warn_of_set_image
 from bluegreen.core.actions import router_names
+from bluegreen.core.exit_code import Exit
 from bluegreen.core.verdict import Goal, Until
 from bluegreen.errors import BluegreenError, CommandError, PermanentBackendError
 from bluegreen.views.rollout import images_of

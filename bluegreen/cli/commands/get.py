@@ -13,7 +13,6 @@ from functools import partial
 import click
 from attrs import evolve
 
-from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.lookup import copy_notice, hold_notices, store_of
 from bluegreen.cli.options import LOCAL, CommonOptions, command, timeout_option
 from bluegreen.cli.output.formats import OutputFormat
@@ -29,6 +28,7 @@ from bluegreen.client.state import RolloutState
 from bluegreen.client.status import wait_for_result
 from bluegreen.client.stores.base import RolloutHandle
 from bluegreen.client.stores.observe import Inspection, RolloutReader
+from bluegreen.core.exit_code import Exit
 from bluegreen.core.gate_end import GateEnd, operator_end
 from bluegreen.core.gate_names import WINDOW_GATE
 from bluegreen.core.spec import JSON

@@ -8,12 +8,12 @@ import click
 from attrs import field, frozen
 
 from bluegreen.cli.commands.preflight import listed, read_for_lint
-from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.options import CommonOptions, checking_command, error_text, expand_paths
 from bluegreen.cli.output.annotations import annotation, log_line
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.plain import echo, echo_annotations
 from bluegreen.cli.output.screen import Screen
+from bluegreen.core.exit_code import Exit
 from bluegreen.core.spec import JSON, PolicyValue, Rollout
 from bluegreen.core.spec.policy_values import policy_values
 from bluegreen.core.units import plural

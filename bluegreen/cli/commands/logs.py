@@ -9,7 +9,6 @@ from datetime import UTC, datetime, timedelta
 import click
 
 from bluegreen.cli.commands.hook_logs import ALL_HOOKS, print_hook_logs
-from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.lookup import store_of
 from bluegreen.cli.options import CommonOptions, command
 from bluegreen.cli.output.formats import OutputFormat
@@ -19,6 +18,7 @@ from bluegreen.client.lookup import find_any
 from bluegreen.client.signals import StopSignal
 from bluegreen.client.stores.base import PrintedLine, RolloutHandle
 from bluegreen.client.stores.observe import read_state
+from bluegreen.core.exit_code import Exit
 from bluegreen.core.spec import RevisionId
 from bluegreen.core.units import UnitError, duration_s
 from bluegreen.errors import CommandError

@@ -7,12 +7,12 @@ from collections.abc import Iterator
 import click
 from attrs import evolve
 
-from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.options import CommonOptions, command, expand_paths
 from bluegreen.cli.output.annotations import log_line, workflow_command
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.plain import echo, echo_annotations
 from bluegreen.cli.output.screen import Screen
+from bluegreen.core.exit_code import Exit
 from bluegreen.core.spec import JSON
 from bluegreen.core.units import plural
 from bluegreen.migrations import Dialect, Effect, MigrationError, MigrationFinding, MigrationReport

@@ -10,7 +10,6 @@ from functools import partial
 import click
 from attrs import evolve
 
-from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.lookup import backend_line, store_of
 from bluegreen.cli.options import CommonOptions, reconciling_command, timeout_option, verbose_option
 from bluegreen.cli.output.screen import Screen
@@ -23,6 +22,7 @@ from bluegreen.client.signals import StopSignal
 from bluegreen.client.stores.observe import read_state
 from bluegreen.client.undo import must_not_be_returning
 from bluegreen.client.unstarted import current_revision
+from bluegreen.core.exit_code import Exit
 from bluegreen.core.gate_names import APPROVAL_GATE_PREFIX, WINDOW_GATE
 from bluegreen.core.hook_runs import is_holding_gate
 from bluegreen.core.operator_command import Command

@@ -5,7 +5,6 @@ from __future__ import annotations
 import click
 
 from bluegreen import reports
-from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.lookup import store_of
 from bluegreen.cli.options import CommonOptions, command
 from bluegreen.cli.output.formats import OutputFormat
@@ -14,6 +13,7 @@ from bluegreen.cli.output.screen import Screen
 from bluegreen.client.lookup import find
 from bluegreen.client.opening import inspection_of
 from bluegreen.client.stores.observe import read_state
+from bluegreen.core.exit_code import Exit
 from bluegreen.core.record import Record
 from bluegreen.core.spec import Rollout
 from bluegreen.errors import BackendError, BluegreenError, CommandError

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import click
 
-from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.lookup import backend_line, store_of
 from bluegreen.cli.options import KUBERNETES, CommonOptions, reconciling_command, timeout_option, verbose_option
 from bluegreen.cli.output.formats import OutputFormat
@@ -13,6 +12,7 @@ from bluegreen.cli.output.screen import Screen
 from bluegreen.client.lookup import find
 from bluegreen.client.signals import StopSignal
 from bluegreen.client.stores.base import RolloutHandle
+from bluegreen.core.exit_code import Exit
 from bluegreen.core.verdict import Ending
 from bluegreen.errors import CommandError
 

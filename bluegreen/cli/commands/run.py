@@ -8,7 +8,6 @@ from functools import partial
 
 import click
 
-from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.lookup import backend_line, store_of
 from bluegreen.cli.options import (
     CommonOptions,
@@ -32,6 +31,7 @@ from bluegreen.client.signals import StopSignal
 from bluegreen.client.stored.supervise import CommandSession
 from bluegreen.client.stores.base import RolloutHandle
 from bluegreen.client.version_label import warn_of_image_option
+from bluegreen.core.exit_code import Exit
 from bluegreen.core.units import backoff_s
 from bluegreen.core.verdict import Goal, Until
 from bluegreen.engine.follow import with_retries

@@ -10,11 +10,11 @@ import click
 from attrs import evolve
 
 from bluegreen.cli.commands.preflight import read_for_simulation
-from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.options import CommonOptions, checking_command, manifest_option
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.plain import echo
 from bluegreen.cli.output.screen import Screen
+from bluegreen.core.exit_code import Exit
 from bluegreen.core.json_values import encoded
 from bluegreen.core.spec import JSON, Rollout
 from bluegreen.errors import CommandError

@@ -14,11 +14,11 @@ import click
 from rich.text import Text
 
 from bluegreen.cli.commands.preflight import read_for_simulation
-from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.options import CommonOptions, checking_command, manifest_option
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.plain import echo
 from bluegreen.cli.output.screen import Screen
+from bluegreen.core.exit_code import Exit
 from bluegreen.core.spec import JSON, Rollout
 from bluegreen.core.units import plural
 from bluegreen.errors import CommandError

@@ -9,7 +9,6 @@ from contextlib import suppress
 
 from attrs import evolve
 
-from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.lookup import copy_notice
 from bluegreen.cli.options import LOCAL, CommonOptions
 from bluegreen.cli.output.formats import OutputFormat
@@ -17,6 +16,7 @@ from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.retirement_notices import hook_notices
 from bluegreen.client.state import RolloutState
 from bluegreen.client.stores.base import RolloutHandle
+from bluegreen.core.exit_code import Exit
 from bluegreen.core.gate_end import GateEnd, operator_end
 from bluegreen.core.gate_names import AFTER_GATE_PREFIX, APPROVAL_GATE_PREFIX, WINDOW_GATE
 from bluegreen.core.hook_runs import due_abort_gates

@@ -9,7 +9,6 @@ from typing import Final
 from attrs import evolve
 
 from bluegreen.backends.kubernetes.rollout_client import INVALID_SPEC
-from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.options import CommonOptions
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.screen import Screen
@@ -20,6 +19,7 @@ from bluegreen.client.controlled.rollout_object import RolloutObject
 from bluegreen.client.controlled.status_text import status_lines
 from bluegreen.client.stores.base import RolloutHandle
 from bluegreen.client.stores.observe import read_state
+from bluegreen.core.exit_code import Exit
 from bluegreen.core.gate_end import GateEnd, gate_end
 from bluegreen.core.gate_names import WINDOW_GATE
 from bluegreen.core.record import Healthy, Paused, Promoting

@@ -6,7 +6,6 @@ from collections.abc import Callable, Sequence
 
 import click
 
-from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.lookup import backend_line
 from bluegreen.cli.options import CommandFunction, CommonOptions, reconciling_command, timeout_option, verbose_option
 from bluegreen.cli.output.screen import Screen
@@ -15,6 +14,7 @@ from bluegreen.client.author import user
 from bluegreen.client.client import Client
 from bluegreen.client.job.job import ROLLBACK_TIMEOUT_S, Job, JobOptions
 from bluegreen.client.signals import StopSignal
+from bluegreen.core.exit_code import Exit
 from bluegreen.core.record import Record
 from bluegreen.core.verdict import Goal, Until
 from bluegreen.errors import driver_words

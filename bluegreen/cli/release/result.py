@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from attrs import evolve
 
-from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.options import CommonOptions
 from bluegreen.cli.output.screen import Screen
 from bluegreen.cli.release.next_steps import print_next_steps
 from bluegreen.client.client import Client
 from bluegreen.client.job.job import Job
+from bluegreen.core.exit_code import Exit
 from bluegreen.core.verdict import Ending
 from bluegreen.views.results import ReleaseResult
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from bluegreen.cli.exit_codes import Exit, code_of, worst
+from bluegreen.cli.exit_codes import worst
 from bluegreen.cli.lookup import store_of
 from bluegreen.cli.options import CommonOptions, error_text
 from bluegreen.cli.output.formats import OutputFormat
@@ -17,6 +17,7 @@ from bluegreen.client.manifest import objects_for
 from bluegreen.client.order import PlannedRelease, plan_releases, release_in_order
 from bluegreen.client.run import FinishedRelease, is_unchanged, release_manifest
 from bluegreen.client.signals import StopSignal
+from bluegreen.core.exit_code import Exit, code_of
 from bluegreen.core.spec import Rollout
 from bluegreen.errors import BluegreenError
 from bluegreen.manifests import Loaded

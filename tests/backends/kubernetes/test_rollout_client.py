@@ -8,12 +8,12 @@ from attrs import evolve
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.kinds import OWN_ROLLOUT, ROLLOUT, ROLLOUTS, Kind
 from bluegreen.backends.kubernetes.rollout_client import RolloutClient
-from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.output.screen import Screen
 from bluegreen.client.controlled import client
 from bluegreen.client.job.job import JobOptions
 from bluegreen.client.signals import StopSignal
 from bluegreen.controller.install import bluegreen_crds
+from bluegreen.core.exit_code import Exit
 from bluegreen.core.verdict import Ending
 from bluegreen.errors import CommandError
 from tests.backends.kubernetes import shop

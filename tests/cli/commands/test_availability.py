@@ -9,7 +9,7 @@ import pytest
 from bluegreen import deploy
 from bluegreen.backends import local
 from bluegreen.backends.local.proxy.caddy import Caddy
-from bluegreen.cli.exit_codes import Exit
+from bluegreen.core.exit_code import Exit
 from bluegreen.io.processes import alive
 from tests.backends.local.support import rows
 from tests.cli.conftest import hurry

@@ -15,8 +15,8 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner, Result
 
-from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.program import program
+from bluegreen.core.exit_code import Exit
 from tests.cli.support import BLUEGREEN, PATIENCE_S, environment
 from tests.metrics.servers.backfill import backfilled_prometheus
 

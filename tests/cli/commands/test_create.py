@@ -16,12 +16,12 @@ import yaml
 from attrs import define, field
 
 from bluegreen.cli.commands.create import run_analysis
-from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.options import CommonOptions
 from bluegreen.cli.output.formats import OutputFormat
 from bluegreen.cli.output.screen import Screen
 from bluegreen.client.signals import StopSignal
 from bluegreen.core.analysis.run import definition_of
+from bluegreen.core.exit_code import Exit
 from bluegreen.core.spec import Analysis, Arg, Metric, PodTemplateHash
 from bluegreen.errors import CommandError
 from tests.cli.support import Cli, read_until

@@ -10,8 +10,8 @@ from typing import Any
 import pytest
 from click.testing import CliRunner
 
-from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.program import program
+from bluegreen.core.exit_code import Exit
 from tests.backends.kubernetes.jobs.support import job
 from tests.cli.support import PATIENCE_S, Cli, read_until
 from tests.cluster.cluster import Cluster

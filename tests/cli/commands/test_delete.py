@@ -10,9 +10,9 @@ from click.testing import CliRunner
 from bluegreen.backends import local
 from bluegreen.backends.local.state.lock import BeingDeleted, is_doomed
 from bluegreen.backends.local.state.state_dir import list_rollouts
-from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.program import program
 from bluegreen.client.stores.observe import RolloutReader
+from bluegreen.core.exit_code import Exit
 from tests.cli.support import APP, PATIENCE_S, Cli, Manifest, ask, read_until
 from tests.metrics.servers.running import free_port
 from tests.support.waiting import until_blocking

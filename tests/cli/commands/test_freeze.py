@@ -11,9 +11,9 @@ import pytest
 from click.testing import CliRunner, Result
 
 from bluegreen.backends.local.state.calendars import CalendarFiles
-from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.program import program
 from bluegreen.client.stores.calendars import freeze_object
+from bluegreen.core.exit_code import Exit
 from bluegreen.core.spec import BlueGreen, Rollout
 from tests.cli.state.test_faults import NOBODY, as_nobody
 from tests.cli.support import Cli, Manifest

@@ -9,8 +9,8 @@ import pytest
 from bluegreen import Progressing, Record
 from bluegreen.backends.kubernetes.jobs.manifest import job_object
 from bluegreen.cli.commands.hook_logs import ALL_HOOKS, print_hook_logs
-from bluegreen.cli.exit_codes import Exit
 from bluegreen.client.stores.cluster import ClusterRollout, ClusterRolloutStore
+from bluegreen.core.exit_code import Exit
 from bluegreen.core.snapshot import Key, Outcome
 from bluegreen.core.spec import BlueGreen, Hook, HookPoint, RevisionId, Rollout, RolloutPolicy
 from bluegreen.ports import Stored

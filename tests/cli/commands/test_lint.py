@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner, Result
 
-from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.program import program
+from bluegreen.core.exit_code import Exit
 from tests.cli.support import ROOT, Cli, Manifest
 from tests.manifests.plugged import plug
 from tests.manifests.problems import mentions

@@ -10,8 +10,8 @@ import pytest
 import yaml
 from click.testing import CliRunner, Result
 
-from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.program import program
+from bluegreen.core.exit_code import Exit
 from tests.cli.support import ROOT
 
 ROLLOUT, SERVICE, PREVIEW, POLICY = (ROOT / "examples/minimal.yaml").read_text().split("---\n")

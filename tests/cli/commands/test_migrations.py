@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner, Result
 
-from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.program import program
+from bluegreen.core.exit_code import Exit
 from bluegreen.migrations.rules import RULES
 from tests.cli.support import BLUEGREEN, ROOT, Cli, Manifest
 from tests.migrations.files.support import ADD, DROP, write

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from bluegreen.cli.exit_codes import Exit
+from bluegreen.core.exit_code import Exit
 from tests.backends.local.support import APP, rows
 from tests.cli.support import Cli, Manifest, read_until
 from tests.support.load import load

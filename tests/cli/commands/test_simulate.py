@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner, Result
 
-from bluegreen.cli.exit_codes import Exit
 from bluegreen.cli.program import program
+from bluegreen.core.exit_code import Exit
 from bluegreen.testing import invariants
 from bluegreen.testing.simulator import Noise, Recorded
 from bluegreen.testing.simulator.value_syntax import parse_values

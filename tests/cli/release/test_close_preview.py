@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from bluegreen import deploy
-from bluegreen.cli.exit_codes import Exit
+from bluegreen.core.exit_code import Exit
 from bluegreen.core.snapshot import NOTHING, Slot
 from tests.cli.in_memory import Machine, play
 from tests.cli.support import Cli, Manifest, ask

@@ -7,7 +7,7 @@ import pytest
 
 from bluegreen import Degraded, Engine
 from bluegreen.backends.memory import backend_for
-from bluegreen.cli.exit_codes import Exit
+from bluegreen.core.exit_code import Exit
 from bluegreen.errors import PermanentBackendError
 from tests.cli.in_memory import Machine, MemoryRollout, play
 

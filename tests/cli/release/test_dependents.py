@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from bluegreen.cli.exit_codes import Exit
+from bluegreen.core.exit_code import Exit
 from tests.cli.in_memory import Machine, play
 
 

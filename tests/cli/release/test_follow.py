@@ -7,7 +7,7 @@ import pytest
 
 from bluegreen.backends import local
 from bluegreen.backends.local.state.state_dir import list_rollouts
-from bluegreen.cli.exit_codes import Exit
+from bluegreen.core.exit_code import Exit
 from tests.cli.support import Cli, Manifest, ask, read_until
 from tests.metrics.servers.running import free_port
 from tests.support.waiting import until_blocking

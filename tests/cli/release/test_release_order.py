@@ -8,7 +8,7 @@ import pytest
 import yaml
 
 from bluegreen.backends import memory
-from bluegreen.cli.exit_codes import Exit
+from bluegreen.core.exit_code import Exit
 from bluegreen.core.spec import Rollout
 from bluegreen.core.spec.dependencies import VERSION_LABEL
 from bluegreen.errors import PermanentBackendError

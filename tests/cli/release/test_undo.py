@@ -7,10 +7,10 @@ import shlex
 import pytest
 from attrs import evolve
 
-from bluegreen.cli.exit_codes import Exit
 from bluegreen.client.opening import client_of
 from bluegreen.client.undo import plan_undo
 from bluegreen.core import commands
+from bluegreen.core.exit_code import Exit
 from bluegreen.core.record import Healthy, Reason
 from bluegreen.core.snapshot import EVERYTHING
 from bluegreen.core.spec import OnFailure, Window, WindowKind

@@ -2,8 +2,8 @@
 
 import asyncio
 
-from bluegreen.cli.exit_codes import Exit
 from bluegreen.client.stored.supervise import CommandSession
+from bluegreen.core.exit_code import Exit
 from tests.cli.in_memory import Machine, play
 
 STALLED_PID = 99

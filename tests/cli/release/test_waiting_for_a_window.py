@@ -8,8 +8,8 @@ from unittest.mock import AsyncMock, Mock
 import pytest
 from attrs import evolve
 
-from bluegreen.cli.exit_codes import Exit
 from bluegreen.client.opening import client_of
+from bluegreen.core.exit_code import Exit
 from bluegreen.core.operator_command import Command
 from bluegreen.core.spec import Window, WindowKind
 from bluegreen.dashboard.commands import press

@@ -21,7 +21,7 @@ from pathlib import Path
 
 import pytest
 
-from bluegreen.cli.exit_codes import Exit
+from bluegreen.core.exit_code import Exit
 from tests.cli.state.support import Shop, copy_tree, empty, garbage, remove_tree, truncated
 from tests.cli.support import PATIENCE_S
 from tests.support.waiting import until_blocking

@@ -11,7 +11,7 @@ from contextlib import closing
 
 import pytest
 
-from bluegreen.cli.exit_codes import Exit
+from bluegreen.core.exit_code import Exit
 from tests.cli.state.support import Shop, files_of
 from tests.cli.support import BLUEGREEN, PATIENCE_S, ROOT
 

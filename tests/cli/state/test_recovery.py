@@ -14,7 +14,7 @@ import pytest
 from bluegreen import deploy
 from bluegreen.backends import local
 from bluegreen.backends.local.state.lock import is_doomed
-from bluegreen.cli.exit_codes import Exit
+from bluegreen.core.exit_code import Exit
 from bluegreen.core.snapshot import Key
 from bluegreen.core.spec import RevisionId
 from bluegreen.hooks.command import CommandHooks

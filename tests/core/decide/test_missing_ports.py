@@ -7,6 +7,7 @@ from bluegreen import Degraded, Healthy, Promoting
 from bluegreen.core import commands
 from bluegreen.core.gates import Stage
 from bluegreen.core.outages import unserved_routers
+from bluegreen.core.progress import progress_of
 from bluegreen.core.record import Reason, Rollback
 from bluegreen.core.snapshot import MissingPort
 from bluegreen.core.spec import RevisionId
@@ -83,6 +84,7 @@ def test_an_undo_is_not_held_but_is_an_outage() -> None:
     assert (play.live(), play.memory.findings.outage) == ({"edge": V1}, True)
     assert TEXT in play.memory.phase.message
     assert unserved_routers(play.rollout, play.look()) == ["edge"]
+    assert progress_of(play.rollout, play.memory, play.look(), play.now).shortfall == TEXT
 
 
 def test_an_abort_is_not_held_but_its_rollback_is_not_done() -> None:

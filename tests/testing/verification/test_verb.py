@@ -7,7 +7,7 @@ import pytest
 from click.testing import CliRunner, Result
 
 from bluegreen.cli.commands.verify import verify
-from bluegreen.cli.exit_codes import Exit
+from bluegreen.core.exit_code import Exit
 from bluegreen.testing import verification
 from bluegreen.testing.verification import Report
 from tests.testing.verification.support import POLICIES, verified
