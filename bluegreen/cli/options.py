@@ -231,7 +231,9 @@ def run_to_exit_code(main: Callable[[], Coroutine[Any, Any, Exit | None]], *, de
     except KeyboardInterrupt, click.Abort:
         return Exit.INTERRUPTED
     except BrokenPipeError:
-        os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())  # The reader has gone, so discard all output.
+        from bluegreen.client.signals import discard_output
+
+        discard_output(sys.stdout.fileno())
         return Exit.INTERRUPTED
     except click.ClickException:
         raise  # click prints it.

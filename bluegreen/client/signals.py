@@ -1,19 +1,21 @@
-"""Stops a wait on SIGINT, SIGTERM or a timeout, after the write in progress has finished."""
+"""Stops a wait on SIGINT, SIGTERM, SIGHUP or a timeout, after the write in progress has finished."""
 
 from __future__ import annotations
 
 import asyncio
 import os
 import signal
+import stat
 import threading
 from collections.abc import Collection
+from contextlib import suppress
 from types import TracebackType
 from typing import Any, Final, Self
 
 from bluegreen.core.exit_code import Exit
 from bluegreen.errors import CommandError
 
-_CODES: Final = {signal.SIGINT: Exit.INTERRUPTED, signal.SIGTERM: Exit.TERMINATED}
+_CODES: Final = {signal.SIGINT: Exit.INTERRUPTED, signal.SIGTERM: Exit.TERMINATED, signal.SIGHUP: Exit.TERMINATED}
 
 _listeners: dict[signal.Signals, list[StopSignal]] = {}
 """The open `StopSignal`s for each signal. A process has one handler for a signal, so concurrent releases share it."""
@@ -32,6 +34,8 @@ class StopSignal:
 
     def __init__(self, timeout_s: float | None = None, signals: Collection[signal.Signals] = tuple(_CODES)) -> None:
         self.timeout_s = timeout_s
+        if signal.getsignal(signal.SIGHUP) == signal.SIG_IGN:  # as under nohup
+            signals = set(signals) - {signal.SIGHUP}
         self.signals = signals if threading.current_thread() is threading.main_thread() else ()
         self.caught: Exit | None = None
         """The exit code for the first signal, even if that came after the timeout."""
@@ -94,8 +98,8 @@ class StopSignal:
 def library_signals(*, sigterm: bool) -> tuple[signal.Signals, ...]:
     """Return the signals that a library call may catch without replacing a handler of the application.
 
-    These are the signals that an enclosing call catches, and with `sigterm` also SIGTERM if it has no handler. Raises
-    `CommandError` for `sigterm` outside the main thread.
+    These are the signals that an enclosing call catches, and with `sigterm` also an unhandled SIGTERM or SIGHUP.
+    Raises `CommandError` for `sigterm` outside the main thread.
     """
     if sigterm and threading.current_thread() is not threading.main_thread():
         raise CommandError(
@@ -103,8 +107,8 @@ def library_signals(*, sigterm: bool) -> tuple[signal.Signals, ...]:
             "from the main thread, with deploy_all() for several rollouts or deploy_async() in its event loop, or "
             "pass abort_on_stop=False if another process supervises the rollout"
         )
-    unhandled = sigterm and signal.getsignal(signal.SIGTERM) == signal.SIG_DFL
-    return tuple({*_listeners, *([signal.SIGTERM] if unhandled else [])})
+    unhandled = (number for number in (signal.SIGTERM, signal.SIGHUP) if signal.getsignal(number) == signal.SIG_DFL)
+    return tuple({*_listeners, *(unhandled if sigterm else ())})
 
 
 def remember_signal(code: Exit) -> None:
@@ -120,7 +124,23 @@ def take_remembered_signal() -> Exit | None:
         return None
 
 
+def _discard_lost_terminal() -> None:
+    """Discard the output to a terminal that has hung up. A failed write would end the job before its rollback."""
+    for descriptor in (1, 2):
+        with suppress(OSError):
+            if stat.S_ISCHR(os.fstat(descriptor).st_mode) and not os.isatty(descriptor):
+                discard_output(descriptor)
+
+
+def discard_output(descriptor: int) -> None:
+    """Let all later writes to this file descriptor succeed, although its reader has gone."""
+    with open(os.devnull, "wb") as nowhere:
+        os.dup2(nowhere.fileno(), descriptor)
+
+
 def _notify(number: signal.Signals) -> None:
+    if number == signal.SIGHUP:
+        _discard_lost_terminal()
     for listener in _listeners.get(number, ()):
         listener.caught = listener.caught or _CODES[number]
         listener.receive(_CODES[number])

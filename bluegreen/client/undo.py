@@ -18,7 +18,7 @@ from bluegreen.core import commands
 from bluegreen.core.decide import Waits, predict_waits
 from bluegreen.core.gate_names import APPROVAL_GATE_PREFIX
 from bluegreen.core.hook_runs import running_hooks
-from bluegreen.core.outages import wrong_routes
+from bluegreen.core.outages import missing_ports, wrong_routes
 from bluegreen.core.record import Record, has_ended, is_given_up, rejection_of
 from bluegreen.core.retirement import unfit_reason
 from bluegreen.core.snapshot import WorkloadsState
@@ -106,6 +106,8 @@ async def plan_undo(
     if to_revision is None and set(record.may_show) == {target} and (earlier := fallback_of(record)):
         command = f"bluegreen undo {shlex.quote(handle.name)} --to-revision {earlier}{flags}"
         warnings.append(f"revision {target} keeps the live traffic. To roll that back too: {command}")
+    for text in dict.fromkeys(missing_ports(observation.snapshot, target, record.stable).values()):
+        warnings.append(f"{text}. The rollout will be down until you change the Service")
     if reason := unfit_reason(record, target):
         warnings.insert(0, reason)
     headline = _headline(choice, waits, shlex.quote(handle.name), flags, is_stable=target == record.stable)

@@ -7,9 +7,10 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from bluegreen import deploy
+from bluegreen.backends.kubernetes.client.kinds import ROLLOUT, ROLLOUT_POLICY
 from bluegreen.core.exit_code import Exit
 from bluegreen.errors import CommandError
-from tests.contract.manifest import ERROR_RATE
+from tests.contract.manifest import ERROR_RATE, NAME
 from tests.contract.modes import scenario
 from tests.contract.shop import WARM, Shop
 from tests.contract.users import ControllerUser
@@ -95,3 +96,67 @@ async def test_whatever_waits_or_supervises_outlasts_an_unreachable_api_server(s
     await shop.serves("v2", within_s=90)
     assert await status in (Exit.OK, Exit.TIMED_OUT)  # the supervisor's Lease may have expired meanwhile
     await shop.release("v3")
+
+
+async def declared_image(shop: Shop) -> str:
+    body = await shop.user._api.get(ROLLOUT, shop.namespace, NAME)
+    return body["spec"]["template"]["spec"]["containers"][0]["image"]
+
+
+async def release_with(shop: Shop, command: str, build: str, *words: str) -> int:
+    if command == "run":
+        return await shop.run(build, *words)
+    return await shop.user.set_image((await declared_image(shop)).rpartition(":")[0] + f":{build}", *words)
+
+
+@pytest.mark.parametrize(("words", "live"), [((), "v1"), (("--no-abort-on-stop",), "v2")], ids=["default", "opted out"])
+@pytest.mark.parametrize("command", ["run", "set image"])
+@scenario(needs="a controller")
+async def test_a_build_that_an_invalid_spec_kept_from_starting_does_not_go_live_later(
+    shop: Shop, command: str, words: tuple, live: str
+) -> None:
+    await shop.release("v1")
+    api = shop.user._api
+    policy = await api.get(ROLLOUT_POLICY, shop.namespace, NAME)
+    second = {**policy, "metadata": {"name": "second"}}
+    await api.create(ROLLOUT_POLICY, shop.namespace, second)
+    await shop.becomes("Degraded")
+    assert await release_with(shop, command, "v2", *words) == Exit.DEGRADED
+    await api.delete(ROLLOUT_POLICY, shop.namespace, "second")
+    await shop.settle()
+    await shop.serves(live)
+    await shop.becomes("Healthy")
+
+
+@pytest.mark.parametrize("command", ["run", "set image"])
+@scenario(needs="a controller")
+async def test_a_build_that_a_stopped_controller_has_not_started_does_not_go_live_later(
+    shop: Shop, command: str
+) -> None:
+    await shop.release("v1")
+    await shop.user.stop()
+    assert await release_with(shop, command, "v2", "--timeout", "2") == Exit.TIMED_OUT
+    await shop.user.start()
+    await shop.settle()
+    assert (shop.served, shop.world.replicas("v2"), await shop.phase()) == (["v1"], 0, "Healthy")
+    assert await release_with(shop, command, "v2", "--until", "healthy") == Exit.OK
+
+
+@scenario(needs="a controller")
+async def test_a_revert_waits_for_a_stopped_controller(shop: Shop) -> None:
+    await shop.release("v1", "v2", **WARM)
+    await shop.user.stop()
+    assert await shop.run("v1", "--timeout", "2", "--rollback-timeout", "2") == Exit.TIMED_OUT
+    await shop.user.start()
+    await shop.serves("v1")
+
+
+@scenario(needs="a controller")
+async def test_a_promotion_that_no_controller_answers_does_not_happen_later(shop: Shop) -> None:
+    await shop.release("v1", autoPromotionEnabled=False)
+    assert await shop.run("v2") == Exit.PAUSED
+    await shop.user.stop()
+    assert await shop.promote() == Exit.TIMED_OUT
+    await shop.user.start()
+    await shop.settle()
+    assert (shop.served, await shop.phase()) == (["v1"], "Degraded")

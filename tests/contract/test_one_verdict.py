@@ -158,3 +158,15 @@ async def test_a_new_rollout_without_its_service_is_degraded_everywhere(shop: Sh
             True,
             False,
         )
+
+
+@scenario(needs="a controller")
+async def test_the_last_status_of_a_dead_controller_hides_no_outage(shop: Shop) -> None:
+    await shop.release("v1")
+    await shop.user.stop()
+    assert await shop.user.cli("status") == Exit.OK
+    await shop.world.make(Health.UNREADY, "v1")
+    await shop.until(lambda: not shop.world.ready("v1"), "v1 is down")
+    await shop.settle()
+    assert await shop.user.cli("status", "--timeout", "0") == Exit.TIMED_OUT
+    assert (await shop.job("v1", timeout_s=3), shop.report.ok) == (Exit.TIMED_OUT, False)

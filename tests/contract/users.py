@@ -9,7 +9,7 @@ from abc import ABC, abstractmethod
 from collections.abc import AsyncGenerator, Awaitable, Coroutine
 from contextlib import asynccontextmanager, suppress
 from contextvars import ContextVar
-from functools import partial
+from functools import partial, reduce
 from itertools import count
 from pathlib import Path
 from typing import Any, Final
@@ -166,6 +166,10 @@ class CliUser(User):
         """Run a command on the rollout with these options, and return its exit code."""
         return await spawn(self._cli(name, NAME, *words))
 
+    async def set_image(self, image: str, *words: str) -> int:
+        """Run `bluegreen set image`, and return its exit code."""
+        return await spawn(self._cli("set image", NAME, image, *words))
+
     async def listed(self) -> list[dict[str, Any]]:
         """Return what `list -o json` prints."""
         return await self._printed("list")
@@ -185,7 +189,7 @@ class CliUser(User):
 
     async def _cli(self, name: str, *words: str, screen: Screen | None = None) -> int:
         """Run a command as the program does, but in this event loop. pytest shows its output if the test fails."""
-        command = program.get_command(None, name)
+        command = reduce(lambda group, word: group.get_command(None, word), name.split(), program)
         given = command.make_context(name, list(words)).params
         options = {option: value for option, value in given.items() if option not in _COMMON}
         screen = screen or Screen()

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import signal
 import sys
 from datetime import UTC, datetime
 from functools import cached_property
@@ -77,7 +78,15 @@ class Screen:
         """The rich console that prints progress, trees and tables."""
         from rich.console import Console
 
-        console = Console(stderr=self.output is not OutputFormat.TEXT, highlight=False, markup=False, emoji=False)
+        class PipedConsole(Console):
+            def on_broken_pipe(self) -> None:
+                """Stop as on Ctrl-C, so that a release is rolled back. rich would exit at once with code 1."""
+                from bluegreen.client.signals import discard_output
+
+                discard_output(self.file.fileno())
+                signal.raise_signal(signal.SIGINT)
+
+        console = PipedConsole(stderr=self.output is not OutputFormat.TEXT, highlight=False, markup=False, emoji=False)
         if not console.is_terminal:
             console.width = PIPE_WIDTH
         return console

@@ -68,8 +68,8 @@ async def print_published(
     can_restart = standing_of(current.record) in GIVEN_UP and current.status.reason != INVALID_SPEC
     if ending.code is Exit.DEGRADED and can_restart and not ending.reason:
         screen.echo(failure_hints(common, handle.name, await _observed_view(handle) or current.record))
-    is_current = current.status.seen and not current.is_abort_pending
-    if current.record.is_return and isinstance(phase := current.record.phase, Healthy) and is_current:
+    is_served = current.progress is not None and not current.progress.shortfall
+    if current.record.is_return and isinstance(phase := current.record.phase, Healthy) and is_served:
         screen.echo(f"The rollback has completed: live traffic is on revision {phase.revision}.")
     await note_status(screen, handle, current)
 

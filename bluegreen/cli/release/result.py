@@ -21,7 +21,7 @@ async def print_result(common: CommonOptions, screen: Screen, client: Client, jo
     if client.published is not None:
         from bluegreen.cli.release.published import print_published  # slow to import
 
-        left = None if job.evidence.has_aborted else job.evidence.stopped
+        left = None if job.evidence.has_aborted or job.evidence.is_withdrawn else job.evidence.stopped
         await print_published(common, screen, client.handle, client.published, ending, left)
     else:
         await print_next_steps(common, client.handle, screen, ending, has_dependents=job.goal.has_dependents)

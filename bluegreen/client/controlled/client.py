@@ -1,8 +1,9 @@
-"""`ObjectClient`, for a Rollout object. It reads only the object's status, so it works with the smallest roles."""
+"""`ObjectClient`, for a Rollout object. It needs only the object's status, so it works with the smallest roles."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import asyncio
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Final
@@ -19,6 +20,7 @@ from bluegreen.client.controlled.receipt import Receipt
 from bluegreen.client.controlled.rollout_object import NotManaged, RolloutObject, no_release_yet
 from bluegreen.client.controlled.send import send_to_controller
 from bluegreen.client.controlled.status_text import progress_lines
+from bluegreen.client.controlled.withdrawal import TemplateChange
 from bluegreen.client.output import ProgressOutput, show_retry
 from bluegreen.client.signals import StopSignal
 from bluegreen.client.state import RolloutState
@@ -28,12 +30,13 @@ from bluegreen.client.stores.observe import read_state
 from bluegreen.core.exit_code import Exit
 from bluegreen.core.gate_names import UNFIT_GATE
 from bluegreen.core.operator_command import Command
+from bluegreen.core.progress import Progress, progress_of
 from bluegreen.core.record import Record, has_ended
-from bluegreen.core.spec import BlueGreen, RevisionId, Rollout
+from bluegreen.core.spec import JSON, BlueGreen, RevisionId, Rollout
 from bluegreen.core.spec.windows import Calendar
 from bluegreen.core.verdict import Ending, Goal
 from bluegreen.engine.follow import Countdown, PolledSource, follow, with_retries
-from bluegreen.errors import CommandError, Conflict, StaleCommand
+from bluegreen.errors import BluegreenError, CommandError, Conflict, StaleCommand
 
 if TYPE_CHECKING:
     from bluegreen.client.controlled.undo import ObjectSource
@@ -49,13 +52,14 @@ ARGO_LAG_S: Final = 30.0
 """Seconds after which Argo is believed that a changed pod template has the same hash."""
 CONFIRM_POLL_S: Final = 0.2
 """Seconds between two reads while a change waits to be recorded."""
+OBSERVE_S: Final = 5.0
+"""How long, in seconds, the observation that checks a status may take."""
 
 
 class ObjectClient(Client):
     """Sends each change to the controller, and reads the progress that the controller publishes.
 
-    A job that applies the object works under Argo's
-    controller too.
+    A job that applies the object works under Argo's controller too.
     """
 
     handle: ControlledRollout
@@ -74,6 +78,10 @@ class ObjectClient(Client):
         """The changes that the controller has yet to record."""
         self._forced: RevisionId | None = None
         """The target of an `undo --force`. A spec cannot say that, so the gate `unfit` is approved instead."""
+        self._unstarted: TemplateChange | None = None
+        """This client's change of the pod template, until the controller has started its release."""
+        self._first: Record | None = None
+        """The first record that was read. Any other shows that a controller is running."""
 
     async def _read(self, *, may_be_new: bool = False) -> RolloutObject:
         is_applied = self._document is not None
@@ -81,7 +89,22 @@ class ObjectClient(Client):
         self._uid = self._uid or current.status.uid
         if current.status.uid != self._uid:
             raise NoSuchRollout(f"Rollout {self.handle.name} was deleted")
+        self._first = self._first or current.record
+        if self._unstarted and self._unstarted.has_started(current):
+            self._unstarted = None
         self.published = current
+        return current
+
+    async def _checked(self, current: RolloutObject) -> RolloutObject:
+        """Mark a status as outdated if the cluster contradicts it. A dead controller's last status stays Healthy."""
+        published = current.progress
+        if published is None or current.is_argos or current.record != self._first:
+            return current
+        with suppress(BluegreenError, TimeoutError):  # the account may be unable to read more than the status
+            async with asyncio.timeout(OBSERVE_S):
+                state = await read_state(self.handle)
+            observed = progress_of(state.observation.rollout, current.record, state.observation.snapshot, state.at)
+            current = self.published = evolve(current, is_outdated=_contradicts(observed, published))
         return current
 
     async def rollout(self, code: Rollout | None = None) -> Rollout:
@@ -92,7 +115,7 @@ class ObjectClient(Client):
 
     async def read(self) -> Reading:
         try:
-            return self._reading(await self._read())
+            return self._reading(await self._checked(await self._read()))
         except NoSuchRollout as error:
             raise RolloutGone(str(error)) from None
 
@@ -178,9 +201,18 @@ class ObjectClient(Client):
         applied = RolloutObject.of(self.handle, api, body, workload, may_be_new=True, may_be_argos=True)
         self._uid = applied.status.uid
         self._digest = applied.status.digest
+        if rollout.workload_ref is None:
+            self._note_change(before, before.body["spec"].get("template"), body["spec"]["template"])
         if before.is_argos and before.status.seen and before.status.digest != self._digest:
             self._replaced = before.status.current, Countdown(ARGO_LAG_S)
         return Applied(None, applied.record, is_changed=not applied.status.seen)
+
+    def _note_change(self, before: RolloutObject, earlier: Mapping[str, JSON] | None, own: Mapping[str, JSON]) -> None:
+        if earlier and earlier != own:
+            self._unstarted = TemplateChange(earlier, own, before.record.current)
+
+    async def withdraw(self) -> bool:
+        return self._unstarted is not None and await self._unstarted.withdraw(self.handle, self._read)
 
     async def request(self, command: Command) -> None:
         while (current := await self._read()).is_argos:
@@ -199,7 +231,10 @@ class ObjectClient(Client):
     async def set_image(
         self, store: RolloutStore, image: str, container: str | None
     ) -> tuple[RevisionId, Sequence[str]]:
-        revision, receipt = await spec.set_image(self.handle, image, container)
+        before, edited = await spec.set_image(self.handle, image, container)
+        self._note_change(before.current, before.template, edited.template)
+        revision = (await edited.workloads(self.handle)).template
+        receipt = edited.receipt(revision, *edited.sync_warnings("reverse this if Git has another image"))
         return revision, self._expect(receipt)
 
     async def set_paused(self, paused: bool) -> Sequence[str]:
@@ -289,7 +324,11 @@ class ObjectClient(Client):
                 return Ending(Exit.TIMED_OUT, f"No controller has observed Rollout {self.handle.name}. {remedy}")
             return ending.if_final()
 
-        read = partial(self._read, may_be_new=goal.only_reads)
+        async def read() -> RolloutObject:
+            current = await self._read(may_be_new=goal.only_reads)
+            claims_to_serve = self._reading(current).ending(goal).code in (Exit.OK, Exit.PAUSED)
+            return await self._checked(current) if claims_to_serve else current
+
         source = PolledSource(read, await read())
         return await follow(source, judge_object, stop, partial(show_retry, output)) or Ending(stop.received)
 
@@ -304,3 +343,10 @@ class ObjectClient(Client):
             return False
         await self.request(Command("approve", target, gate=UNFIT_GATE, reason="undo --force"))
         return True
+
+
+def _contradicts(observed: Progress, published: Progress) -> bool:
+    """Return True if the observation shows missing replicas or a route that the status does not."""
+    routes = {route.router: route.revision for route in published.routes}
+    has_other_route = any(route.revision != routes.get(route.router) for route in observed.routes if not route.error)
+    return has_other_route or bool(observed.shortfall and not published.shortfall)

@@ -52,6 +52,8 @@ class RolloutObject:
     revisions: Sequence[ReplicaSetRevision] = ()
     argo_progress: Progress | None = None
     """Set if Argo's controller has written the status. The record is then derived from that status too."""
+    is_outdated: bool = False
+    """Whether an observation has contradicted the status."""
 
     @staticmethod
     async def read(handle: RolloutHandle, *, may_be_new: bool = False, may_be_argos: bool = False) -> RolloutObject:
@@ -136,8 +138,8 @@ class RolloutObject:
 
     @property
     def progress(self) -> Progress | None:
-        """The progress, or None if the controller has yet to act on the latest spec or on a request."""
-        if self.requested_record is not self.record:
+        """The progress, or None if the controller has yet to act on the latest spec, a request or an outage."""
+        if self.is_outdated or self.requested_record is not self.record:
             return None
         if self.status.seen and self.status.reason == INVALID_SPEC:
             return evolve(self.published or Progress(), spec_error=self.status.message)

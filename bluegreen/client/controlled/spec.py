@@ -142,15 +142,12 @@ async def set_paused(handle: RolloutHandle, paused: bool) -> SpecReceipt:
             return edited.receipt(None, *edited.sync_warnings("reverse this if Git has another spec.paused"))
 
 
-async def set_image(handle: RolloutHandle, image: str, container: str | None) -> tuple[RevisionId, SpecReceipt]:
-    """Change one image in the pod template. Return the new revision, and the receipt."""
+async def set_image(handle: RolloutHandle, image: str, container: str | None) -> tuple[EditedObject, EditedObject]:
+    """Change one image in the pod template. Return the object before and after that."""
     while True:
         edited = await EditedObject.holding_template(await RolloutObject.read(handle))
         rollout = commands.set_image(
             evolve(edited.outline, template=edited.template, workload_ref=None), image, container
         )
         with suppress(Conflict):
-            edited = await edited.patch(edited.template_field(rollout.template))
-            break
-    revision = (await edited.workloads(handle)).template
-    return revision, edited.receipt(revision, *edited.sync_warnings("reverse this if Git has another image"))
+            return edited, await edited.patch(edited.template_field(rollout.template))

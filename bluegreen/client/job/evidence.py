@@ -59,6 +59,7 @@ class JobEvidence:
     - `stopped` is the exit code of the signal, cancellation or timeout that stopped the job.
     - `stalled` is why the attempt made no progress, if the job aborted it for that.
     - `has_aborted` is True if the job has sent an abort. With `abort_failed`, `last_error` says why it could not.
+    - `is_withdrawn` is True if the job has taken back its pod template, whose release had not started.
     - `ending` is how the job has ended. The report has its exit code.
     - `reading` is the latest one, and `record` is the latest record in which the revision was the current one.
     - `state` is the observation that the report shows.
@@ -77,6 +78,7 @@ class JobEvidence:
     stalled: str = ""
     has_aborted: bool = False
     abort_failed: bool = False
+    is_withdrawn: bool = False
     ending: Ending | None = None
     reading: Reading | None = None
     state: RolloutState | None = None
@@ -224,8 +226,20 @@ class JobEvidence:
         )
         return JobOutcome(ReleaseResult.LATE, stop_reason(self.stopped), f"{prefix}; {status}", self.stopped)
 
+    def withdrawal(self) -> JobOutcome:
+        """Return the outcome of a job that has withdrawn its pod template."""
+        why = "the controller has not started the release, so the earlier pod template is declared again"
+        error = self.reading.progress.spec_error if self.reading and self.reading.progress else ""
+        why += f": {error or 'check that the controller is running'}"
+        if error and self.stopped is None:
+            return JobOutcome(ReleaseResult.REFUSED, STALLED, why, Exit.DEGRADED)
+        code = self.stopped or Exit.TIMED_OUT
+        return JobOutcome(ReleaseResult.REFUSED, stop_reason(code), why, code)
+
     def final_outcome(self, now: datetime) -> JobOutcome:
         """Return the outcome of a job that ends at `now`."""
+        if self.is_withdrawn:
+            return self.withdrawal()
         if self.reading is not None and (now - (self._noted_at or now)).total_seconds() > STALE_S:
             self.forget_reading()
         ending = self.ending

@@ -30,7 +30,7 @@ from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.core.verdict import NOT_DONE, Ending, Goal, Until, verdict
 from bluegreen.engine.clock import Clock
 from bluegreen.engine.follow import with_retries
-from bluegreen.errors import BackendError, CommandError, error_text
+from bluegreen.errors import BackendError, BluegreenError, CommandError, error_text
 
 ROLLBACK_TIMEOUT_S: Final = 300.0
 """The default limit, in seconds, of the wait for a rollback."""
@@ -170,6 +170,8 @@ class Job:
                 await self._finish(wait, stop, grace_s)
                 raise
             await self._finish(wait, stop, grace_s)
+            if ending.code is Exit.TIMED_OUT and stop.received is None:
+                await self._abort_unanswered()
         except BaseException as error:
             if self.evidence.applied or self.evidence.stopped is not None:
                 error.add_note(str(self.report()))
@@ -227,15 +229,30 @@ class Job:
 
     async def _finish(self, wait: Wait, stop: StopSignal, grace_s: float) -> None:
         """If the job was stopped before its end, wait for any rollback, and then read once more for the report."""
+        if self.options.abort_on_stop:
+            with suppress(BluegreenError, TimeoutError):  # the report then says that the release continues
+                async with asyncio.timeout(STOP_GRACE_S):
+                    self.evidence.is_withdrawn = await self._client.withdraw()
         if self._is_ended or stop.received is None:
             return
         self._note_stop(stop)
+        if self.evidence.is_withdrawn:
+            return
         if self._abort is not None:
             with StopSignal(self.options.rollback_timeout_s, stop.signals) as limit:
-                with suppress(TimeoutError):
-                    await asyncio.wait_for(self._abort_sent.wait(), STOP_GRACE_S)
+                await self._wait_until_abort_is_sent()
                 await _until_stopped(wait, limit, grace_s, lambda: None)
         await self._read_for_report()
+
+    async def _abort_unanswered(self) -> None:
+        """Send an abort after a request that no controller has answered, which one would carry out later."""
+        if self.options.abort_on_stop and self._abort is None and not self.evidence.is_withdrawn:
+            self._start_abort("interrupt", STOP_TEXTS[Exit.TIMED_OUT])
+            await self._wait_until_abort_is_sent()
+
+    async def _wait_until_abort_is_sent(self) -> None:
+        with suppress(TimeoutError):
+            await asyncio.wait_for(self._abort_sent.wait(), STOP_GRACE_S)
 
     async def _read_for_report(self) -> None:
         if self._is_ended or self.applied is None or self.goal.rollback:
@@ -250,7 +267,7 @@ class Job:
         except Exception as error:  # the report then says that the traffic is unknown
             self.evidence.last_error = error_text(error, LAST_READ_S)
         record = self.evidence.reading.record if self.evidence.reading else None
-        may_continue = record is None or self._needs_abort(record)
+        may_continue = not self.evidence.has_aborted and (record is None or self._needs_abort(record))
         if self._abort is not None and self.evidence.applied and may_continue:
             self.evidence.last_error = "; ".join(filter(None, (self.evidence.last_error, _NOT_ABORTED)))
 
@@ -259,6 +276,11 @@ class Job:
         evidence = self.evidence
         if evidence.ending is not None and evidence.ending.is_deleted:
             return evidence.ending
+        if evidence.is_withdrawn:
+            withdrawal = evidence.withdrawal()
+            return Ending(withdrawal.code, withdrawal.why)
+        if evidence.stopped is None and ending.code is Exit.TIMED_OUT and evidence.has_aborted:
+            return evolve(ending, reason=f"{ending.reason} An abort was requested too, so the release will not go on.")
         if evidence.stopped is None or (self._is_ended and self._abort is None):
             outcome = evidence.outcome()
             is_unchecked = ending.code is Exit.OK and outcome is not None and outcome.code is Exit.DEGRADED

@@ -143,7 +143,7 @@ def test_a_run_that_is_stopped_says_how_to_go_on_and_another_does(cli: Cli, mani
     cli("run", "-f", manifest.write())
     slow = {"initialDelaySeconds": 3, "httpGet": {"path": "/healthz", "port": 8080}}
     later = manifest.write("shop:v2", container={"readinessProbe": slow})
-    run = cli.start("run", "-f", later)
+    run = cli.start("run", "-f", later, "--no-abort-on-stop")
     read_until(run, "0 of 1 available")
     asked_at = time.monotonic()
     run.send_signal(signal.SIGTERM)
