@@ -47,8 +47,7 @@ async def release(
 
     With `abort_on_stop`, a timeout, a cancellation or SIGTERM aborts this call's attempt if it is not Healthy yet.
     SIGTERM is caught only if the application has no handler for it. Outside the main thread, the option raises
-    `CommandError`. The wait for any rollback is limited to
-    `rollback_timeout_s` seconds.
+    `CommandError`. The wait for any rollback is limited to `rollback_timeout_s` seconds.
 
     The call returns when the rollout is Healthy. The old revision is scaled down later, and `afterRetirement` hooks run
     after that, so keep an engine running for them.

@@ -83,9 +83,15 @@ class Scripted:
         self.applied = True
         return deepcopy(self.rollout)
 
-    async def patch(self, kind, namespace, name, body, part):
+    async def list(self, kind, *_, **__):
+        raise Forbidden(f"this account cannot list {kind.name}", remedy="none")
+
+    async def patch(self, kind, namespace, name, body, part="", dry_run=False):
         self._raise("patch")
-        self.status |= body["status"]
+        if part:
+            self.status |= body["status"]
+        else:
+            self.rollout["spec"]["template"] = body[-1]["value"]
 
     def release(self, *changes, timeout_s=1000, received=None, **options):
         """Return the job's report. Each change is a time in seconds, a dict, and the fields to set in it then."""
@@ -328,7 +334,8 @@ def test_a_replicaset_that_argo_cannot_create_is_a_failure():
     refusal = {"type": "Progressing", "reason": "ReplicaSetCreateError", "message": "exceeded quota"}
     api.status["conditions"] = [refusal]
     report = api.release(abort_on_stop=True)
-    assert (report.exit_code, report.why, "abort" in api.status) == (3, "exceeded quota", False)
+    assert (report.exit_code, "exceeded quota" in report.why, "abort" in api.status) == (3, True, False)
+    assert api.rollout["spec"]["template"] == template("v1"), "it must not go live once the quota allows that"
 
 
 def test_a_release_whose_spec_becomes_invalid_under_argo_is_aborted():

@@ -143,6 +143,22 @@ async def test_a_build_that_a_stopped_controller_has_not_started_does_not_go_liv
 
 
 @scenario(needs="a controller")
+async def test_a_withdrawal_does_not_declare_the_build_of_a_superseded_job_again(shop: Shop) -> None:
+    await shop.release("v1")
+    await shop.user.stop()
+    first = asyncio.create_task(shop.run("v2"))
+
+    async def is_applied() -> bool:
+        return (await declared_image(shop)).endswith(":v2")
+
+    await shop.until(is_applied, "v2 is declared")
+    assert (await shop.run("v3", "--timeout", "2"), await first) == (Exit.TIMED_OUT, Exit.DEGRADED)
+    await shop.user.start()
+    await shop.settle()
+    assert (shop.served, await shop.phase()) == (["v1"], "Healthy")
+
+
+@scenario(needs="a controller")
 async def test_a_revert_waits_for_a_stopped_controller(shop: Shop) -> None:
     await shop.release("v1", "v2", **WARM)
     await shop.user.stop()

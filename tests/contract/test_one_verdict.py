@@ -169,4 +169,5 @@ async def test_the_last_status_of_a_dead_controller_hides_no_outage(shop: Shop) 
     await shop.until(lambda: not shop.world.ready("v1"), "v1 is down")
     await shop.settle()
     assert await shop.user.cli("status", "--timeout", "0") == Exit.TIMED_OUT
-    assert (await shop.job("v1", timeout_s=3), shop.report.ok) == (Exit.TIMED_OUT, False)
+    async with asyncio.timeout(60):  # there is no rollback to wait for
+        assert (await shop.job("v1", timeout_s=3), shop.report.ok) == (Exit.TIMED_OUT, False)

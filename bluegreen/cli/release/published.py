@@ -28,7 +28,7 @@ from bluegreen.core.verdict import Ending
 from bluegreen.errors import BluegreenError
 from bluegreen.views.rollout import RolloutView
 
-_UNANSWERED: Final = "No controller has acted on the latest change, so this phase is out of date. Check that one runs."
+_UNANSWERED: Final = "No controller has acted on the latest state, so this phase is out of date. Check that one runs."
 
 
 async def print_published_status(

@@ -87,6 +87,17 @@ class Revisions:
                 return bool(await self._once_stable_under_argo(status, template) - unchanged)
         return record is not None and is_return(record, _declaring(template, known, record))
 
+    async def instead_of_unstarted(self, template: Object) -> Object | None:
+        """Return the current revision's pod template if `template` would start a release that is no return."""
+        record = await self._record()
+        if record is None or await self.is_return(template):
+            return None
+        with suppress(Forbidden):
+            known = await self._own()
+            if _declaring(template, known, record).template not in (record.current, record.queued):
+                return next((revision.template for revision in known if revision.id == record.current), None)
+        return None
+
     async def is_exempt(self, template: Object) -> bool:
         """Apply `core.undo.is_exempt` to this pod template. Raises `Forbidden` if the revisions may not be listed."""
         if (record := await self._record()) is not None:

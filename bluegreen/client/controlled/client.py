@@ -202,14 +202,14 @@ class ObjectClient(Client):
         self._uid = applied.status.uid
         self._digest = applied.status.digest
         if rollout.workload_ref is None:
-            self._note_change(before, before.body["spec"].get("template"), body["spec"]["template"])
+            self._note_change(spec.EditedObject(before, before.kind, before.body), body["spec"]["template"])
         if before.is_argos and before.status.seen and before.status.digest != self._digest:
             self._replaced = before.status.current, Countdown(ARGO_LAG_S)
         return Applied(None, applied.record, is_changed=not applied.status.seen)
 
-    def _note_change(self, before: RolloutObject, earlier: Mapping[str, JSON] | None, own: Mapping[str, JSON]) -> None:
-        if earlier and earlier != own:
-            self._unstarted = TemplateChange(earlier, own, before.record.current)
+    def _note_change(self, before: spec.EditedObject, own: Mapping[str, JSON]) -> None:
+        if before.template and before.template != own:
+            self._unstarted = TemplateChange(before, own)
 
     async def withdraw(self) -> bool:
         return self._unstarted is not None and await self._unstarted.withdraw(self.handle, self._read)
@@ -232,7 +232,7 @@ class ObjectClient(Client):
         self, store: RolloutStore, image: str, container: str | None
     ) -> tuple[RevisionId, Sequence[str]]:
         before, edited = await spec.set_image(self.handle, image, container)
-        self._note_change(before.current, before.template, edited.template)
+        self._note_change(before, edited.template)
         revision = (await edited.workloads(self.handle)).template
         receipt = edited.receipt(revision, *edited.sync_warnings("reverse this if Git has another image"))
         return revision, self._expect(receipt)

@@ -12,7 +12,7 @@ from attrs import frozen
 from bluegreen.client.controlled.rollout_object import RolloutObject
 from bluegreen.client.controlled.spec import EditedObject
 from bluegreen.client.stores.cluster import ControlledRollout
-from bluegreen.core.spec import JSON, RevisionId
+from bluegreen.core.spec import JSON
 from bluegreen.engine.follow import Countdown
 from bluegreen.errors import Conflict
 
@@ -23,16 +23,16 @@ POLL_S: Final = 0.2
 
 @frozen
 class TemplateChange:
-    """A client has replaced the pod template `earlier` with `own`, while `current` was the controller's revision."""
+    """A client has replaced the pod template of `earlier` with `own`."""
 
-    earlier: Mapping[str, JSON]
+    earlier: EditedObject
     own: Mapping[str, JSON]
-    current: RevisionId | None
 
     def has_started(self, rollout: RolloutObject) -> bool:
         """Return True if the controller has started the release, or has queued it."""
         progress = rollout.progress
-        return rollout.record.current != self.current or (progress is not None and not progress.spec_error)
+        has_new_revision = rollout.record.current != self.earlier.current.record.current
+        return has_new_revision or (progress is not None and not progress.spec_error)
 
     async def withdraw(self, handle: ControlledRollout, read: Callable[[], Awaitable[RolloutObject]]) -> bool:
         """Declare the earlier template again, and return True. A return, or another client's template, stays."""
@@ -44,8 +44,11 @@ class TemplateChange:
             if edited.current.progress is None and not start.is_over:
                 await asyncio.sleep(POLL_S)
                 continue
-            if await handle.is_return(edited.outline, edited.current.body):
+            revisions = await handle.revisions(edited.outline, edited.current.body)
+            if await revisions.is_return(dict(edited.outline.template)):
                 return False
+            # If the earlier release had not started either, its job was superseded, and has reported a failure.
+            current = await revisions.instead_of_unstarted(dict(self.earlier.outline.template))
             with suppress(Conflict):
-                await edited.patch(edited.template_field(self.earlier))
+                await edited.patch(edited.template_field(current or self.earlier.template))
                 return True

@@ -39,8 +39,8 @@ STOP_GRACE_S: Final = 10.0
 LAST_READ_S: Final = 6.0
 """The time limit, in seconds, for the reading that a stopped job makes for its report."""
 _NOT_ABORTED: Final = (
-    "the release could not be aborted, because the controller or the backend did not answer. "
-    "It continues when they are back: use undo to withdraw it"
+    "nothing was aborted, because the controller or the backend did not answer. "
+    "Whatever is declared continues when they are back. To withdraw a release that is not a rollback, use undo"
 )
 _UNFINISHED_ROLLBACK: Final = "timed out before the rollback and any onAbort hooks had finished"
 _UNCONFIRMED_ROLLBACK: Final = "live traffic may still be on the aborted revision"
@@ -322,8 +322,11 @@ class Job:
         stopped = self.evidence.stopped
         if self.evidence.abort_failed:
             return Ending(Exit.BACKEND if stopped else Exit.DEGRADED, self.evidence.last_error)
-        if record is None or progress is None:
+        if record is None:
             return NOT_DONE
+        if progress is None:
+            has_no_release = self.goal.is_unchanged and has_ended(record)  # so no rollback will follow a stop
+            return Ending(stopped) if has_no_release else NOT_DONE
         is_retry_awaited = self._may_retry and self.options.retry and progress.overruled
         if is_retry_awaited or await self._retry_if_due(record):
             return NOT_DONE

@@ -414,9 +414,9 @@ class ControlledRollout(ClusterRollout):
         """Return the client for the cluster, which has the user's own permissions."""
         return (await self._cluster.connection()).api
 
-    async def is_return(self, rollout: Rollout, body: Object) -> bool:
-        """Return True if the pod template of `rollout` is known to be a return for the Rollout object `body`."""
-        return await Revisions(await self._cluster.connection(), rollout, body).is_return(dict(rollout.template))
+    async def revisions(self, rollout: Rollout, body: Object) -> Revisions:
+        """Return the revisions of the Rollout object `body`. `rollout` needs only its names."""
+        return Revisions(await self._cluster.connection(), rollout, body)
 
     async def stored(self) -> Stored:
         return await (await self._records()).load()

@@ -32,7 +32,7 @@ def table_row(cli: Cli) -> list[str]:
     return [cells[column] for column in ("PHASE", "IMAGE", "SUPERVISOR", "AVAILABLE")]
 
 
-def assert_down(cli: Cli, cause: str) -> None:
+def assert_down(cli: Cli, cause: str, code: Exit = Exit.TIMED_OUT) -> None:
     """Check that each command reports the outage, and that no supervisor is running."""
     assert cli("list").stderr.startswith(f"shop is down: {cause}\nNo supervisor is running")
     assert listed(cli, "down", "outage", "live_image", "driver") == [True, cause, "shop:v1", None]
@@ -40,7 +40,7 @@ def assert_down(cli: Cli, cause: str) -> None:
     assert tree.startswith(f"shop  Down  {cause}\n")
     assert "No supervisor is running" in tree
     assert json.loads(cli("get", "-o", "json").stdout)["down"] is True
-    status = cli("status", "--timeout", "0", code=Exit.TIMED_OUT).stdout
+    status = cli("status", "--timeout", "0", code=code).stdout
     assert status.startswith(f"shop: Down: {cause}; no supervisor is running\n")
 
 
@@ -62,7 +62,7 @@ def test_a_dead_proxy_and_dead_replicas_are_shown_as_down_with_the_live_image(cl
     hurry(place)
     until_blocking(lambda: listed(cli, "available") == [0])
     assert table_row(cli) == ["Down", "shop:v1", "none", "0/1"]
-    assert_down(cli, "live revision 1 (shop:v1) has 0 of 1 replica available")
+    assert_down(cli, "live revision 1 (shop:v1) has 0 of 1 replica available", Exit.DEGRADED)
     assert listed(cli, "phase", "image") == ["Degraded", "shop:v2"], "these fields describe the latest release"
 
 

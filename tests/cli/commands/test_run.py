@@ -108,7 +108,7 @@ def test_a_build_that_never_gets_ready_is_degraded_or_out_of_time(cli: Cli, mani
     cli("run", "-f", manifest.write())
     deaf = ["sh", "-c", "exec sleep 1000"]
     late = cli("run", "-f", manifest.write("shop:v2", command=deaf), "--timeout", "1", code=Exit.TIMED_OUT)
-    assert "Timed out" in late.stdout
+    assert "timed out" in late.stdout
     slow = manifest.write("shop:v2", command=deaf, progressDeadlineSeconds=4)
     assert "ProgressDeadlineExceeded" in cli("run", "-f", slow, code=Exit.DEGRADED).stdout
     dead = ["sh", "-c", "echo no such table; exit 3"]
