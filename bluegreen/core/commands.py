@@ -203,16 +203,19 @@ def interrupt(record: Record, revision: RevisionId, by: str, now: datetime, *, w
     if revision == record.queued:  # the hook that it waits for may outlast the job
         return abort_queued(record, revision, by, interrupted=True)
     aborted = give_up(record, revision, by, now, why=why)
-    return record if aborted is record else evolve(aborted, interrupted=True, rejections=record.rejections)
+    if aborted is record or has_ended(record):
+        return aborted
+    return evolve(aborted, interrupted=True, rejections=record.rejections)
 
 
 def give_up(record: Record, revision: RevisionId, by: str, now: datetime, *, why: str = "") -> Record:
-    """Return the record with an unfinished attempt aborted by its job.
+    """Return the record with an unfinished attempt aborted by its job, or without its request for a new one.
 
     A revision that is queued behind the attempt is another job's, and is left alone. So is an operator's `undo`.
     """
     _must_be_current(record, revision, "abort")
-    if has_ended(record) or is_undo_target(record, revision):
+    awaits_attempt = record.request is not None and is_given_up(record)
+    if (has_ended(record) and not awaits_attempt) or is_undo_target(record, revision):
         return record
     return evolve(abort(record, revision, by, now, why=why), called_off=record.called_off)
 

@@ -176,3 +176,24 @@ async def test_a_promotion_that_no_controller_answers_does_not_happen_later(shop
     await shop.user.start()
     await shop.settle()
     assert (shop.served, await shop.phase()) == (["v1"], "Degraded")
+
+
+@pytest.mark.parametrize("cause", ["invalid spec", "stopped controller"])
+@scenario(needs="a controller")
+async def test_a_retry_that_could_not_start_does_not_start_later(shop: Shop, cause: str) -> None:
+    await shop.release("v1", autoPromotionEnabled=False)
+    assert (await shop.run("v2"), await shop.abort()) == (Exit.PAUSED, Exit.OK)
+    api = shop.user._api
+    policy = await api.get(ROLLOUT_POLICY, shop.namespace, NAME)
+    if cause == "invalid spec":
+        await api.create(ROLLOUT_POLICY, shop.namespace, {**policy, "metadata": {"name": "second"}})
+        await shop.settle()
+        async with asyncio.timeout(60):
+            assert await shop.retry() == Exit.DEGRADED
+        await api.delete(ROLLOUT_POLICY, shop.namespace, "second")
+    else:
+        await shop.user.stop()
+        assert await shop.retry() == Exit.TIMED_OUT
+        await shop.user.start()
+    await shop.settle()
+    assert await shop.phase() == "Degraded"

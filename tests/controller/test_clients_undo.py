@@ -305,7 +305,7 @@ async def test_only_a_full_promotion_passes_the_gates_that_an_invalid_spec_hides
     assert [button.name for button in buttons_for(record_in(found["shop"]))] == ["abort"]
     assert re.findall(r": bluegreen (\w+)", await cli("status", "shop", code=3)) == ["abort"]
     assert "--full" in await cli("approve", "shop", "--gate", gate, code=2)
-    await cli("promote", "shop", code=3)
+    await cli("promote", "shop", "--no-abort-on-stop", code=3)
     assert await shop.live() == "v1"
     last_line = (await cli("promote", "shop", "--full", code=3)).splitlines()[-1]
     assert (await shop.status())["currentPodHash"] in last_line
@@ -322,7 +322,7 @@ async def test_status_suggests_no_command_that_must_wait_for_a_valid_spec(world,
     await shop.becomes("Degraded")
     await cli("abort", "shop")
     assert "bluegreen undo" not in await cli("status", "shop", code=3)
-    outputs = [await cli("retry", "shop", code=3), await cli("get", "shop")]
+    outputs = [await cli("retry", "shop", "--no-abort-on-stop", code=3), await cli("get", "shop")]
     for output in (*outputs, _of_rollout_object(await shop.get()).row.message):
         assert ("Use retry" in output, "new attempt was requested" in output) == (False, True)
     await shop.strategy(previewService=PREVIEW)

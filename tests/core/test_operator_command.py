@@ -77,3 +77,16 @@ def test_an_approval_needs_no_readable_spec():
 @pytest.mark.parametrize(("gate", "holds"), [("beforePreview/migrate", True), ("revert", True), ("promotion", False)])
 def test_the_next_attempt_may_wait_for_a_hook_or_an_on_abort_gate(gate, holds):
     assert is_holding_gate(gate, evolve(aborted().memory, abort_gates=("revert",))) is holds
+
+
+@pytest.mark.parametrize("name", ["interrupt", "give-up"])
+def test_a_job_withdraws_its_retry_and_keeps_the_earlier_failure(name):
+    play = aborted()
+    before = play.memory
+    play.record = Command("retry", V2).apply(play.rollout, before, play.now)
+    send(play, name)
+    assert (play.memory.attempt, play.memory.rejections, play.memory.interrupted) == (
+        before.attempt,
+        before.rejections,
+        False,
+    )

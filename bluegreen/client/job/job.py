@@ -25,7 +25,7 @@ from bluegreen.client.signals import StopSignal
 from bluegreen.core.exit_code import SIGNALLED, Exit
 from bluegreen.core.operator_command import Command, CommandName
 from bluegreen.core.progress import Progress
-from bluegreen.core.record import Degraded, Reason, Record, has_ended, is_undo_target, waits_aborted
+from bluegreen.core.record import Degraded, Reason, Record, has_ended, is_given_up, is_undo_target, waits_aborted
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.core.verdict import NOT_DONE, Ending, Goal, Until, verdict
 from bluegreen.engine.clock import Clock
@@ -391,8 +391,8 @@ class Job:
                 record = await with_retries(self._client.record)
                 revision = self.goal.revision
                 if record and revision and self._needs_abort(record):
-                    has_started = record.current == revision and record.request is None
-                    if has_started or record.queued == revision:
+                    can_abort = record.current == revision and (record.request is None or is_given_up(record))
+                    if can_abort or record.queued == revision:
                         command = Command(name, revision, record.attempt, reason=why, by=self._by)
                         await with_retries(partial(self._client.request, command))
                         self.evidence.has_aborted = True

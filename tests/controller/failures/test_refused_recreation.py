@@ -126,7 +126,8 @@ async def test_status_suggests_no_abort_in_an_outage_that_no_controller_has_seen
     with controller(access, namespace):
         _, live = await paused(World(api, namespace, namespace))
     await api.delete(REPLICA_SET, namespace, live["metadata"]["name"])
-    status = await asyncio.to_thread(bluegreen, cluster.kubeconfig, namespace, "status", "shop", code=4)
+    words = ("status", "shop", "--timeout", "0")
+    status = await asyncio.to_thread(bluegreen, cluster.kubeconfig, namespace, *words, code=5)
     assert ("bluegreen promote" in status, "bluegreen abort" in status) == (True, False)
 
 

@@ -54,6 +54,7 @@ async def test_until_retired_and_retry_fail_with_a_job_whose_log_is_masked(
     )
 
     assert "cannot log in with ***" in await cli("run", "-f", str(file), "--until", "retired", code=3)
-    await cli("run", "-f", str(file))
+    await cli("run", "-f", str(file), code=3)
+    await cli("run", "-f", str(file), "--until", "healthy")
     await cli("retry", "shop", code=3)
     assert "battery-staple" not in str(await shop.get())
