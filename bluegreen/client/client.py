@@ -103,7 +103,7 @@ class JobClient(Follower, Protocol):
         """Save or send a job's own command. Raises `StaleCommand`, `IllegalCommand` or `RolloutGone`."""
 
     async def withdraw(self) -> bool:
-        """Take back this client's pod template if no abort can reach it, and return True if that was done."""
+        """Withdraw this client's pod template if no abort can reach it, and return True if that was done."""
         return False
 
     async def change_record(self, change: RecordChange) -> None:

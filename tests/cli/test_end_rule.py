@@ -377,6 +377,6 @@ def test_a_command_does_not_end_before_the_supervisor_has_saved_its_result(machi
         await machine("run", "-f", machine.write(image="shop:v2", **MANUAL))
         await machine("abort")
         machine.drivers["shop"] = 42  # it holds the lock, but takes no step
-        return (await machine("retry", "--timeout", "10")).code
+        return (await machine("retry", "--timeout", "10", "--no-abort-on-stop")).code
 
     assert play(main(), machine) is Exit.TIMED_OUT

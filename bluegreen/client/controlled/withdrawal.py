@@ -1,4 +1,4 @@
-"""Takes back a pod template whose release the controller has not started. An abort needs a release to refer to."""
+"""Withdraws a pod template whose release the controller has not started. An abort needs a release to refer to."""
 
 from __future__ import annotations
 

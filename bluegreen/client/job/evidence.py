@@ -59,7 +59,7 @@ class JobEvidence:
     - `stopped` is the exit code of the signal, cancellation or timeout that stopped the job.
     - `stalled` is why the attempt made no progress, if the job aborted it for that.
     - `has_aborted` is True if the job has sent an abort. With `abort_failed`, `last_error` says why it could not.
-    - `is_withdrawn` is True if the job has taken back its pod template, whose release had not started.
+    - `is_withdrawn` is True if the job has withdrawn its pod template, whose release had not started.
     - `ending` is how the job has ended. The report has its exit code.
     - `reading` is the latest one, and `record` is the latest record in which the revision was the current one.
     - `state` is the observation that the report shows.

@@ -280,7 +280,7 @@ class Job:
             withdrawal = evidence.withdrawal()
             return Ending(withdrawal.code, withdrawal.why)
         if evidence.stopped is None and ending.code is Exit.TIMED_OUT and evidence.has_aborted:
-            return evolve(ending, reason=f"{ending.reason} An abort was requested too, so the release will not go on.")
+            return evolve(ending, reason=f"{ending.reason} An abort was requested too, so the release will stop.")
         if evidence.stopped is None or (self._is_ended and self._abort is None):
             outcome = evidence.outcome()
             is_unchecked = ending.code is Exit.OK and outcome is not None and outcome.code is Exit.DEGRADED
