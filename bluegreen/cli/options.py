@@ -231,7 +231,7 @@ def run_to_exit_code(main: Callable[[], Coroutine[Any, Any, Exit | None]], *, de
     except KeyboardInterrupt, click.Abort:
         return Exit.INTERRUPTED
     except BrokenPipeError:
-        from bluegreen.client.signals import discard_output
+        from bluegreen.cli.output.lasting_console import discard_output
 
         discard_output(sys.stdout.fileno())
         return Exit.INTERRUPTED

@@ -5,10 +5,8 @@ from __future__ import annotations
 import asyncio
 import os
 import signal
-import stat
 import threading
 from collections.abc import Collection
-from contextlib import suppress
 from types import TracebackType
 from typing import Any, Final, Self
 
@@ -124,23 +122,7 @@ def take_remembered_signal() -> Exit | None:
         return None
 
 
-def _discard_lost_terminal() -> None:
-    """Discard the output to a terminal that has hung up. A failed write would end the job before its rollback."""
-    for descriptor in (1, 2):
-        with suppress(OSError):
-            if stat.S_ISCHR(os.fstat(descriptor).st_mode) and not os.isatty(descriptor):
-                discard_output(descriptor)
-
-
-def discard_output(descriptor: int) -> None:
-    """Let all later writes to this file descriptor succeed, although its reader has gone."""
-    with open(os.devnull, "wb") as nowhere:
-        os.dup2(nowhere.fileno(), descriptor)
-
-
 def _notify(number: signal.Signals) -> None:
-    if number == signal.SIGHUP:
-        _discard_lost_terminal()
     for listener in _listeners.get(number, ()):
         listener.caught = listener.caught or _CODES[number]
         listener.receive(_CODES[number])

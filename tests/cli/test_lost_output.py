@@ -30,14 +30,14 @@ def result(cli, manifest, run):
 
 @pytest.mark.sampled("default")
 @pytest.mark.parametrize(
-    ("prefix", "expected"),
-    [([], (Exit.TERMINATED, "Degraded", "shop:v1")), (["nohup"], (Exit.OK, "Healthy", "shop:v2"))],
+    ("handling", "expected"),
+    [("default", (Exit.TERMINATED, "Degraded", "shop:v1")), ("ignore", (Exit.OK, "Healthy", "shop:v2"))],
     ids=["default", "nohup"],
 )
-def test_a_terminal_hangs_up(cli, manifest, words, prefix, expected):
+def test_a_terminal_hangs_up(cli, manifest, words, handling, expected):
     terminal, device = pty.openpty()
-    output = subprocess.DEVNULL if prefix else device
-    run = subprocess.Popen([*prefix, *words], cwd=ROOT, env=environment(), stdin=device, stdout=output, stderr=output)
+    command = ["env", f"--{handling}-signal=HUP", *words]  # the tests themselves may run under nohup
+    run = subprocess.Popen(command, cwd=ROOT, env=environment(), stdin=device, stdout=device, stderr=device)
     cli.started.append(run)
     os.set_blocking(terminal, False)
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import json
-import signal
 import sys
 from datetime import UTC, datetime
 from functools import cached_property
@@ -76,17 +75,11 @@ class Screen:
     @cached_property
     def console(self) -> Console:
         """The rich console that prints progress, trees and tables."""
-        from rich.console import Console
+        from bluegreen.cli.output.lasting_console import LastingConsole  # rich is slow to import
 
-        class PipedConsole(Console):
-            def on_broken_pipe(self) -> None:
-                """Stop as on Ctrl-C, so that a release is rolled back. rich would exit at once with code 1."""
-                from bluegreen.client.signals import discard_output
-
-                discard_output(self.file.fileno())
-                signal.raise_signal(signal.SIGINT)
-
-        console = PipedConsole(stderr=self.output is not OutputFormat.TEXT, highlight=False, markup=False, emoji=False)
+        console = LastingConsole(
+            stderr=self.output is not OutputFormat.TEXT, highlight=False, markup=False, emoji=False
+        )
         if not console.is_terminal:
             console.width = PIPE_WIDTH
         return console
