@@ -47,6 +47,10 @@ EXCLUSIONS: Final = {
     "no supervisor": dict.fromkeys(
         ("controller", "engines"), "commands only ask the controller or the operator, and never do the work themselves"
     ),
+    "a cluster without the controller": {
+        "machine": "one machine restarts replicas itself, and has no default policies or Rollout objects",
+        "controller": "it does what these scenarios refuse, and keeps its record in the Rollout object",
+    },
     "eviction": {"machine": "nothing evicts a process"},
     "a Service object": {"machine": "the proxy connects to the port that it gave each replica"},
     "RBAC": {"machine": "one machine has no accounts: the owner of the state directory can read all of it"},

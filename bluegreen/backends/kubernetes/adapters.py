@@ -14,6 +14,7 @@ from bluegreen.backends.kubernetes.client.kinds import SERVICE, Object
 from bluegreen.backends.kubernetes.configmap_records import ConfigMapRecords
 from bluegreen.backends.kubernetes.deleted_services import ServiceCopies
 from bluegreen.backends.kubernetes.jobs.hooks import JobJournal, Jobs
+from bluegreen.backends.kubernetes.known_revisions import Revisions
 from bluegreen.backends.kubernetes.preflight import errors_of
 from bluegreen.backends.kubernetes.routers.factory import routers_of
 from bluegreen.backends.kubernetes.routers.marks import Marker, UnusableService, rollout_kind
@@ -21,6 +22,7 @@ from bluegreen.backends.kubernetes.routers.revision_services import switched_ser
 from bluegreen.backends.kubernetes.routers.service_router import ServiceRouter
 from bluegreen.backends.kubernetes.service_claims import check_claims, replace_argo_marks
 from bluegreen.backends.kubernetes.services import cluster_urls, reachable_urls, service_names
+from bluegreen.backends.kubernetes.without_controller import require_current_record, require_no_controller
 from bluegreen.backends.kubernetes.workloads.replicasets import ReplicaSets
 from bluegreen.backends.router_plugins import close_all
 from bluegreen.codec import dump_readable_rollout
@@ -72,25 +74,30 @@ class FollowedReplicaSets(ReplicaSets):
 class Declarations:
     """Prepares the cluster for each rollout that is applied, and updates the adapters that depend on it."""
 
-    def __init__(self, api: Api, rollout: Rollout, records: Records, owner: Object | None, *, drives: bool) -> None:
+    def __init__(
+        self, api: Api, caches: Informers, rollout: Rollout, records: Records, owner: Object | None, *, drives: bool
+    ) -> None:
         self.service_routers: list[ServiceRouter] = []
         self.providers: Providers | None = None
         self._api = api
+        self._caches = caches
         self._first = rollout
         self._records = records
         self._owner = owner
         self._drives = drives
         self.marker = Marker(rollout_kind(owner or {}), only_reads=not drives)
         self._may_have_argo_marks = drives and self.marker.kind is None
+        self._may_have_old_record = drives and isinstance(records, ConfigMapRecords)
+        """A record can miss a release only while no engine runs, so one check is enough."""
         self._urls: dict[str, str | None] = {}
         self._copies = ServiceCopies(api, records, owner)
 
-    def workloads(self, caches: Informers) -> FollowedReplicaSets:
+    def workloads(self) -> FollowedReplicaSets:
         """Return the backend's ReplicaSets, which pass each rollout that they observe to `follow`."""
         drives = self._drives
         workloads = FollowedReplicaSets(
             self._api,
-            caches,
+            self._caches,
             self._first,
             owner=self._owner,
             drives=drives,
@@ -101,11 +108,11 @@ class Declarations:
         workloads.find_owner = self._find_owner
         return workloads
 
-    def jobs(self, caches: Informers) -> Jobs:
+    def jobs(self) -> Jobs:
         """Return the backend's runner of hook Jobs."""
         journal = JobJournal(self._api, self._first.namespace, self._first.name, self._owner)
         journal.find_owner = self._find_owner
-        jobs = Jobs(self._api, caches, self._first, journal, owner=self._owner)
+        jobs = Jobs(self._api, self._caches, self._first, journal, owner=self._owner)
         jobs.find_owner = self._find_owner
         return jobs
 
@@ -119,8 +126,13 @@ class Declarations:
         dump_readable_rollout(rollout)  # the save would refuse it only after its Services exist
         if self._drives:
             await check_claims(self._api, rollout, self.marker)
+        if isinstance(self._records, ConfigMapRecords):
+            await require_no_controller(self._revisions(rollout))
         await self._copies.create_missing(rollout)
         self._urls = {}  # a recreated Service has another address
+
+    def _revisions(self, rollout: Rollout) -> Revisions:
+        return Revisions(self._api, self._caches, rollout, None)
 
     async def restore(self, rollout: Rollout, record: Record, snapshot: Snapshot) -> float | None:
         """Recreate the deleted Services that bluegreen created, as `Backend._restore`."""
@@ -132,7 +144,8 @@ class Declarations:
     async def follow(self, rollout: Rollout) -> None:
         """Give the rollout's Services to the routers, and their addresses to the metric providers.
 
-        Raises `UnusableService` if a controller manages the rollout, so that the engine changes no ReplicaSet.
+        Raises `UnusableService` if a controller manages the rollout, so that the engine changes no ReplicaSet. An
+        outdated record is refused here too, before the observation moves the mark of the stable revision.
         """
         for router in self.service_routers:
             router.follow(rollout)
@@ -144,6 +157,9 @@ class Declarations:
                 raise
             except BackendError as error:  # a rollback must not wait for this, and a switch replaces the mark too
                 self._may_have_argo_marks = not error.permanent
+        if self._may_have_old_record:
+            await require_current_record(self._revisions(rollout))
+            self._may_have_old_record = False
         if self.providers is not None and rollout.strategy.metrics:
             unknown = [name for name in service_names(rollout) if name not in self._urls]
             with suppress(BackendError):  # a rollback must not wait for this, and the next observation tries again

@@ -8,8 +8,8 @@ from contextlib import suppress
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import Forbidden
 from bluegreen.backends.kubernetes.client.kinds import Object
-from bluegreen.client.comparison.defaults import bypassed_approvals
-from bluegreen.client.comparison.revisions import Revisions
+from bluegreen.backends.kubernetes.known_revisions import Revisions
+from bluegreen.backends.kubernetes.without_controller import needs_controller
 from bluegreen.client.comparison.services import warn_of_services
 from bluegreen.client.comparison.workload import released_template
 from bluegreen.core.spec import Rollout
@@ -38,14 +38,13 @@ async def compare(
 
         problems = await compare_spec(api, rollout, objects, warn)
     else:
+        problems = await needs_controller(revisions, template, objects, report)
+    refusals = problems if problems and not (template and await revisions.is_return(template)) else []
+    if not has_object:
         with suppress(Forbidden):  # the release reports that
-            problems = await revisions.record_problems()
-            problems += await revisions.restart_problems(template) if template else []
-        bypassed = await bypassed_approvals(api, rollout, objects, report)
-        if bypassed and not (template and await revisions.is_exempt(template)):
-            problems += bypassed
-    if problems and not (template and await revisions.is_return(template)):
-        raise CommandError("\n".join((f"cannot release {rollout.name}, so nothing was applied:", *problems)))
+            refusals = await revisions.record_problems() or refusals  # such a record cannot tell a return
+    if refusals:
+        raise CommandError("\n".join((f"cannot release {rollout.name}, so nothing was applied:", *refusals)))
     for problem in problems:
         warn(problem)
     await warn_of_services(api, rollout, objects, warn)

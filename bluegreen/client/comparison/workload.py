@@ -10,11 +10,11 @@ from bluegreen.backends.kubernetes.cache.entry import LAST_APPLIED
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import Forbidden, NotFound
 from bluegreen.backends.kubernetes.client.kinds import Object, annotations_of
+from bluegreen.backends.kubernetes.known_revisions import Revisions
 from bluegreen.backends.kubernetes.rollout_client import template_digest
 from bluegreen.backends.kubernetes.workloads.empty_values import has_values
 from bluegreen.backends.kubernetes.workloads.pod_template import without_added_metadata
 from bluegreen.backends.kubernetes.workloads.workload_ref import KINDS
-from bluegreen.client.comparison.revisions import Revisions
 from bluegreen.core.spec import Rollout
 from bluegreen.errors import CommandError
 from bluegreen.lint import Surroundings

@@ -29,7 +29,9 @@ from bluegreen.backends.kubernetes.client.kinds import (
     Object,
 )
 from bluegreen.backends.kubernetes.configmap_records import all_records
+from bluegreen.backends.kubernetes.default_policies import bypassed_approvals
 from bluegreen.backends.kubernetes.deleted_services import ServiceCopies
+from bluegreen.backends.kubernetes.known_revisions import Revisions
 from bluegreen.backends.kubernetes.name_check import active_services, check_names
 from bluegreen.backends.kubernetes.preflight import object_warnings
 from bluegreen.backends.kubernetes.rollout_client import RolloutClient, has_controller
@@ -41,8 +43,6 @@ from bluegreen.backends.kubernetes.waypoints import waypoint_warnings
 from bluegreen.backends.kubernetes.workloads.pod_logs import read_log, shown_containers
 from bluegreen.backends.kubernetes.workloads.workload_ref import KINDS
 from bluegreen.client.comparison.compare import compare
-from bluegreen.client.comparison.defaults import bypassed_approvals
-from bluegreen.client.comparison.revisions import Revisions
 from bluegreen.client.comparison.workload import released_template
 from bluegreen.client.stores.base import ManifestObject, NoSuchRollout, PrintedLine, RolloutHandle, RolloutStore
 from bluegreen.client.stores.cluster_calendars import ClusterCalendarStore
@@ -160,7 +160,7 @@ class ClusterRolloutStore(RolloutStore):
         revisions = await self._revisions(rollout)
         if await revisions.is_new():
             return False
-        template = await released_template(revisions.connection.api, rollout, (), revisions, lambda _: None)
+        template = await released_template(revisions.api, rollout, (), revisions, lambda _: None)
         if template is None:
             remedy = "check that it exists, and that this account may get it"
             raise PermanentBackendError(f"cannot read the workloadRef of {rollout.name}", remedy=remedy)
@@ -168,7 +168,8 @@ class ClusterRolloutStore(RolloutStore):
 
     async def _revisions(self, rollout: Rollout) -> Revisions:
         _, body = await self._rollout_object(rollout.namespace, rollout.name)
-        return Revisions(await self.connection(), rollout, body)
+        opened = await self.connection()
+        return Revisions(opened.api, opened.caches, rollout, body)
 
     def services_of(self, rollout: Rollout) -> set[str]:
         return super().services_of(rollout) | switched_services(rollout)
@@ -416,7 +417,8 @@ class ControlledRollout(ClusterRollout):
 
     async def revisions(self, rollout: Rollout, body: Object) -> Revisions:
         """Return the revisions of the Rollout object `body`. `rollout` needs only its names."""
-        return Revisions(await self._cluster.connection(), rollout, body)
+        opened = await self._cluster.connection()
+        return Revisions(opened.api, opened.caches, rollout, body)
 
     async def stored(self) -> Stored:
         return await (await self._records()).load()

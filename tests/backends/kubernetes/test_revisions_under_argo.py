@@ -6,8 +6,8 @@ from unittest.mock import AsyncMock
 import pytest
 
 from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL
+from bluegreen.backends.kubernetes.known_revisions import Revisions
 from bluegreen.backends.kubernetes.workloads.revisions import ARGO_REVISION, ORDINAL
-from bluegreen.client.comparison.revisions import Revisions
 
 
 def pods(image):
@@ -34,5 +34,5 @@ async def test_the_order_of_creation_decides(stable, exempt):
         "spec": {"template": pods(stable)},
         "status": {"stableRS": stable, "currentPodHash": stable},
     }
-    revisions = Revisions(SimpleNamespace(api=api), SimpleNamespace(namespace="default"), body)
+    revisions = Revisions(api, None, SimpleNamespace(namespace="default"), body)
     assert [image for image in ("v1", "v2", "v3") if await revisions.is_exempt(pods(image))] == exempt

@@ -11,7 +11,6 @@ from bluegreen.backends.kubernetes.client.errors import Forbidden, NotFound
 from bluegreen.backends.kubernetes.client.kinds import ROLLOUT_POLICY, Object
 from bluegreen.core.spec import Rollout
 from bluegreen.errors import BackendError, error_text
-from bluegreen.manifests.kinds.policy import DefaultFor
 
 _CONTROLLER_NAMESPACE = "bluegreen"
 """The default namespace of `bluegreen install`."""
@@ -34,7 +33,7 @@ async def bypassed_approvals(
     for policy in policies:
         spec = policy.get("spec") or {}
         home = policy["metadata"]["namespace"]
-        scopes = tuple(DefaultFor) if home == rollout.namespace else (DefaultFor.CLUSTER,)
+        scopes = ("namespace", "cluster") if home == rollout.namespace else ("cluster",)
         if spec.get("defaultFor") not in scopes or spec in declared:
             continue
         name = f"the default RolloutPolicy {home}/{policy['metadata']['name']}"

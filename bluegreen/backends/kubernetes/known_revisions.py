@@ -1,4 +1,4 @@
-"""Reads what a comparison needs to know about a rollout's revisions, with any controller or none."""
+"""Reads what the checks before a release need to know about a rollout's revisions, with any controller or none."""
 
 from __future__ import annotations
 
@@ -7,10 +7,11 @@ from datetime import datetime
 
 from attrs import define, field
 
-from bluegreen.backends.kubernetes import ConfigMapRecords, Connection
+from bluegreen.backends.kubernetes.cache.informer import Informers
+from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import Forbidden
 from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, REPLICA_SET, ROLLOUT_LABEL, Object, annotations_of
-from bluegreen.backends.kubernetes.configmap_records import record_name
+from bluegreen.backends.kubernetes.configmap_records import ConfigMapRecords, record_name
 from bluegreen.backends.kubernetes.owners import controller_of
 from bluegreen.backends.kubernetes.rollout_client import RolloutStatus, is_written_by_argo, record_in, template_digest
 from bluegreen.backends.kubernetes.workloads.revisions import ORDINAL, ReplicaSetRevision, read_revisions
@@ -28,7 +29,8 @@ _EARLIER_NUMBERS = "rollout.argoproj.io/revision-history"
 class Revisions:
     """The revisions of a rollout, read at most once. `body` is its Rollout object in the cluster, if it has one."""
 
-    connection: Connection
+    api: Api
+    caches: Informers
     rollout: Rollout
     body: Object | None
     _loaded: Stored | None = None
@@ -40,7 +42,8 @@ class Revisions:
         record = await self._record()
         if record is None or record.stable is None:
             return []
-        known = (record.stable, record.current, record.previous, *record.stable_order)
+        retained = (old.revision for old in record.retained)
+        known = (record.stable, record.current, record.previous, *record.stable_order, *retained)
         return [
             f"revision {revision.id} is stable, but the record in ConfigMap {record_name(name)} is older, and would "
             f"send traffic to revision {record.stable}. Delete that ConfigMap to continue from the live revision"
@@ -123,8 +126,7 @@ class Revisions:
         if self._loaded is None:
             with suppress(Forbidden):
                 await self._own()  # first, so that a release in between is in the record
-            opened = self.connection
-            records = ConfigMapRecords(opened.api, opened.caches, self.rollout.name, self.rollout.namespace)
+            records = ConfigMapRecords(self.api, self.caches, self.rollout.name, self.rollout.namespace)
             self._loaded = await records.load()
         return self._loaded
 
@@ -133,7 +135,7 @@ class Revisions:
 
     async def _replica_sets(self, labels: str) -> list[Object]:
         if labels not in self._listed:
-            self._listed[labels], _ = await self.connection.api.list(REPLICA_SET, self.rollout.namespace, labels=labels)
+            self._listed[labels], _ = await self.api.list(REPLICA_SET, self.rollout.namespace, labels=labels)
         return self._listed[labels]
 
 

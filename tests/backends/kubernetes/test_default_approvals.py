@@ -6,7 +6,7 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from bluegreen.client.comparison.defaults import bypassed_approvals
+from bluegreen.backends.kubernetes.default_policies import bypassed_approvals
 from bluegreen.errors import BackendError
 from bluegreen.testing import virtual_time
 from tests.support.worlds import rollout
