@@ -40,7 +40,8 @@ def template(image="v2", **pod):
 
 async def object_job(api, kind, document, rollout, options, output):
     """Return the job that applies `document`, as `run` does once it has checked the files."""
-    store = SimpleNamespace(secrets=None, home=None, connection=AsyncMock(return_value=SimpleNamespace(api=api)))
+    opened = SimpleNamespace(api=api, caches=None)
+    store = SimpleNamespace(secrets=None, home=None, connection=AsyncMock(return_value=opened))
     client = client_of(ControlledRollout(store, kind, rollout.name, rollout.namespace))
     rollout = evolve(rollout, template=document["spec"].get("template") or rollout.template)
     if ref := document["spec"].get("workloadRef"):
