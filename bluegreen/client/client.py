@@ -159,9 +159,7 @@ class Client(JobClient, Protocol):
     async def send(self, command: Command, flags: str = "") -> Sequence[str]:
         """Save or send an operator's command. Raises `StaleCommand` or `IllegalCommand`."""
 
-    async def set_image(
-        self, store: RolloutStore, image: str, container: str | None
-    ) -> tuple[RevisionId, Sequence[str]]:
+    async def set_image(self, image: str, container: str | None) -> tuple[RevisionId, Sequence[str]]:
         """Change one image in the pod template, and also return the new revision."""
 
     async def set_paused(self, paused: bool) -> Sequence[str]:

@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from contextlib import suppress
 from typing import Final
 
-from attrs import evolve, field, frozen
+from attrs import field, frozen
 
 from bluegreen.client.author import user
 from bluegreen.client.client import Client, UndoSource
@@ -28,7 +28,6 @@ from bluegreen.core.undo import (
     choose_undo,
     described,
     fallback_of,
-    is_exempt,
     is_return,
     rolled_back,
     stale_undo,
@@ -88,8 +87,6 @@ async def plan_undo(
         raise IllegalCommand("\n".join([str(error), *await _route_warnings(handle, record)])) from None
     target = choice.revision.id
     undone = rolled_back(source.rollout, choice.revision, record, source.workloads, force=force)
-    if to_revision is not None and not is_exempt(record, evolve(source.workloads, template=target)):
-        await handle.check_approvals(undone)  # this is a release, not a rollback
     now = Clock().now()
     requested = commands.store_undo(record, target, undone_revisions(record, source.workloads, target), user(), now)
     observation, warnings = await source.try_out(undone, target, flags)

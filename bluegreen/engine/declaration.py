@@ -10,10 +10,11 @@ from attrs import evolve, frozen
 
 from bluegreen.core.check_gate import has_hold, with_hold, without_hold
 from bluegreen.core.history import note_declaration
-from bluegreen.core.record import OwnerGeneration, Record
+from bluegreen.core.record import OwnerGeneration, Record, is_given_up
 from bluegreen.core.snapshot import WorkloadsState
 from bluegreen.core.spec import RevisionId, Rollout
-from bluegreen.core.spec.omitted_policy import require_routers_kept
+from bluegreen.core.spec.omitted_policy import require_gates_kept, require_routers_kept
+from bluegreen.core.undo import is_exempt, is_return
 from bluegreen.engine.driver import Driver
 from bluegreen.errors import IllegalCommand, Problem, RecordConflict, SpecError, StaleCommand
 from bluegreen.ports import Backend, Stored
@@ -92,6 +93,11 @@ async def declare(
             rollout = await declarer.declare(rollout, stored.rollout, applied=applied)
         workloads = await backend.workloads.observe(rollout)
         revision = workloads.template
+        if stored.rollout is not None and stored.record is not None:
+            if applied and not is_return(stored.record, workloads):  # a revert may remove the policy's file
+                require_gates_kept(rollout.policy, stored.rollout.policy)
+            if not applied and rollout.template != stored.rollout.template:  # `Backend.prepare` checks an apply
+                await _require_releasable(backend, rollout, stored.record, workloads)
         record = amend(stored.record, rollout, workloads) if amend and stored.record else stored.record
         is_stable = record is not None and record.stable == revision
         held = not is_stable and (hold or has_hold(stored.rollout, revision))
@@ -121,6 +127,14 @@ async def declare(
     return Declaration(rollout, revision, stored)
 
 
+async def _require_releasable(backend: Backend, rollout: Rollout, record: Record, workloads: WorkloadsState) -> None:
+    """Raise `IllegalCommand` if the backend refuses a new attempt of the declared revision."""
+    if backend._refusals is None or is_exempt(record, workloads):
+        return
+    if problems := await backend._refusals(rollout):
+        raise IllegalCommand(f"cannot release {rollout.name}, so nothing was changed: {problems[0]}")
+
+
 def _router_names(rollout: Rollout) -> set[str]:
     return {router.name for router in rollout.policy.routers}
 
@@ -145,13 +159,17 @@ async def run_command(driver: Driver, command: Callable[[Record, datetime], Reco
 
     If the reconcile loop is running, wait until it has completed a step with the updated record.
     """
-
-    def change(stored: Stored) -> tuple[Record | None, Rollout | None]:
-        if stored.record is None:
+    while True:
+        stored = await driver.backend.records.load()
+        before = stored.record
+        if before is None:
             raise IllegalCommand(f"rollout {driver.reader.rollout.name!r} has no record yet: apply it first")
-        return command(stored.record, driver.clock.now()), stored.rollout
-
-    await update_stored(driver, change)
+        record = command(before, driver.clock.now())
+        if record.request and not before.request and is_given_up(before):
+            rollout = stored.rollout or driver.reader.rollout
+            await _require_releasable(driver.backend, rollout, before, WorkloadsState(record.request.revision))
+        if await try_save(driver, stored, record, stored.rollout):
+            break
     if driver.is_running:
         await driver.included(lambda _step: True)
 

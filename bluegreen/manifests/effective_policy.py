@@ -13,11 +13,12 @@ from typing import Any
 from attrs import frozen
 
 from bluegreen.core.spec import BlueGreen, PolicySource, Rollout, RolloutPolicy
+from bluegreen.core.spec.policy import DefaultFor
 from bluegreen.errors import SpecError
 from bluegreen.manifests.analysis.metric import ResolvedMetric
 from bluegreen.manifests.analysis.metric_rules import NO_DATA_RULES, SettingsBySource, merge_settings
 from bluegreen.manifests.kinds.approvals import with_added
-from bluegreen.manifests.kinds.policy import DEFAULT, DeclaredPolicy, DefaultFor
+from bluegreen.manifests.kinds.policy import DEFAULT, DeclaredPolicy
 from bluegreen.manifests.kinds.rollout import DeclaredRollout
 from bluegreen.manifests.schema.fields import Field, snake_case
 from bluegreen.manifests.syntax.problems import Path

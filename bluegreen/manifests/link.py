@@ -9,6 +9,7 @@ from attrs import evolve, frozen
 
 from bluegreen.core.spec import JSON, PolicySource, Rollout
 from bluegreen.core.spec.check import POST_ANALYSIS, PRE_ANALYSIS
+from bluegreen.core.spec.policy import DefaultFor
 from bluegreen.core.spec.policy_version import POLICY_VERSION, policy_mismatch
 from bluegreen.errors import Problem, SpecError, did_you_mean
 from bluegreen.lint import KINDS, Finding, ObjectIndex
@@ -21,7 +22,7 @@ from bluegreen.manifests.analysis.templates import DeclaredTemplate, TemplateCol
 from bluegreen.manifests.analysis.warnings import warn_of_analysis
 from bluegreen.manifests.dependency_check import DependencyCheck
 from bluegreen.manifests.effective_policy import EffectivePolicy, check_defaults, effective_policy, index_policies
-from bluegreen.manifests.kinds.policy import DefaultFor, check_listen
+from bluegreen.manifests.kinds.policy import check_listen
 from bluegreen.manifests.kinds.rollout import DeclaredRollout
 from bluegreen.manifests.kinds.service import DeclaredService
 from bluegreen.manifests.references import DeclaredObjects, service_names, services_of

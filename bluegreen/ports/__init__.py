@@ -292,6 +292,10 @@ class Backend:
         default=None, kw_only=True, repr=False, alias="_problems"
     )
     """Returns the problems for which `prepare` would reject the rollout, as far as that needs no I/O."""
+    _refusals: Callable[[Rollout], Awaitable[list[str]]] | None = field(
+        default=None, kw_only=True, repr=False, alias="_refusals"
+    )
+    """Returns why a command or a change may not start a release of the rollout. It is not asked about a return."""
     _set_idle: Callable[[bool], None] | None = field(default=None, kw_only=True, repr=False, alias="_set_idle")
     """Tells the `lease` whether the rollout is idle, in which case it may be renewed less often."""
 

@@ -159,6 +159,14 @@ async def test_a_withdrawal_does_not_declare_the_build_of_a_superseded_job_again
 
 
 @scenario(needs="a controller")
+async def test_the_json_of_a_job_that_no_controller_has_answered_says_so(shop: Shop) -> None:
+    await shop.release("v1")
+    await shop.user.stop()
+    printed = await shop.user._printed("run", "-f", str(shop.manifest("v2")), "--timeout", "2", code=Exit.TIMED_OUT)
+    assert printed.data()["not_responding"]
+
+
+@scenario(needs="a controller")
 async def test_a_revert_waits_for_a_stopped_controller(shop: Shop) -> None:
     await shop.release("v1", "v2", **WARM)
     await shop.user.stop()

@@ -1,4 +1,4 @@
-"""A router is dropped only by a policy that leaves it out, never because the policy itself was left out."""
+"""A router or a gate is dropped only by a policy that leaves it out, never because the policy itself was left out."""
 
 import asyncio
 from collections.abc import Generator
@@ -113,3 +113,27 @@ async def test_a_policy_without_the_router_removes_it_and_can_then_be_left_out(s
         await shop.user.sync(edited(shop, "v3", without_policy))
         await shop.serves("v3")
         assert nginx.state.active == before
+
+
+def frozen(objects: Objects) -> None:
+    with_port(objects)
+    objects["RolloutPolicy"]["spec"]["windows"] = [{"kind": "deny"}]
+
+
+@scenario(needs="a stored policy")
+async def test_a_rollout_without_its_policy_passes_no_window_but_can_go_back(shop: Shop) -> None:
+    await shop.user.sync(edited(shop, "v1", with_port))
+    await shop.serves("v1")
+    await shop.becomes("Healthy")
+    await shop.user.sync(edited(shop, "v2", frozen))
+    await shop.becomes("Paused")
+    manifest = edited(shop, "v2", without_policy)
+    if isinstance(shop.user, EnginesUser):
+        with pytest.raises(SpecError, match="windows"):
+            await shop.user.sync(manifest)
+    else:
+        assert await shop.user.run(manifest) == Exit.BAD_INPUT
+    await shop.settle()
+    assert (shop.served, await shop.phase()) == (["v1"], "Paused")
+    await shop.user.sync(edited(shop, "v1", without_policy))
+    await shop.becomes("Healthy")

@@ -180,11 +180,11 @@ class CliUser(User):
         async with watch_cluster(None, self.place["namespace"], None) as source:
             yield Dashboard(source, self.place["namespace"])
 
-    async def _printed(self, *words: str) -> Any:
+    async def _printed(self, *words: str, code: Exit = Exit.OK) -> Any:
         printed = []
         screen = Screen(OutputFormat.JSON)
         screen.result = screen.data = printed.append  # the supervisor prints to the same output
-        assert await spawn(self._cli(*words, screen=screen)) == Exit.OK
+        assert await spawn(self._cli(*words, screen=screen)) == code
         return printed[0]
 
     async def _cli(self, name: str, *words: str, screen: Screen | None = None) -> int:

@@ -22,7 +22,11 @@ from bluegreen.backends.kubernetes.routers.revision_services import switched_ser
 from bluegreen.backends.kubernetes.routers.service_router import ServiceRouter
 from bluegreen.backends.kubernetes.service_claims import check_claims, replace_argo_marks
 from bluegreen.backends.kubernetes.services import cluster_urls, reachable_urls, service_names
-from bluegreen.backends.kubernetes.without_controller import require_current_record, require_no_controller
+from bluegreen.backends.kubernetes.without_controller import (
+    release_problems,
+    require_current_record,
+    require_no_controller,
+)
 from bluegreen.backends.kubernetes.workloads.replicasets import ReplicaSets
 from bluegreen.backends.router_plugins import close_all
 from bluegreen.codec import dump_readable_rollout
@@ -130,6 +134,10 @@ class Declarations:
             await require_no_controller(self._revisions(rollout))
         await self._copies.create_missing(rollout)
         self._urls = {}  # a recreated Service has another address
+
+    async def refusals(self, rollout: Rollout) -> list[str]:
+        """Return why a release must not start, as `Backend._refusals`."""
+        return await release_problems(self._revisions(rollout)) if isinstance(self._records, ConfigMapRecords) else []
 
     def _revisions(self, rollout: Rollout) -> Revisions:
         return Revisions(self._api, self._caches, rollout, None)

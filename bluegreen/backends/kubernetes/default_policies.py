@@ -10,6 +10,7 @@ from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.errors import Forbidden, NotFound
 from bluegreen.backends.kubernetes.client.kinds import ROLLOUT_POLICY, Object
 from bluegreen.core.spec import Rollout
+from bluegreen.core.spec.policy import DefaultFor
 from bluegreen.errors import BackendError, error_text
 
 _CONTROLLER_NAMESPACE = "bluegreen"
@@ -33,7 +34,7 @@ async def bypassed_approvals(
     for policy in policies:
         spec = policy.get("spec") or {}
         home = policy["metadata"]["namespace"]
-        scopes = ("namespace", "cluster") if home == rollout.namespace else ("cluster",)
+        scopes = tuple(DefaultFor) if home == rollout.namespace else (DefaultFor.CLUSTER,)
         if spec.get("defaultFor") not in scopes or spec in declared:
             continue
         name = f"the default RolloutPolicy {home}/{policy['metadata']['name']}"

@@ -14,7 +14,10 @@ from bluegreen.backends.kubernetes.client.errors import Forbidden, NotFound, Not
 from bluegreen.backends.kubernetes.client.kinds import OWN_ROLLOUT, ROLLOUT, Kind, Object, annotations_of
 from bluegreen.backends.kubernetes.dropped_fields import apply_manifest
 from bluegreen.backends.kubernetes.workloads.empty_values import stored_hash
-from bluegreen.backends.kubernetes.workloads.pod_template import template_text, without_added_metadata
+from bluegreen.backends.kubernetes.workloads.pod_template import (
+    template_of_workload,
+    template_text,
+)
 from bluegreen.backends.kubernetes.workloads.workload_ref import KINDS
 from bluegreen.codec import load_record, load_value
 from bluegreen.core.progress import Progress
@@ -75,7 +78,7 @@ class RolloutStatus:
         status = obj.get("status") or {}
         # Argo's controller writes the Rollout back from Go structs, which adds some empty fields and drops others.
         template = obj["spec"].get("template") if without_dropped_values(obj["spec"].get("template")) else None
-        released = template or (workload and without_added_metadata(workload.get("spec", workload)["template"]))
+        released = template or (workload and template_of_workload(workload))
         seen = str(status.get("observedGeneration", "")) == str(obj["metadata"]["generation"])
         return RolloutStatus(
             phase=str(status.get("phase", "")),

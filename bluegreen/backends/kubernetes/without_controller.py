@@ -9,7 +9,7 @@ from bluegreen.backends.kubernetes.client.errors import Forbidden, NotFound
 from bluegreen.backends.kubernetes.client.kinds import Object
 from bluegreen.backends.kubernetes.default_policies import bypassed_approvals
 from bluegreen.backends.kubernetes.known_revisions import Revisions
-from bluegreen.backends.kubernetes.workloads.pod_template import without_added_metadata
+from bluegreen.backends.kubernetes.workloads.pod_template import template_of_workload
 from bluegreen.backends.kubernetes.workloads.workload_ref import KINDS
 from bluegreen.errors import PermanentBackendError, Problem, RecordError, SpecError
 
@@ -34,10 +34,18 @@ async def require_no_controller(revisions: Revisions) -> None:
     if not template and (ref := rollout.workload_ref):
         with suppress(NotFound, Forbidden):  # the release reports that
             workload = await revisions.api.get(KINDS[ref.kind], rollout.namespace, ref.name)
-            template = without_added_metadata(workload.get("spec", workload)["template"])
+            template = template_of_workload(workload)
     problems = await needs_controller(revisions, template, (), lambda _note: None)
     if problems and not (template and await revisions.is_return(template)):
         raise SpecError([Problem((), problem) for problem in problems])
+
+
+async def release_problems(revisions: Revisions) -> list[str]:
+    """Describe an outdated record, or the approvals that a new attempt of the stored rollout would skip."""
+    with suppress(Forbidden):  # the release reports that
+        if problems := await revisions.record_problems():
+            return problems
+    return await bypassed_approvals(revisions.api, revisions.rollout, (), lambda _note: None)
 
 
 async def require_current_record(revisions: Revisions) -> None:

@@ -106,7 +106,7 @@ async def set_image(
     client = client_of(handle)
     before = await client.record()
     with StopSignal(timeout_s) as stop:
-        revision, notices = await client.set_image(store_of(common), image, container if equals else None)
+        revision, notices = await client.set_image(image, container if equals else None)
         goal = Goal(Until(until), revision)
         return await follow_request(
             common, screen, client, goal, stop, before, "Image updated", notices, abort_on_stop=abort_on_stop

@@ -116,6 +116,8 @@ async def note_status(screen: Screen, handle: RolloutHandle, current: RolloutObj
     status = current.status
     try:
         inspection = ObjectInspection(handle)
+        if current.progress is None:  # otherwise the controller has answered
+            await inspection.check_controller(wait=True)
         view = inspection.completed((await read_state(inspection.handle)).view())
         is_unknown = view.phase == "Unknown"  # the user may be unable to read a router that the controller can
         screen.last = evolve(view, phase=status.phase, message=status.message) if is_unknown else view

@@ -13,8 +13,8 @@ from bluegreen.backends.kubernetes.without_controller import needs_controller
 from bluegreen.client.comparison.services import warn_of_services
 from bluegreen.client.comparison.workload import released_template
 from bluegreen.core.spec import Rollout
+from bluegreen.core.spec.policy import DefaultFor
 from bluegreen.errors import CommandError
-from bluegreen.manifests.kinds.policy import DefaultFor
 from bluegreen.manifests.syntax.source import DEFAULT_NAMESPACE
 
 

@@ -15,8 +15,8 @@ from bluegreen.backends.kubernetes.client.kinds import ROLLOUT, ROLLOUT_POLICY, 
 from bluegreen.backends.kubernetes.workloads.pod_template import template_hash, template_text
 from bluegreen.controller.declaration.spec_reader import fetch_templates, format_problems, parse_objects, rollout_name
 from bluegreen.core.spec import JSON, Analysis, Rollout
+from bluegreen.core.spec.policy import DefaultFor
 from bluegreen.errors import SpecError
-from bluegreen.manifests.kinds.policy import DefaultFor
 
 
 async def compare_spec(api: Api, rollout: Rollout, objects: Sequence[Object], warn: Callable[[str], None]) -> list[str]:

@@ -13,7 +13,7 @@ from bluegreen.backends.kubernetes.client.kinds import Object, annotations_of
 from bluegreen.backends.kubernetes.known_revisions import Revisions
 from bluegreen.backends.kubernetes.rollout_client import template_digest
 from bluegreen.backends.kubernetes.workloads.empty_values import has_values
-from bluegreen.backends.kubernetes.workloads.pod_template import without_added_metadata
+from bluegreen.backends.kubernetes.workloads.pod_template import template_of_workload, without_added_metadata
 from bluegreen.backends.kubernetes.workloads.workload_ref import KINDS
 from bluegreen.core.spec import Rollout
 from bluegreen.errors import CommandError
@@ -39,7 +39,7 @@ async def released_template(
     except Forbidden as error:
         warn(f"cannot read {ref.kind} {ref.name}, so the result may be that of its previous pod template: {error}")
         return None
-    live = _template_of(workload)
+    live = template_of_workload(workload)
     declared = Surroundings(rollout, objects).pod.value
     if declared and template_digest(without_added_metadata(declared)) != template_digest(live):
         difference = "has another pod template in the cluster than in the manifest"
@@ -52,12 +52,12 @@ async def released_template(
 
 async def _was_applied(declared: Object, workload: Object, revisions: Revisions) -> bool:
     """Return True if the differences come from another tool, such as a webhook or `kubectl set image`."""
-    live = _template_of(workload)
+    live = template_of_workload(workload)
     if LAST_APPLIED not in annotations_of(workload):  # Helm, Flux and a server-side apply do not write it
         # A revert may only remove a field. A webhook would have added that field to the earlier revision too.
         return has_values(live, declared) and not (_has_one_author(workload) and await revisions.is_return(declared))
     with suppress(KeyError, ValueError):
-        applied = _template_of(json.loads(annotations_of(workload)[LAST_APPLIED]))
+        applied = template_of_workload(json.loads(annotations_of(workload)[LAST_APPLIED]))
         if template_digest(applied) == template_digest(declared):
             return True
     added = {key: value for key, value in annotations_of(live).items() if key not in annotations_of(declared)}
@@ -68,7 +68,3 @@ def _has_one_author(workload: Object) -> bool:
     """Return True if a single field manager has written the pod template."""
     owned = (entry.get("fieldsV1") or {} for entry in workload["metadata"].get("managedFields") or ())
     return sum("f:template" in fields.get("f:spec", fields) for fields in owned) == 1
-
-
-def _template_of(workload: Object) -> Object:
-    return without_added_metadata(workload.get("spec", workload)["template"])  # a PodTemplate has no spec

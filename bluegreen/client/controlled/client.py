@@ -228,9 +228,7 @@ class ObjectClient(Client):
     async def send(self, command: Command, flags: str = "") -> Sequence[str]:
         return self._expect(await send_to_controller(self.handle, command))
 
-    async def set_image(
-        self, store: RolloutStore, image: str, container: str | None
-    ) -> tuple[RevisionId, Sequence[str]]:
+    async def set_image(self, image: str, container: str | None) -> tuple[RevisionId, Sequence[str]]:
         before, edited = await spec.set_image(self.handle, image, container)
         self._note_change(before, edited.template)
         revision = (await edited.workloads(self.handle)).template

@@ -25,12 +25,11 @@ from bluegreen.core.exit_code import Exit
 from bluegreen.core.hook_runs import is_holding_gate
 from bluegreen.core.operator_command import Command
 from bluegreen.core.python_gates import with_code_of
-from bluegreen.core.record import Record, is_given_up
+from bluegreen.core.record import Record
 from bluegreen.core.snapshot import WorkloadsState
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.core.spec.policy_version import POLICY_VERSION, policy_mismatch
 from bluegreen.core.spec.windows import Calendar
-from bluegreen.core.undo import is_exempt
 from bluegreen.core.verdict import Ending, Goal
 from bluegreen.engine.engine import Engine, declare_again
 from bluegreen.engine.validation import validate
@@ -136,9 +135,6 @@ class StoredClient(RecordWriter, Client):
             if not (command.gate and is_holding_gate(command.gate, record)):
                 with suppress(BackendError):  # an abort must not depend on reading the workloads
                     await current_revision(self, flags, aborts=command.name == "abort", named=command.revision)
-            starts_attempt = command.name in ("retry", "promote-full") and record and is_given_up(record)
-            if starts_attempt and record and not is_exempt(record, WorkloadsState(command.revision)):
-                await self.handle.check_approvals(rollout)
             if engine.tasks.is_entered:  # without its metrics, no analysis could verify the revision once it is live
                 remaining = evolve(rollout, strategy=evolve(rollout.strategy, pre_promotion_analysis=None))
                 validate(remaining, engine.backend, running=True)
@@ -147,15 +143,12 @@ class StoredClient(RecordWriter, Client):
             await self.request(evolve(command, by=command.by or user()))
         return ()
 
-    async def set_image(
-        self, store: RolloutStore, image: str, container: str | None
-    ) -> tuple[RevisionId, Sequence[str]]:
+    async def set_image(self, image: str, container: str | None) -> tuple[RevisionId, Sequence[str]]:
         def with_image(rollout: Rollout) -> Rollout:
             return commands.set_image(rollout, image, container)
 
         async with self._connect() as engine:
             await self.handle.check_secrets(engine.rollout)
-            await store.compare((), with_image(engine.rollout), lambda _: None)  # its notes are about files
             if with_image(engine.rollout).template == engine.rollout.template:
                 await self.handle.warn_of_changes(engine.rollout)
             revision = await engine.change(with_image, by=user())

@@ -128,10 +128,6 @@ class RolloutHandle(Protocol):
         are yielded as they are written.
         """
 
-    async def check_approvals(self, rollout: Rollout) -> None:
-        """Raise `CommandError` if a new attempt would bypass the approvals of a default policy."""
-        return
-
     def hook_log_location(self, key: Key, incarnation: str = "") -> str:
         """Return the path or the command that gives the full output of a hook run, or "" if there is none."""
         return ""

@@ -29,7 +29,6 @@ from bluegreen.backends.kubernetes.client.kinds import (
     Object,
 )
 from bluegreen.backends.kubernetes.configmap_records import all_records
-from bluegreen.backends.kubernetes.default_policies import bypassed_approvals
 from bluegreen.backends.kubernetes.deleted_services import ServiceCopies
 from bluegreen.backends.kubernetes.known_revisions import Revisions
 from bluegreen.backends.kubernetes.name_check import active_services, check_names
@@ -361,11 +360,6 @@ class ClusterRollout(RolloutHandle):
         for entry in sorted(entries, key=lambda entry: entry.at):
             yield entry
 
-    async def check_approvals(self, rollout: Rollout) -> None:
-        api = (await self._cluster.connection()).api
-        if problems := await bypassed_approvals(api, rollout, (), lambda _: None):
-            raise CommandError(f"cannot release {rollout.name}, so nothing was changed: {problems[0]}")
-
     def hook_log_location(self, key: Key, incarnation: str = "") -> str:
         """Return the kubectl command that prints the logs of the hook's Job pods, as long as they exist."""
         hook = re.sub(r"[^A-Za-z0-9_.-]+", "-", key.run.rpartition("/")[2])[:63].strip("-_.")  # As in `job_object`.
@@ -402,9 +396,6 @@ class ControlledRollout(ClusterRollout):
 
     async def driver(self) -> str:
         return CONTROLLER
-
-    async def check_approvals(self, rollout: Rollout) -> None:
-        """Check nothing: the controller enforces every approval rule."""
 
     @property
     def has_plugin(self) -> bool:

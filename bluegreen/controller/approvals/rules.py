@@ -25,10 +25,10 @@ from bluegreen.controller.status.parser import conditions_in
 from bluegreen.core.gate_names import UNREADABLE_RULE
 from bluegreen.core.record import Healthy, Record
 from bluegreen.core.spec import ApprovalRule, OnDeadline, Rollout
+from bluegreen.core.spec.policy import DefaultFor
 from bluegreen.core.spec.restriction_check import approval_problems
 from bluegreen.errors import BackendError, SpecError
 from bluegreen.manifests.kinds.approvals import with_added
-from bluegreen.manifests.kinds.policy import DefaultFor
 
 APPROVALS: Final = "bluegreen.dev/Approvals"
 """The type of the status condition whose message holds the approval rules of the current attempt."""

@@ -38,9 +38,9 @@ from bluegreen.core.gates import Stage
 from bluegreen.core.record import NO_REVISION, Record
 from bluegreen.core.spec import Rollout, RouterSpec
 from bluegreen.core.spec.omitted_policy import require_routers_kept
+from bluegreen.core.spec.policy import DefaultFor
 from bluegreen.errors import PermanentBackendError, RecordConflict
 from bluegreen.manifests import Loaded
-from bluegreen.manifests.kinds.policy import DefaultFor
 
 DEFAULTS: Final = "bluegreen.dev/Defaults"
 """The type of the status condition whose message holds the defaults of the current attempt."""

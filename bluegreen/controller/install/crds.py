@@ -28,8 +28,9 @@ from bluegreen.backends.kubernetes.client.kinds import (
     Kind,
     Object,
 )
+from bluegreen.core.spec.policy import DefaultFor
 from bluegreen.manifests.analysis.templates import RUN, TEMPLATE
-from bluegreen.manifests.kinds.policy import POLICY, POLICY_SPEC, DefaultFor
+from bluegreen.manifests.kinds.policy import POLICY, POLICY_SPEC
 from bluegreen.manifests.kinds.rollout import ARGO_SPEC, BLUE_GREEN, OWN_SPEC
 from bluegreen.manifests.kinds.windows import CALENDAR, TIME_PATTERN
 from bluegreen.manifests.schema.readers import boolean, fractional_seconds, integer, seconds, timestamp

@@ -61,7 +61,9 @@ def _obstacle(record: Record, workloads: WorkloadsState, stable: RevisionState) 
         return "has a release in progress"
     if old := workloads.running_besides(stable.id) | set(filter(None, [record.previous])):
         return f"still has its old revision {', '.join(sorted(old))}"
-    return "has no available replicas" if stable.replicas and not stable.available else ""
+    if stable.replicas and not stable.available:
+        return "has no available replicas"
+    return "is down" if record.findings.outage else ""  # for example, it lacks its Service's port
 
 
 def clears_in_s(record: Record, workloads: WorkloadsState) -> float | None:

@@ -1,4 +1,4 @@
-"""Refuses a rollout that would lose routers only because its policy was left out.
+"""Refuses a rollout that would lose routers or gates only because its policy was left out.
 
 A router that is no longer switched keeps its route, and the revision behind that route is scaled down later.
 """
@@ -19,4 +19,15 @@ def require_routers_kept(policy: RolloutPolicy, before: Iterable[RouterSpec]) ->
     if lost := [router.name for router in before if router.kind != default.kind or router.options]:
         message = f"the rollout has no policy, but its last policy had routers that would be dropped: {', '.join(lost)}"
         remedy = "apply the RolloutPolicy together with the Rollout; to remove a router, apply a policy without it"
+        raise SpecError([Problem(("spec", "policy"), message, remedy)])
+
+
+def require_gates_kept(policy: RolloutPolicy, before: RolloutPolicy) -> None:
+    """Raise `SpecError` if `policy` only stands in for a missing one, and `before` has what can hold a release."""
+    gates = {"hooks": before.hooks, "gates": before.declared_gates, "windows": before.windows, "after": before.after}
+    if policy._is_omitted and (lost := [name for name, entries in gates.items() if entries]):
+        message = (
+            f"the rollout has no policy, but its last policy had settings that would be dropped: {', '.join(lost)}"
+        )
+        remedy = "apply the RolloutPolicy together with the Rollout; to remove a setting, apply a policy without it"
         raise SpecError([Problem(("spec", "policy"), message, remedy)])

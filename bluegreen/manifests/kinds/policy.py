@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping, Sequence
-from enum import StrEnum
 from ipaddress import ip_network
 from typing import Any
 
 from attrs import field, frozen
 
 from bluegreen.core.spec import GateSpec, LocalSpec, OnFailure, ProbeSpec, RolloutPolicy, RouterSpec
+from bluegreen.core.spec.policy import DefaultFor
 from bluegreen.core.spec.policy_values import POLICY_DEFAULTS
 from bluegreen.errors import SpecError, did_you_mean, nearest
 from bluegreen.manifests.analysis.metric_rules import SettingsByMetric, default_metric_settings, metric_settings
@@ -51,13 +51,6 @@ from bluegreen.manifests.schema.table import (
 from bluegreen.plugins import make_gate
 
 ROUTERS_MAX = 100
-
-
-class DefaultFor(StrEnum):
-    """The scope of a default policy: the rollouts in its namespace, or all rollouts that the controller manages."""
-
-    NAMESPACE = "namespace"
-    CLUSTER = "cluster"
 
 
 @frozen(eq=False)

@@ -9,6 +9,7 @@ from bluegreen.core.gates import Stage
 from bluegreen.core.outages import unserved_routers
 from bluegreen.core.progress import progress_of
 from bluegreen.core.record import Reason, Rollback
+from bluegreen.core.restrictions.dependencies import dependency_state
 from bluegreen.core.snapshot import MissingPort
 from bluegreen.core.spec import RevisionId
 from tests.core.decide.test_refusals import refuse
@@ -85,6 +86,7 @@ def test_an_undo_is_not_held_but_is_an_outage() -> None:
     assert TEXT in play.memory.phase.message
     assert unserved_routers(play.rollout, play.look()) == ["edge"]
     assert progress_of(play.rollout, play.memory, play.look(), play.now).shortfall == TEXT
+    assert dependency_state("shop", "default", play.memory, play.look().workloads.value).obstacle == "is down"
 
 
 def test_an_abort_is_not_held_but_its_rollback_is_not_done() -> None:

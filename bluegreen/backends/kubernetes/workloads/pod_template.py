@@ -251,3 +251,8 @@ _ADJUSTED: Final[Mapping[str, Callable[[dict[str, Any]], None]]] = {
     "initContainers": _drop_default_pull_policy,
     "spec": _merge_service_account,
 }
+
+
+def template_of_workload(workload: Object) -> Object:
+    """Return the pod template that a `workloadRef` workload declares."""
+    return without_added_metadata(workload.get("spec", workload)["template"])  # a PodTemplate has no spec
