@@ -26,8 +26,6 @@ def require_gates_kept(policy: RolloutPolicy, before: RolloutPolicy) -> None:
     """Raise `SpecError` if `policy` only stands in for a missing one, and `before` has what can hold a release."""
     gates = {"hooks": before.hooks, "gates": before.declared_gates, "windows": before.windows, "after": before.after}
     if policy._is_omitted and (lost := [name for name, entries in gates.items() if entries]):
-        message = (
-            f"the rollout has no policy, but its last policy had settings that would be dropped: {', '.join(lost)}"
-        )
+        message = f"the rollout has no policy, so these settings of its last policy would be dropped: {', '.join(lost)}"
         remedy = "apply the RolloutPolicy together with the Rollout; to remove a setting, apply a policy without it"
         raise SpecError([Problem(("spec", "policy"), message, remedy)])

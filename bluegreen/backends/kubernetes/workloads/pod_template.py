@@ -13,7 +13,7 @@ from collections.abc import Callable, Collection, Mapping
 from contextlib import suppress
 from typing import Any, Final
 
-from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL
+from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, Object
 from bluegreen.core.caches import memoized
 from bluegreen.core.spec import JSON, RevisionId
 from bluegreen.core.units import UnitError, quantity
