@@ -30,7 +30,7 @@ async def needs_controller(
 async def require_no_controller(revisions: Revisions) -> None:
     """Raise `SpecError` if the rollout needs the controller. A return is never refused."""
     rollout = revisions.rollout
-    template = dict(rollout.template)
+    template: Object = rollout.template
     if not template and (ref := rollout.workload_ref):
         with suppress(NotFound, Forbidden):  # the release reports that
             workload = await revisions.api.get(KINDS[ref.kind], rollout.namespace, ref.name)
