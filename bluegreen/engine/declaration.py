@@ -94,9 +94,12 @@ async def declare(
         workloads = await backend.workloads.observe(rollout)
         revision = workloads.template
         if stored.rollout is not None and stored.record is not None:
-            if applied and not is_return(stored.record, workloads):  # a revert may remove the policy's file
+            has_new_template = rollout.template != stored.rollout.template
+            is_revert = has_new_template and is_return(stored.record, workloads)
+            if applied and not is_revert:  # a revert may remove the policy's file
                 require_gates_kept(rollout.policy, stored.rollout.policy)
-            if not applied and rollout.template != stored.rollout.template:  # `Backend.prepare` checks an apply
+            # `Backend.prepare` checks an apply. An undo amends the record, which can retry the declared revision.
+            if not applied and (has_new_template or amend):
                 await _require_releasable(backend, rollout, stored.record, workloads)
         record = amend(stored.record, rollout, workloads) if amend and stored.record else stored.record
         is_stable = record is not None and record.stable == revision

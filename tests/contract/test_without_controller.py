@@ -46,7 +46,7 @@ async def test_they_refuse_every_command_that_starts_a_release_but_no_undo(shop:
     await shop.becomes("Paused")
     assert await shop.abort() == Exit.OK
     await require_approvals(shop)
-    assert [await shop.retry(), await shop.promote(full=True)] == [Exit.BAD_INPUT] * 2
+    assert [await shop.retry(), await shop.promote(full=True), await shop.undo(to_revision=3)] == [Exit.BAD_INPUT] * 3
     if isinstance(shop.user, EnginesUser):
         with pytest.raises(IllegalCommand, match="approvals"):
             await shop.user._engine.change(lambda rollout: rollout.with_image("shop:v4"))
