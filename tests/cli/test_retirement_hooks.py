@@ -52,9 +52,10 @@ def runner(monkeypatch: pytest.MonkeyPatch) -> Runner:
     return hooks
 
 
-def with_contract(machine: Machine, image: str = "shop:v2") -> str:
+def with_contract(machine: Machine, image: str = "shop:v2", *, is_removed: bool = False) -> str:
     path = Path(machine.write(image=image))
-    spec = {"rolloutRef": {"name": "shop"}, "hooks": {"afterRetirement": [{"name": "contract", "command": ["drop"]}]}}
+    hooks = {} if is_removed else {"afterRetirement": [{"name": "contract", "command": ["drop"]}]}
+    spec = {"rolloutRef": {"name": "shop"}, "hooks": hooks}
     policy = {"apiVersion": "bluegreen.dev/v1alpha1", "kind": "RolloutPolicy", "metadata": {"name": "shop"}}
     path.write_text(f"{path.read_text()}---\n{yaml.safe_dump({**policy, 'spec': spec})}")
     return str(path)
@@ -243,7 +244,8 @@ def test_run_says_that_it_waits_for_a_removed_hook_and_approve_ends_the_wait(rel
     @released
     async def _(machine: Machine) -> None:
         await machine("run", "-f", with_contract(machine), "--timeout", "60")
-        waited = await machine("run", "-f", machine.write(image="shop:v3"), "--timeout", "10", "--no-abort-on-stop")
+        removed = with_contract(machine, "shop:v3", is_removed=True)
+        waited = await machine("run", "-f", removed, "--timeout", "10", "--no-abort-on-stop")
         assert waited.code is Exit.TIMED_OUT
         assert f"Waiting: hook {GATE} of the previous release must finish first, although it was removed" in waited.text
         assert ((await machine("approve", "--gate", GATE)).code, machine.live().ordinal) == (Exit.OK, 3)

@@ -1,6 +1,7 @@
 """What a newly applied rollout may replace."""
 
 import pytest
+from attrs import evolve
 
 from bluegreen.core.record import OwnerGeneration
 from bluegreen.core.spec import BlueGreen, Dependency, Rollout, RolloutPolicy, RouterSpec
@@ -30,6 +31,7 @@ def test_generations_are_ordered_only_within_one_object() -> None:
 def test_only_a_policy_removes_a_gate() -> None:
     before = RolloutPolicy(after=(Dependency("api"),))
     require_gates_kept(RolloutPolicy(), before)
+    require_gates_kept(evolve(OMITTED, after=before.after), before)
     require_gates_kept(OMITTED, RolloutPolicy(settle_seconds=9))
     with pytest.raises(SpecError, match="after"):
         require_gates_kept(OMITTED, before)

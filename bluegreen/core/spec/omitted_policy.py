@@ -24,8 +24,13 @@ def require_routers_kept(policy: RolloutPolicy, before: Iterable[RouterSpec]) ->
 
 def require_gates_kept(policy: RolloutPolicy, before: RolloutPolicy) -> None:
     """Raise `SpecError` if `policy` only stands in for a missing one, and `before` has what can hold a release."""
-    gates = {"hooks": before.hooks, "gates": before.declared_gates, "windows": before.windows, "after": before.after}
-    if policy._is_omitted and (lost := [name for name, entries in gates.items() if entries]):
+    is_missing = policy._is_omitted and not _gate_settings(policy)  # a program may have added some with `evolve`
+    if is_missing and (lost := _gate_settings(before)):
         message = f"the rollout has no policy, so these settings of its last policy would be dropped: {', '.join(lost)}"
         remedy = "apply the RolloutPolicy together with the Rollout; to remove a setting, apply a policy without it"
         raise SpecError([Problem(("spec", "policy"), message, remedy)])
+
+
+def _gate_settings(policy: RolloutPolicy) -> list[str]:
+    gates = {"hooks": policy.hooks, "gates": policy.declared_gates, "windows": policy.windows, "after": policy.after}
+    return [name for name, entries in gates.items() if entries]
