@@ -12,9 +12,11 @@ from attrs import frozen
 
 from bluegreen.client.output import ProgressOutput
 from bluegreen.core.actions import router_names
-from bluegreen.engine.declaration import update_stored, without_routers
+from bluegreen.core.record import Record
+from bluegreen.engine.declaration import update_record, without_routers
 from bluegreen.engine.engine import Engine, driver_of
 from bluegreen.errors import PermanentBackendError
+from bluegreen.ports import Stored
 
 _REMEDY: Final = (
     "stop any bluegreen serve, and start the program that adds the router, which also carries out any saved command; "
@@ -61,8 +63,12 @@ async def absent_routers(
 
 async def forget_routers(engine: Engine, names: Collection[str]) -> None:
     """Remove these routers from the stored record."""
+
+    async def forget(latest: Stored) -> Record | None:
+        return without_routers(latest.record, names)
+
     if names:
-        await update_stored(driver_of(engine), lambda latest: (without_routers(latest.record, names), latest.rollout))
+        await update_record(driver_of(engine), forget)
 
 
 def warn_of_removal(progress: ProgressOutput, names: Collection[str]) -> None:

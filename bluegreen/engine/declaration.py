@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable, Collection
+from collections.abc import Awaitable, Callable, Collection
 from datetime import datetime
 
 from attrs import evolve, frozen
@@ -162,8 +162,8 @@ async def run_command(driver: Driver, command: Callable[[Record, datetime], Reco
 
     If the reconcile loop is running, wait until it has completed a step with the updated record.
     """
-    while True:
-        stored = await driver.backend.records.load()
+
+    async def change(stored: Stored) -> Record:
         before = stored.record
         if before is None:
             raise IllegalCommand(f"rollout {driver.reader.rollout.name!r} has no record yet: apply it first")
@@ -171,17 +171,18 @@ async def run_command(driver: Driver, command: Callable[[Record, datetime], Reco
         if record.request and not before.request and is_given_up(before):
             rollout = stored.rollout or driver.reader.rollout
             await _require_releasable(driver.backend, rollout, before, WorkloadsState(record.request.revision))
-        if await try_save(driver, stored, record, stored.rollout):
-            break
+        return record
+
+    await update_record(driver, change)
     if driver.is_running:
         await driver.included(lambda _step: True)
 
 
-async def update_stored(driver: Driver, change: Callable[[Stored], tuple[Record | None, Rollout | None]]) -> None:
-    """Save the record and the rollout that `change` returns, and try again if another process saves first."""
+async def update_record(driver: Driver, change: Callable[[Stored], Awaitable[Record | None]]) -> None:
+    """Save the record that `change` returns, and try again if another process saves first."""
     while True:
         stored = await driver.backend.records.load()
-        if await try_save(driver, stored, *change(stored)):
+        if await try_save(driver, stored, await change(stored), stored.rollout):
             return
 
 

@@ -7,6 +7,7 @@ import re
 from collections import defaultdict
 from collections.abc import AsyncGenerator, Collection, Generator
 from contextlib import aclosing, asynccontextmanager, contextmanager, suppress
+from copy import deepcopy
 from datetime import datetime
 from typing import Any, Final
 from unittest.mock import patch
@@ -102,6 +103,20 @@ class ClusterWorld(World):
         gateway = Gateway()
         with patch.multiple(Webhook, observe=gateway.observe, prepare=gateway.prepare, point=gateway.point):
             yield gateway
+
+    @contextmanager
+    def injecting(self, sidecar: Object) -> Generator[None]:
+        """Give the pods of each new revision a container that its declared template lacks, as a webhook does."""
+        create = type(self._api).create
+
+        async def admit(api: Api, kind: Kind, namespace: str, body: Object, **options: Any) -> Object:
+            if kind is REPLICA_SET:
+                body = deepcopy(body)
+                body["spec"]["template"]["spec"]["containers"].append(sidecar)
+            return await create(api, kind, namespace, body, **options)
+
+        with patch.object(type(self._api), "create", admit):
+            yield
 
     def pod(self, build: str) -> dict[str, Any]:
         # A new pod is not ready until it has its script, however late that comes.

@@ -1,5 +1,6 @@
 """`bluegreen logs` prints no secret that bluegreen gave to a replica."""
 
+from pathlib import Path
 from unittest.mock import patch
 
 import pytest
@@ -32,9 +33,8 @@ async def logs(shop: Shop) -> list[str]:
     return lines
 
 
-@pytest.mark.parametrize("holder", ["run", "serve"])
-@scenario(needs="a replica's log file")
-async def test_logs_masks_a_secret_or_prints_no_line(shop: Shop, holder: str) -> None:
+async def release_with_secret(shop: Shop, holder: str) -> Path:
+    """Release a build that prints its secret, and return the file that has the value."""
     manifest = edited(shop, "v1", printing, replicas=1)
     secret = manifest.parent / ("secrets" if holder == "run" else "credentials") / "db.env"
     secret.parent.mkdir()
@@ -52,9 +52,33 @@ async def test_logs_masks_a_secret_or_prints_no_line(shop: Shop, holder: str) ->
     else:
         await shop.user.sync(manifest)
     await shop.serves("v1")
+    return secret
+
+
+@pytest.mark.parametrize("holder", ["run", "serve"])
+@scenario(needs="a replica's log file")
+async def test_logs_masks_a_secret_or_prints_no_line(shop: Shop, holder: str) -> None:
+    secret = await release_with_secret(shop, holder)
     assert await logs(shop) == ["url ***", "password ***@db", "color ***"]
 
     for source in (secret, *shop.world.state_dir.glob("*/secrets/*.json")):
         source.unlink()
     (notice,) = await logs(shop)
     assert "not shown" in notice
+
+
+@scenario(needs="a replica's log file")
+async def test_the_earlier_value_of_a_rotated_secret_is_neither_printed_nor_stored(shop: Shop) -> None:
+    secret = await release_with_secret(shop, "serve")
+    await shop.becomes("Healthy")
+    secret.write_text("URL=postgres://shop:clementine-43@db\n")
+    (notice,) = await logs(shop)
+    assert "not shown" in notice
+
+    await shop.world.crash_once("v1")
+    await shop.until(lambda: shop.world.ready("v1"), "the replica has restarted")
+    *masked, _colored = await logs(shop)
+    assert masked == ["url ***", "password ***@db"]
+    files = filter(Path.is_file, shop.world.state_dir.rglob("*"))
+    holders = [path.suffix for path in files if f"shop:{PASSWORD}".encode() in path.read_bytes()]
+    assert holders == [".earlier"]

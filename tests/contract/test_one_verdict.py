@@ -9,13 +9,14 @@ from unittest.mock import patch
 import pytest
 
 from bluegreen.backends.gateways.webhook import Webhook
-from bluegreen.backends.kubernetes.client.kinds import LEASE
+from bluegreen.backends.kubernetes.client.kinds import LEASE, POD, ROLLOUT_POLICY, Kind
 from bluegreen.controller.controller import Controller
 from bluegreen.core.exit_code import Exit
 from bluegreen.core.snapshot import Slot
 from bluegreen.dashboard.rows import RowGroup
 from bluegreen.engine.clock import Clock
 from bluegreen.errors import BackendError
+from tests.contract.accounts import forbidden
 from tests.contract.manifest import GATEWAY, NAME, documents
 from tests.contract.modes import scenario
 from tests.contract.shop import WARM, Shop
@@ -171,3 +172,17 @@ async def test_the_last_status_of_a_dead_controller_hides_no_outage(shop: Shop) 
     assert await shop.user.cli("status", "--timeout", "0") == Exit.TIMED_OUT
     async with asyncio.timeout(60):  # there is no rollback to wait for
         assert (await shop.job("v1", timeout_s=3), shop.report.ok) == (Exit.TIMED_OUT, False)
+
+
+@pytest.mark.parametrize("unreadable", [ROLLOUT_POLICY, POD], ids=lambda kind: kind.plural)
+@scenario(needs="a controller")
+async def test_an_account_that_cannot_observe_the_rollout_sees_that_outage_too(shop: Shop, unreadable: Kind) -> None:
+    await shop.release("v1")
+    await shop.user.stop()
+    with forbidden(shop, unreadable):
+        assert await shop.user.cli("status") == Exit.OK
+    await shop.world.make(Health.UNREADY, "v1")
+    await shop.until(lambda: not shop.world.ready("v1"), "v1 is down")
+    await shop.settle()
+    with forbidden(shop, unreadable):
+        assert await shop.user.cli("status", "--timeout", "0") == Exit.TIMED_OUT

@@ -138,8 +138,28 @@ async def test_a_gateway_gets_the_port_of_a_service_that_only_the_cluster_has(sh
         await shop.until(lambda: isinstance(gateway.state.active, str), "the gateway routes to v1")
         await shop.world.delete_service()
         await shop.settle()
+        await shop.restart_supervisor()
+        first = gateway.state.active
+        await shop.sync("v2")
+        await shop.until(lambda: gateway.state.active != first, "the gateway routes to v2")
         await shop.user.stop()
     assert gateway.ports == {8080}
+
+
+@scenario(needs=SERVICE)
+async def test_the_port_of_a_deleted_service_holds_a_revision_that_lacks_it(shop: Shop) -> None:
+    await shop.world.set_target_port(8080)
+    with shop.world.gateway() as gateway:
+        await shop.sync("v1", container=declares(8080), targetPort=None, routers=GATEWAY)
+        await shop.becomes("Healthy")
+        first = gateway.state.active
+        await shop.world.delete_service()
+        await shop.sync("v2", container=declares(9090))
+        await shop.becomes("Degraded")
+        assert (gateway.state.active, gateway.ports) == (first, {8080})
+        await shop.world.set_target_port(9090)
+        await shop.until(lambda: gateway.state.active != first, "the gateway routes to v2")
+        await shop.user.stop()
 
 
 @scenario(needs=SERVICE)
@@ -153,3 +173,15 @@ async def test_a_gateway_gets_no_other_port_in_place_of_an_unknown_name(shop: Sh
         await is_down(shop, "logon")
         await shop.user.stop()
     assert gateway.ports == {8080}
+
+
+@scenario(needs=SERVICE)
+async def test_a_named_port_of_an_injected_sidecar_counts_once_a_pod_has_it(shop: Shop) -> None:
+    await shop.release("v1", container=declares(8080, name="http"), targetPort="http")
+    with shop.world.injecting({"name": "login", "image": "login:1", **declares(4180, name="http")}):
+        await shop.sync("v2", container=declares(3000), targetPort=None)
+        await is_held(shop, "http")
+        assert await shop.promote(full=True) == Exit.OK
+        await shop.release("v3")
+        await shop.settle()
+        assert (await shop.phase(), (await shop.user.view())["down"]) == ("Healthy", False)

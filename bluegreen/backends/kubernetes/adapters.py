@@ -22,18 +22,14 @@ from bluegreen.backends.kubernetes.routers.revision_services import switched_ser
 from bluegreen.backends.kubernetes.routers.service_router import ServiceRouter
 from bluegreen.backends.kubernetes.service_claims import check_claims, replace_argo_marks
 from bluegreen.backends.kubernetes.services import cluster_urls, reachable_urls, service_names
-from bluegreen.backends.kubernetes.without_controller import (
-    release_problems,
-    require_current_record,
-    require_no_controller,
-)
+from bluegreen.backends.kubernetes.without_controller import needs_controller
 from bluegreen.backends.kubernetes.workloads.replicasets import ReplicaSets
 from bluegreen.backends.router_plugins import close_all
 from bluegreen.codec import dump_readable_rollout
 from bluegreen.core.record import Record
 from bluegreen.core.snapshot import Snapshot, WorkloadsState
 from bluegreen.core.spec import Rollout
-from bluegreen.errors import BackendError, Problem, SpecError
+from bluegreen.errors import BackendError, PermanentBackendError, Problem, RecordError, SpecError
 from bluegreen.io.first_of import first_of
 from bluegreen.ports import Records, Router, Secrets
 
@@ -130,14 +126,17 @@ class Declarations:
         dump_readable_rollout(rollout)  # the save would refuse it only after its Services exist
         if self._drives:
             await check_claims(self._api, rollout, self.marker)
-        if isinstance(self._records, ConfigMapRecords):
-            await require_no_controller(self._revisions(rollout))
+        if isinstance(self._records, ConfigMapRecords) and (causes := await needs_controller(self._revisions(rollout))):
+            raise SpecError([Problem((), cause) for cause in causes])
         await self._copies.create_missing(rollout)
         self._urls = {}  # a recreated Service has another address
 
     async def refusals(self, rollout: Rollout) -> list[str]:
         """Return why a release must not start, as `Backend._refusals`."""
-        return await release_problems(self._revisions(rollout)) if isinstance(self._records, ConfigMapRecords) else []
+        if not isinstance(self._records, ConfigMapRecords):
+            return []
+        revisions = self._revisions(rollout)
+        return await revisions.record_problems() or await needs_controller(revisions)
 
     def _revisions(self, rollout: Rollout) -> Revisions:
         return Revisions(self._api, self._caches, rollout, None)
@@ -166,7 +165,9 @@ class Declarations:
             except BackendError as error:  # a rollback must not wait for this, and a switch replaces the mark too
                 self._may_have_argo_marks = not error.permanent
         if self._may_have_old_record:
-            await require_current_record(self._revisions(rollout))
+            with suppress(RecordError):  # the engine reports that
+                if problems := await self._revisions(rollout).record_problems():
+                    raise PermanentBackendError(problems[0], remedy="until then, nothing is released or moved")
             self._may_have_old_record = False
         if self.providers is not None and rollout.strategy.metrics:
             unknown = [name for name in service_names(rollout) if name not in self._urls]

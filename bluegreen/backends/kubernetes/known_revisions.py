@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from contextlib import suppress
 from datetime import datetime
 
@@ -39,7 +40,11 @@ class Revisions:
     async def record_problems(self) -> list[str]:
         """Describe a record that has missed a release, as under a controller. It would send traffic back."""
         name = self.rollout.name
-        record = await self._record()
+        try:
+            record = await self._record()
+            revisions = await self._own()
+        except Forbidden:  # the release reports that
+            return []
         if record is None or record.stable is None:
             return []
         retained = (old.revision for old in record.retained)
@@ -47,7 +52,7 @@ class Revisions:
         return [
             f"revision {revision.id} is stable, but the record in ConfigMap {record_name(name)} is older, and would "
             f"send traffic to revision {record.stable}. Delete that ConfigMap to continue from the live revision"
-            for revision in await self._own()
+            for revision in revisions
             if revision.marked_stable and revision.replicas and revision.id not in known
         ]
 
@@ -89,6 +94,16 @@ class Revisions:
                 unchanged = {status.stable} if status.current == status.stable else set()
                 return bool(await self._once_stable_under_argo(status, template) - unchanged)
         return record is not None and is_return(record, _declaring(template, known, record))
+
+    async def unless_return(
+        self, template: Object | None, problems: list[str], report: Callable[[str], None]
+    ) -> list[str]:
+        """Return the problems that refuse this pod template. A return must not wait, so its own are only reported."""
+        if not (problems and template and await self.is_return(template)):
+            return problems
+        for problem in problems:
+            report(f"warning: {problem}")
+        return []
 
     async def instead_of_unstarted(self, template: Object) -> Object | None:
         """Return the current revision's pod template if `template` would start a release that is no return."""

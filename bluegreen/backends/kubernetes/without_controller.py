@@ -1,4 +1,4 @@
-"""Refuses what only the controller can do correctly. The backend checks it in every `apply`, and a job also earlier."""
+"""Finds what only the controller can do correctly: a restart, and the approvals of a default policy."""
 
 from __future__ import annotations
 
@@ -11,45 +11,28 @@ from bluegreen.backends.kubernetes.default_policies import bypassed_approvals
 from bluegreen.backends.kubernetes.known_revisions import Revisions
 from bluegreen.backends.kubernetes.workloads.pod_template import template_of_workload
 from bluegreen.backends.kubernetes.workloads.workload_ref import KINDS
-from bluegreen.errors import PermanentBackendError, Problem, RecordError, SpecError
 
 
 async def needs_controller(
-    revisions: Revisions, template: Object | None, objects: Sequence[Object], report: Callable[[str], None]
+    revisions: Revisions, objects: Sequence[Object] = (), report: Callable[[str], None] = lambda _note: None
 ) -> list[str]:
-    """Describe the restart and the approvals that a release of `template` would skip. `objects` are a job's files."""
+    """Return why the rollout must not be released without the controller. `objects` are those in a job's files."""
+    bypassed = await bypassed_approvals(revisions.api, revisions.rollout, objects, report)
+    if not bypassed and revisions.rollout.restart_at is None:
+        return []
+    if not (template := await _template(revisions)):
+        return bypassed
     problems = list[str]()
     with suppress(Forbidden):  # the release reports that
-        problems += await revisions.restart_problems(template) if template else []
-    bypassed = await bypassed_approvals(revisions.api, revisions.rollout, objects, report)
-    if bypassed and not (template and await revisions.is_exempt(template)):
+        problems += await revisions.restart_problems(template)
+    if bypassed and not await revisions.is_exempt(template):
         problems += bypassed
-    return problems
+    return await revisions.unless_return(template, problems, report)
 
 
-async def require_no_controller(revisions: Revisions) -> None:
-    """Raise `SpecError` if the rollout needs the controller. A return is never refused."""
+async def _template(revisions: Revisions) -> Object:
     rollout = revisions.rollout
-    template: Object = rollout.template
-    if not template and (ref := rollout.workload_ref):
+    if not rollout.template and (ref := rollout.workload_ref):
         with suppress(NotFound, Forbidden):  # the release reports that
-            workload = await revisions.api.get(KINDS[ref.kind], rollout.namespace, ref.name)
-            template = template_of_workload(workload)
-    problems = await needs_controller(revisions, template, (), lambda _note: None)
-    if problems and not (template and await revisions.is_return(template)):
-        raise SpecError([Problem((), problem) for problem in problems])
-
-
-async def release_problems(revisions: Revisions) -> list[str]:
-    """Describe an outdated record, or the approvals that a new attempt of the stored rollout would skip."""
-    with suppress(Forbidden):  # the release reports that
-        if problems := await revisions.record_problems():
-            return problems
-    return await bypassed_approvals(revisions.api, revisions.rollout, (), lambda _note: None)
-
-
-async def require_current_record(revisions: Revisions) -> None:
-    """Raise `PermanentBackendError` if the record has missed a release, so that no engine acts on it."""
-    with suppress(Forbidden, RecordError):  # the engine reports these
-        if problems := await revisions.record_problems():
-            raise PermanentBackendError(problems[0], remedy="until then, nothing is released or moved")
+            return template_of_workload(await revisions.api.get(KINDS[ref.kind], rollout.namespace, ref.name))
+    return rollout.template

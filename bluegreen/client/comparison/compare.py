@@ -3,10 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from contextlib import suppress
 
 from bluegreen.backends.kubernetes.client.api import Api
-from bluegreen.backends.kubernetes.client.errors import Forbidden
 from bluegreen.backends.kubernetes.client.kinds import Object
 from bluegreen.backends.kubernetes.known_revisions import Revisions
 from bluegreen.backends.kubernetes.without_controller import needs_controller
@@ -32,21 +30,14 @@ async def compare(
     objects = _with_namespaces(objects, rollout)
     has_object = revisions.body is not None
     template = await released_template(api, rollout, objects, revisions, warn)
-    problems = list[str]()
     if has_object:
         from bluegreen.client.comparison.spec import compare_spec  # slow to import
 
-        problems = await compare_spec(api, rollout, objects, warn)
-    else:
-        problems = await needs_controller(revisions, template, objects, report)
-    refusals = problems if problems and not (template and await revisions.is_return(template)) else []
-    if not has_object:
-        with suppress(Forbidden):  # the release reports that
-            refusals = await revisions.record_problems() or refusals  # such a record cannot tell a return
+        refusals = await revisions.unless_return(template, await compare_spec(api, rollout, objects, warn), report)
+    else:  # the backend checks this too, but only after the job has created Services and started other rollouts
+        refusals = await revisions.record_problems() or await needs_controller(revisions, objects, report)
     if refusals:
         raise CommandError("\n".join((f"cannot release {rollout.name}, so nothing was applied:", *refusals)))
-    for problem in problems:
-        warn(problem)
     await warn_of_services(api, rollout, objects, warn)
     if names := _not_applied(objects, has_object=has_object):
         report(f"note: bluegreen does not apply these objects, so use kubectl apply for them: {', '.join(names)}")

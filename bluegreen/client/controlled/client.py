@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from functools import partial
@@ -19,6 +18,7 @@ from bluegreen.client.controlled.argo import request_fields
 from bluegreen.client.controlled.receipt import Receipt
 from bluegreen.client.controlled.rollout_object import NotManaged, RolloutObject, no_release_yet
 from bluegreen.client.controlled.send import send_to_controller
+from bluegreen.client.controlled.status_check import is_contradicted
 from bluegreen.client.controlled.status_text import progress_lines
 from bluegreen.client.controlled.withdrawal import TemplateChange
 from bluegreen.client.output import ProgressOutput, show_retry
@@ -30,13 +30,12 @@ from bluegreen.client.stores.observe import read_state
 from bluegreen.core.exit_code import Exit
 from bluegreen.core.gate_names import UNFIT_GATE
 from bluegreen.core.operator_command import Command
-from bluegreen.core.progress import Progress, progress_of
 from bluegreen.core.record import Record, has_ended
 from bluegreen.core.spec import JSON, BlueGreen, RevisionId, Rollout
 from bluegreen.core.spec.windows import Calendar
 from bluegreen.core.verdict import Ending, Goal
 from bluegreen.engine.follow import Countdown, PolledSource, follow, with_retries
-from bluegreen.errors import BluegreenError, CommandError, Conflict, StaleCommand
+from bluegreen.errors import CommandError, Conflict, StaleCommand
 
 if TYPE_CHECKING:
     from bluegreen.client.controlled.undo import ObjectSource
@@ -52,8 +51,6 @@ ARGO_LAG_S: Final = 30.0
 """Seconds after which Argo is believed that a changed pod template has the same hash."""
 CONFIRM_POLL_S: Final = 0.2
 """Seconds between two reads while a change waits to be recorded."""
-OBSERVE_S: Final = 5.0
-"""How long, in seconds, the observation that checks a status may take."""
 
 
 class ObjectClient(Client):
@@ -96,16 +93,12 @@ class ObjectClient(Client):
         return current
 
     async def _checked(self, current: RolloutObject) -> RolloutObject:
-        """Mark a status as outdated if the cluster contradicts it. A dead controller's last status stays Healthy."""
+        """Mark a status as outdated if the cluster contradicts it."""
         published = current.progress
         if published is None or current.is_argos or current.record != self._first:
             return current
-        with suppress(BluegreenError, TimeoutError):  # the account may be unable to read more than the status
-            async with asyncio.timeout(OBSERVE_S):
-                state = await read_state(self.handle)
-            observed = progress_of(state.observation.rollout, current.record, state.observation.snapshot, state.at)
-            current = self.published = evolve(current, is_outdated=_contradicts(observed, published))
-        return current
+        self.published = evolve(current, is_outdated=await is_contradicted(self.handle, current, published))
+        return self.published
 
     async def rollout(self, code: Rollout | None = None) -> Rollout:
         return Rollout(self.handle.plain, BlueGreen("unknown"), {}, namespace=self.handle.namespace)
@@ -341,10 +334,3 @@ class ObjectClient(Client):
             return False
         await self.request(Command("approve", target, gate=UNFIT_GATE, reason="undo --force"))
         return True
-
-
-def _contradicts(observed: Progress, published: Progress) -> bool:
-    """Return True if the observation shows missing replicas or a route that the status does not."""
-    routes = {route.router: route.revision for route in published.routes}
-    has_other_route = any(route.revision != routes.get(route.router) for route in observed.routes if not route.error)
-    return has_other_route or bool(observed.shortfall and not published.shortfall)

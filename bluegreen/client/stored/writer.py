@@ -16,7 +16,7 @@ from bluegreen.core.check_gate import without_hold
 from bluegreen.core.operator_command import Command
 from bluegreen.core.record import Record
 from bluegreen.core.spec import Rollout
-from bluegreen.engine.declaration import revision_to_apply, run_command, update_stored
+from bluegreen.engine.declaration import revision_to_apply, run_command, update_record
 from bluegreen.engine.engine import Engine, apply_with_hold, driver_of
 from bluegreen.engine.status import supervisor_of
 from bluegreen.ports import Stored
@@ -65,11 +65,11 @@ class RecordWriter(JobClient):
     async def change_record(self, change: RecordChange) -> None:
         async with self._connect() as engine:
 
-            def changed(stored: Stored) -> tuple[Record | None, Rollout | None]:
+            async def changed(stored: Stored) -> Record | None:
                 rollout = stored.rollout or engine.rollout
-                return stored.record and change(stored.record, rollout, engine.clock.now()), stored.rollout
+                return stored.record and change(stored.record, rollout, engine.clock.now())
 
-            await update_stored(driver_of(engine), changed)
+            await update_record(driver_of(engine), changed)
         self._wake()
 
 

@@ -43,7 +43,7 @@ INDEXED_LABELS: Final = {
 LAST_APPLIED: Final = "kubectl.kubernetes.io/last-applied-configuration"
 _DATA: Final = frozenset({"data", "binaryData"})
 """The content fields of ConfigMaps and Secrets. They are never cached."""
-_CONTAINER: Final = ("name", "image", "restartPolicy")
+_CONTAINER: Final = ("name", "image", "restartPolicy", "ports")
 _PROBES: Final = ("startupProbe", "livenessProbe")
 _PROBE_TIMING: Final = ("initialDelaySeconds", "periodSeconds", "failureThreshold")
 """The cached fields of a probe. Its headers and its command may hold secrets."""
@@ -106,7 +106,7 @@ def is_newer(version: str, seen: str) -> bool:
 
 
 def _without_details(pod: Object) -> Object:
-    """Reduce a pod to the fields that show whether it is ready, and why not."""
+    """Reduce a pod to the fields that show its ports, whether it is ready, and why not."""
     spec = pod.get("spec") or {}
     status = pod.get("status") or {}
     containers = {

@@ -28,6 +28,8 @@ class LiveServices:
 
     api: Api
     rollout: Rollout
+    kept: Sequence[Port] = ()
+    """The target port for pod addresses while the active Service is missing."""
     read: dict[str, list[Port]] = field(factory=dict[str, list[Port]])
 
     async def targets(self, name: str) -> list[Port]:
@@ -38,6 +40,10 @@ class LiveServices:
                 self.read[name] = target_ports(await self.api.get(SERVICE, self.rollout.namespace, name))
         return self.read[name]
 
+    async def address_targets(self) -> list[Port]:
+        """Return the target port that pod addresses use, if one is known."""
+        return address_targets(await self.targets(self.rollout.strategy.active_service) or self.kept)
+
     async def missing_ports(self, revisions: Mapping[RevisionId, PodPorts]) -> tuple[MissingPort, ...]:
         """Return the target ports that one of the `revisions`, which are oldest first, lacks and another one has."""
         if len({frozenset(ports.numbers) for ports in revisions.values()}) == 1:  # the usual case needs no request
@@ -46,15 +52,14 @@ class LiveServices:
         for router in self.rollout.policy.routers:
             for revision in revisions:
                 for name in await self._names(router, revision):
-                    targets = await self.targets(name)
-                    targets = targets if router.kind in LABEL_ROUTERS else address_targets(targets)
+                    targets = await (self.targets(name) if router.kind in LABEL_ROUTERS else self.address_targets())
                     missing += _missing_ports(router.name, name, targets, revision, revisions)
         return tuple(missing)
 
-    def portless(self, revision: RevisionId) -> Iterator[MissingPort]:
+    def portless(self, revision: RevisionId, targets: Sequence[Port]) -> Iterator[MissingPort]:
         """Yield the port for each router that gets no address of a revision, because its pods have no such port."""
         service = self.rollout.strategy.active_service
-        for target in address_targets(self.read[service]):
+        for target in targets:
             for router in self.rollout.policy.routers:
                 if router.kind not in LABEL_ROUTERS:
                     yield MissingPort(router.name, revision, _text(service, target, revision), is_certain=True)
@@ -87,6 +92,8 @@ def _missing_ports(
                 del others[newer]
     is_certain = not any(map(own.find, targets))
     for target in filter(own.lacks, targets):
+        if target in own.injected:
+            continue
         if owners := frozenset(other for other, ports in others.items() if target in ports.numbers):
             yield MissingPort(router, revision, _text(service, target, revision), owners, is_certain)
 

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final
 
-from attrs import frozen
+from attrs import evolve, frozen
 
 from bluegreen.backends.kubernetes.client.kinds import Object
-from bluegreen.core.spec import Rollout
+from bluegreen.core.spec import RevisionId, Rollout
 
 type Port = tuple[int | str, str]
 """A port's number or name, and its protocol."""
@@ -25,6 +25,8 @@ class PodPorts:
     numbers: Mapping[Port, int]
     declares_any: bool = True
     """False if they all come from probes. The pod may then well listen on others."""
+    injected: frozenset[Port] = frozenset()
+    """For a pod template, the further ports that its pods get from admission, as with an injected sidecar."""
 
     @staticmethod
     def of(pod: Mapping[str, Any]) -> PodPorts:
@@ -55,6 +57,19 @@ def _container_ports(container: Object) -> Iterator[tuple[Port, int]]:
         for handler in filter(None, map(probe.get, _HANDLERS)):
             if isinstance(number := handler.get("port"), int):  # a name refers to a declared port
                 yield (number, TCP), number
+
+
+def with_injected(
+    templates: Mapping[RevisionId, PodPorts], pods: Mapping[RevisionId, Sequence[Object]]
+) -> dict[RevisionId, PodPorts]:
+    """Add the ports that only each revision's `pods` have. One without pods is expected to get those of the others."""
+    added = {
+        revision: frozenset(PodPorts.of(own[0]).numbers.keys() - templates[revision].numbers.keys())
+        for revision, own in pods.items()
+        if own
+    }
+    usual = frozenset[Port]().union(*added.values())
+    return {revision: evolve(ports, injected=added.get(revision, usual)) for revision, ports in templates.items()}
 
 
 def target_ports(service: Object) -> list[Port]:

@@ -26,9 +26,10 @@ from bluegreen.backends.kubernetes.owners import FindOwner, is_live
 from bluegreen.backends.kubernetes.workloads.deleted_owners import split_by_owner
 from bluegreen.backends.kubernetes.workloads.deleted_revisions import RevisionMemory
 from bluegreen.backends.kubernetes.workloads.empty_values import short_stored_hash
+from bluegreen.backends.kubernetes.workloads.kept_port import keep_target, kept_targets
 from bluegreen.backends.kubernetes.workloads.live_services import LABEL_ROUTERS, LiveServices
 from bluegreen.backends.kubernetes.workloads.pod_metadata import pod_metadata_problem
-from bluegreen.backends.kubernetes.workloads.pod_ports import PodPorts, Port, address_port
+from bluegreen.backends.kubernetes.workloads.pod_ports import PodPorts, address_port, with_injected
 from bluegreen.backends.kubernetes.workloads.pod_template import affinity_patch, with_hash_label
 from bluegreen.backends.kubernetes.workloads.pods import (
     exit_counts,
@@ -47,7 +48,7 @@ from bluegreen.backends.kubernetes.workloads.terminating import TerminatingPods
 from bluegreen.backends.kubernetes.workloads.workload_ref import KINDS, ReferencedWorkload, scaled_down
 from bluegreen.backends.last_observed import LastObserved
 from bluegreen.core.record import Record
-from bluegreen.core.snapshot import RevisionState, WorkloadsState
+from bluegreen.core.snapshot import MissingPort, RevisionState, WorkloadsState
 from bluegreen.core.spec import JSON, HookPoint, RevisionId, Rollout
 from bluegreen.errors import BackendError, Conflict, RecordError, SpecError
 from bluegreen.io.first_of import first_of
@@ -133,8 +134,6 @@ class ReplicaSets:
         self._terminating = TerminatingPods()
         self._services: Sequence[str] = ()
         """The names of the Services that the last observation depends on."""
-        self._targets: Sequence[Port] = ()
-        """The active Service's last known target ports. While it is deleted, addresses must keep their port."""
 
     @property
     def _cli_selector(self) -> tuple[str, ...]:
@@ -153,16 +152,17 @@ class ReplicaSets:
         )
         addressed = self._addressed or any(router.kind not in LABEL_ROUTERS for router in rollout.policy.routers)
         pods = await self._pods(listing.replica_sets) if addressed or self._unavailable else None
-        services = LiveServices(self._api, rollout)
-        if addressed:
-            self._targets = await services.targets(rollout.strategy.active_service) or self._targets
-        port_of = partial(address_port, rollout, targets=self._targets) if addressed else None
+        services = LiveServices(self._api, rollout, kept_targets(rollout, listing.replica_sets))
+        targets = await services.address_targets() if addressed else []
+        if self._sync is not None:
+            await keep_target(self._api, rollout, listing.replica_sets, targets)
+        port_of = partial(address_port, rollout, targets=targets) if addressed else None
         states = tuple(_state(replica_set, pods, port_of, clock_s) for replica_set in listing.replica_sets)
-        missing_ports = await services.missing_ports(await self._ports(listing))
+        missing_ports = await self._missing_ports(services, listing, pods)
         for replica_set in listing.replica_sets:
             # Only the pods show that no injected container has a port whose name is in no template.
             if port_of and (own := pods_of(replica_set, pods or ())) and not any(map(port_of, own)):
-                missing_ports += tuple(services.portless(replica_set.id))
+                missing_ports += tuple(services.portless(replica_set.id, targets))
         self._services = tuple(services.read)
         states = tuple(
             with_readiness_gates(state, pods_of(replica_set, pods or ()), rollout)
@@ -188,14 +188,22 @@ class ReplicaSets:
             state = evolve(state, terminating=await self._terminating.read(self._api, rollout, listing.replica_sets))
         return evolve(state, referenced_template=listing.template) if rollout.workload_ref else state
 
-    async def _ports(self, listing: _Listing) -> dict[RevisionId, PodPorts]:
-        """Return the ports of each revision, oldest first, including a declared one that has yet to be created."""
+    async def _missing_ports(
+        self, services: LiveServices, listing: _Listing, pods: list[Object] | None
+    ) -> tuple[MissingPort, ...]:
+        """Return the ports that the revisions lack, including a declared one that has yet to be created."""
         ports = dict[RevisionId, PodPorts]()
         for known in listing.replica_sets:
             template = await self._workload_ref.running_template(known) if known.referenced else known.template
             ports[known.id] = PodPorts.of(template)
         ports.setdefault(listing.declared, PodPorts.of(listing.template))
-        return ports
+        missing = await services.missing_ports(ports)
+        in_use = {listing.declared, *(known.id for known in listing.replica_sets if known.replicas)}
+        if not any(port.revision in in_use for port in missing):  # otherwise an injected container may have the port
+            return missing
+        pods = await self._pods(listing.replica_sets) if pods is None else pods
+        running = {known.id: pods_of(known, pods) for known in listing.replica_sets}
+        return await services.missing_ports(with_injected(ports, running))
 
     async def observe_as_dependency(self, pods: TerminatingPods) -> WorkloadsState:
         """Return what a rollout that waits for this one needs: the revisions, without addresses and reasons."""

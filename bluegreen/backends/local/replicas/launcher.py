@@ -8,7 +8,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
-from attrs import evolve, frozen
+from attrs import evolve, field, frozen
 
 from bluegreen.backends.local.runtime.env_sources import SECRET, Inputs, references, resolve
 from bluegreen.backends.local.runtime.pod import LocalPod, read_pod
@@ -31,6 +31,18 @@ _LOADER_VARIABLES: Final = ("LD_", "GCONV_PATH")
 
 
 @frozen
+class KnownValues:
+    """The values to mask in a revision's output. `fingerprint` identifies them if they can change between starts."""
+
+    values: set[str] = field(repr=False)
+    fingerprint: str = ""
+
+    def covers(self, log: Path) -> bool:
+        """Return False if the log's replica was started with values that have changed since, and are now unknown."""
+        return not self.fingerprint or self.fingerprint == logs.inputs_of(log)
+
+
+@frozen
 class Launcher:
     """Builds the command line and environment of the replicas of one rollout. `secrets` is the supervisor's source."""
 
@@ -42,18 +54,24 @@ class Launcher:
         """Return False for a revision that an earlier version of bluegreen stored, which starts as it did then."""
         return revision.id in self.store.declarations()
 
-    async def launch(self, revision: RevisionRow, pod: LocalPod, replica: ReplicaRow) -> Launch:
-        """Return how to start the replica. Raises `BackendError` if a secret that it needs is missing."""
+    async def launch(
+        self, revision: RevisionRow, pod: LocalPod, replica: ReplicaRow, *, is_start: bool = False
+    ) -> Launch:
+        """Return how to start the replica, or a command beside it. Raises `BackendError` if a secret is missing."""
         settings = read_settings(self.store, revision.id)
-        pod = await self._with_values(pod, revision.id, replica.number)
-        if settings and settings.external and isinstance(self.secrets, DirectorySecrets):
-            SecretCopies(self.place).note_external_directory(self.secrets._directory)
+        inputs = await self._inputs(revision.id, pod)
+        pod = self._with_values(pod, revision.id, replica.number, inputs)
+        log = logs.log_path(self.place, revision.id, replica.number)
+        if is_start and (fingerprint := self._fingerprint(revision.id, inputs)):
+            logs.begin(log, fingerprint)
+            if isinstance(self.secrets, DirectorySecrets):
+                SecretCopies(self.place).note_external_directory(self.secrets._directory)
         start = with_settings(
             pod, revision.id, settings, port=replica.port, marker=replica.marker, folder=revision.folder
         )
         if settings is None or settings.user is None:
             return start
-        _give_away(logs.log_path(self.place, revision.id, replica.number), settings.user.uid)
+        _give_away(log, settings.user.uid)
         loader = {name: value for name, value in start.env.items() if name.startswith(_LOADER_VARIABLES)}
         wrapper = settings.user.wrapper()
         if loader:
@@ -73,37 +91,43 @@ class Launcher:
             message = f"the hook cannot inherit the variables of revision {revision}, which has not been declared"
             raise PermanentBackendError(message, remedy="apply the rollout")
         mask = await self.masking(revision, pod)
-        pod = await self._with_values(pod, revision, 0)
+        pod = self._with_values(pod, revision, 0, await self._inputs(revision, pod))
         variables = launch(pod, revision, port=0, marker="", folder="").env
         for name in {name for name, _ in pod.env} - {"PORT", MARKER}:
             value = variables[name]
             environment[name] = value if mask(value) == value else SecretValue(value)
         return environment
 
-    async def masking(self, revision: RevisionId, pod: LocalPod) -> Callable[[str], str]:
+    async def masking(self, revision: RevisionId, pod: LocalPod, log: Path | None = None) -> Callable[[str], str]:
         """Return a function that masks the rollout's secrets in a replica's output, so that it can be stored."""
-        try:
-            values = await self.secret_values(revision, pod)
-        except BackendError:
-            return lambda _text: ""  # without the values, they cannot be recognized
-        return lambda text: str(redacted(text, {value: value for value in values}))
+        with suppress(BackendError):
+            known = await self.known_values(revision, pod)
+            if log is None or known.covers(log):
+                return lambda text: str(redacted(text, {value: value for value in known.values}))
+        return lambda _text: ""  # without the values, they cannot be recognized
 
-    async def secret_values(self, revision: RevisionId, pod: LocalPod | None) -> set[str]:
+    async def known_values(self, revision: RevisionId, pod: LocalPod | None) -> KnownValues:
         """Return the values to mask in a replica's output. Raises `BackendError` if the revision's are unreadable."""
         copied = {value for value in SecretCopies(self.place).secret_values() if len(value) >= SECRET_MIN}
         if pod is None:
-            return copied
+            return KnownValues(copied)
         inputs = await self._inputs(revision, pod)
-        return copied | {
+        own = {
             value
             for reference in references(pod.variables)
             for value in inputs.get(reference.id, {}).values()
             if reference.kind == SECRET and (reference.key or len(value) >= SECRET_MIN)
         }
+        return KnownValues(copied | own, self._fingerprint(revision, inputs))
 
-    async def _with_values(self, pod: LocalPod, revision: RevisionId, number: int) -> LocalPod:
+    def _fingerprint(self, revision: RevisionId, inputs: Inputs) -> str:
+        """Identify the inputs of a revision that has secrets without a copy. Return "" for any other."""
+        settings = read_settings(self.store, revision)
+        return SecretCopies(self.place).fingerprint(inputs) if settings and settings.external else ""
+
+    def _with_values(self, pod: LocalPod, revision: RevisionId, number: int, inputs: Inputs) -> LocalPod:
         fields = {"metadata.name": f"{self.place.name}-{revision}-{number}", "metadata.namespace": self.place.namespace}
-        return evolve(pod, env=tuple(resolve(pod.variables, await self._inputs(revision, pod), fields)))
+        return evolve(pod, env=tuple(resolve(pod.variables, inputs, fields)))
 
     async def _inputs(self, revision: RevisionId, pod: LocalPod) -> Inputs:
         wanted = references(pod.variables)

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import time
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Callable
 from contextlib import closing
+from functools import cache
+from pathlib import Path
 
 from attrs import evolve
 
@@ -21,34 +23,42 @@ from bluegreen.ports.masking import as_displayed, redactor
 
 
 async def masked_lines(place: Place, lines: AsyncIterator[LogLine]) -> AsyncIterator[LogLine]:
-    """Yield the lines without secrets. One notice replaces the lines of a revision whose secrets cannot be read."""
+    """Yield the lines without secrets. One notice replaces the lines of a replica whose secrets are unknown."""
     values = set[str]()
     mask = redactor({})
     read_at_s: dict[RevisionId, float] = {}
-    unreadable = set[RevisionId]()
+    hidden: dict[RevisionId, Callable[[Path], str]] = {}
+    noticed = set[Path]()
     async for line in lines:
         revision = line.log.revision
         if time.monotonic() >= read_at_s.get(revision, 0) + TIMESTAMP_DELAY_S:  # a restart may bring a rotated value
             read_at_s[revision] = time.monotonic()
-            try:
-                if added := await _secret_values(place, revision) - values:
-                    values |= added
-                    mask = redactor({value: value for value in values})
-                unreadable.discard(revision)
-            except BackendError as error:
-                if revision not in unreadable:
-                    yield evolve(line, text=f"(not shown, because the secrets to mask cannot be read: {error})")
-                unreadable.add(revision)
-        if revision not in unreadable:
+            current, hidden[revision] = await _read_secrets(place, revision)
+            if current - values:
+                values |= current
+                mask = redactor({value: value for value in values})
+        if cause := hidden[revision](line.log.path):
+            if line.log.path not in noticed:
+                yield evolve(line, text=f"(not shown, because {cause})")
+            noticed.add(line.log.path)
+        else:
+            noticed.discard(line.log.path)
             plain = as_displayed(line.text)  # a color inside a secret would hide it, until the color is removed
             masked = mask(plain)
             yield evolve(line, text=mask(line.text) if masked == plain else masked)
 
 
-async def _secret_values(place: Place, revision: RevisionId) -> set[str]:
+async def _read_secrets(place: Place, revision: RevisionId) -> tuple[set[str], Callable[[Path], str]]:
+    """Return the values to mask, and a function that says why a log cannot be masked with them, or returns ""."""
     directory = SecretCopies(place).external_directory()
-    with closing(StateStore(place)) as store:
-        stored = read_settings(store, revision) or store.revision(revision)
-        pod = read_pod(stored.template, command=("unused",))[0] if stored else None
-        launcher = Launcher(place, store, DirectorySecrets(directory) if directory else None)
-        return await launcher.secret_values(revision, pod)
+    try:
+        with closing(StateStore(place)) as store:
+            stored = read_settings(store, revision) or store.revision(revision)
+            pod = read_pod(stored.template, command=("unused",))[0] if stored else None
+            launcher = Launcher(place, store, DirectorySecrets(directory) if directory else None)
+            known = await launcher.known_values(revision, pod)
+    except BackendError as error:
+        unreadable = f"the secrets to mask cannot be read: {error}"
+        return set(), lambda _log: unreadable
+    changed = "a secret has changed since the replica started, and its earlier value cannot be masked. Read {}"
+    return known.values, cache(lambda log: "" if known.covers(log) else changed.format(log))

@@ -106,8 +106,8 @@ class ReplicaSupervisor:
 
     # Private.
 
-    async def _launch(self, row: ReplicaRow) -> Launch:
-        return await self._launcher.launch(self._revision, self._pod, row)
+    async def _launch(self, row: ReplicaRow, *, is_start: bool = False) -> Launch:
+        return await self._launcher.launch(self._revision, self._pod, row, is_start=is_start)
 
     def _processes(self, row: ReplicaRow, main: Process | None = None) -> ReplicaProcesses:
         return ReplicaProcesses(main or row.process, row.marker, self._log)
@@ -154,7 +154,6 @@ class ReplicaSupervisor:
         previous = row.port if self._gateways is not None and row.crashes <= 1 else 0
         number, reserved = reserve_port(self._place, self._store, previous)
         port.enter_context(reserved)
-        self._log_from = self._log.stat().st_size if exists(self._log) else 0
         self._store.update(
             row,
             port=number,
@@ -167,7 +166,8 @@ class ReplicaSupervisor:
         if marked is None or marked.leaving:
             return
         try:
-            start = await self._launch(marked)
+            start = await self._launch(marked, is_start=True)
+            self._log_from = self._log.stat().st_size if exists(self._log) else 0
             started = spawn(start.argv, start.env, folder=start.folder, log=self._log)
         except (OSError, ValueError, BackendError) as error:
             failure = error.strerror if isinstance(error, OSError) else str(error)
@@ -221,7 +221,7 @@ class ReplicaSupervisor:
 
         Without `has_run`, it could not be started. Without `by_itself`, it was stopped for a failed probe.
         """
-        mask = await self._launcher.masking(self._revision.id, self._pod)
+        mask = await self._launcher.masking(self._revision.id, self._pod, self._log if has_run else None)
         before = self._row() or row  # a retry may have reset the count in the meantime
         crashes = 1 if age_s(row.started_at) > BACKOFF_RESET_AFTER_S else before.crashes + 1
         cause = mask(cause) or cause
@@ -234,6 +234,8 @@ class ReplicaSupervisor:
             last = logs.last_line(self._log, mask)
             output = logs.last_lines(self._log, self._log_from, mask=mask)
             report = f"{reason}; its last output:\n{output}" if output else f"{reason}, with no output"
+            if not output and logs.last_lines(self._log, self._log_from):
+                report = f"{reason}; its output cannot be masked, and is only in {self._log}"
         if crashes > 1:
             reason = f"crash loop: {reason}"
         wait_s = restart_delay_s(crashes)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
 
 from attrs import frozen
@@ -18,6 +19,7 @@ from bluegreen.backends.local.state.log_files import (
 )
 from bluegreen.backends.local.state.state_dir import Place
 from bluegreen.core.spec import RevisionId
+from bluegreen.io.paths import exists
 
 _NAME = re.compile(r"(?P<revision>[^/]+)-(?P<number>\d+)\.log")
 _UNPRINTABLE = re.compile(r"\x1b\[[0-9;]*[A-Za-z]|[^\t\x20-\x7e\u00a0-\U0010ffff]")
@@ -69,9 +71,43 @@ def last_lines(
     return mask("\n".join([line for line in written if line.strip()][-lines:]))[-characters:]
 
 
+def begin(path: Path, inputs: str) -> None:
+    """Prepare a log for a start with the secrets that have the fingerprint `inputs`, and that have no copy.
+
+    Output from a start with other values could never be masked, so it is moved to `PATH.earlier`, which nothing reads.
+    """
+    if inputs == inputs_of(path):
+        return
+    with suppress(OSError), unrotated(path):  # a full disk must not prevent a start. The log then stays hidden
+        _inputs_path(path).unlink(missing_ok=True)
+        if exists(path):
+            for source, target in ((older_log(path), older_log(_earlier_log(path))), (path, _earlier_log(path))):
+                times_path(source).unlink(missing_ok=True)
+                with suppress(FileNotFoundError):
+                    source.replace(target)
+            older_log(path).touch(0o600)  # a reader that follows the log sees a rotation
+        _inputs_path(path).write_text(inputs)
+
+
+def inputs_of(path: Path) -> str:
+    """Return the fingerprint that `begin` has noted for all output in a log, or ""."""
+    with suppress(OSError, ValueError):
+        return _inputs_path(path).read_text()
+    return ""
+
+
+def _inputs_path(path: Path) -> Path:
+    return path.with_name(path.name + ".inputs")
+
+
+def _earlier_log(path: Path) -> Path:
+    return path.with_name(path.name + ".earlier")
+
+
 def remove(place: Place, revision: RevisionId) -> None:
     """Delete the logs of a revision."""
     for log in replica_logs(place, revision):
-        for path in (log.path, older_log(log.path)):
+        earlier = _earlier_log(log.path)
+        for path in (_inputs_path(log.path), earlier, older_log(earlier), log.path, older_log(log.path)):
             path.unlink(missing_ok=True)
             times_path(path).unlink(missing_ok=True)
