@@ -415,7 +415,10 @@ async def test_the_replicas_of_a_revision_take_turns() -> None:
 
 @pytest.mark.search
 @pytest.mark.parametrize("rule", metrics.RULES)
-async def test_it_keeps_the_rules_for_metric_providers(rule: str) -> None:
+async def test_it_keeps_the_rules_for_metric_providers(rule: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    # Each generator has its own session, and Linux shares the processors by session. Fifty would stall all other tests.
+    monkeypatch.setattr(metrics, "CONCURRENCY", 6)
+
     async def handler(request: web.Request) -> web.Response:
         return web.Response(status=int(request.query.get("status", "200")))
 
@@ -442,6 +445,6 @@ async def test_it_keeps_the_rules_for_metric_providers(rule: str) -> None:
                 },
                 permanent={"not the rollout's own", "a header needs a name without spaces"},
                 secret="s3cret",
-                limit_s=WITHIN_S,  # one rule starts fifty interpreters at once
+                limit_s=WITHIN_S,  # one rule starts several interpreters at once
             ),
         )
