@@ -8,6 +8,7 @@ from unittest.mock import AsyncMock
 import pytest
 from attrs import evolve
 
+from bluegreen.backends.kubernetes.cache.informer import Informers
 from bluegreen.backends.kubernetes.client.errors import Forbidden, NotFound, NotInstalled
 from bluegreen.backends.kubernetes.client.kinds import ROLLOUT
 from bluegreen.client.job.job import ROLLBACK_TIMEOUT_S, Job, JobOptions
@@ -40,7 +41,7 @@ def template(image="v2", **pod):
 
 async def object_job(api, kind, document, rollout, options, output):
     """Return the job that applies `document`, as `run` does once it has checked the files."""
-    opened = SimpleNamespace(api=api, caches=None)
+    opened = SimpleNamespace(api=api, caches=Informers(api))
     store = SimpleNamespace(secrets=None, home=None, connection=AsyncMock(return_value=opened))
     client = client_of(ControlledRollout(store, kind, rollout.name, rollout.namespace))
     rollout = evolve(rollout, template=document["spec"].get("template") or rollout.template)
@@ -59,6 +60,8 @@ def published(play):
 
 class Scripted:
     """An API server with one Rollout, whose release of v2 is in progress, and a Deployment."""
+
+    live = True
 
     def __init__(self, *, ref=False):
         spec = {"workloadRef": {"kind": "Deployment", "name": "shop"}} if ref else {"template": template()}

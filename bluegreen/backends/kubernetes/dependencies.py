@@ -96,7 +96,7 @@ class ClusterDependencies:
         if not text:
             return DependencyState(name, namespace, "is a Rollout object that bluegreen's controller has not started")
         record = load_record(str(text))
-        rollout = _declared(body)
+        rollout = outline_of(body)
         workloads = await self._workloads(rollout, record)
         if RolloutStatus.of(body).seen and record.current and rollout.workload_ref is None:
             workloads = evolve(workloads, template=record.current)  # the controller has parsed this very spec
@@ -121,7 +121,7 @@ class ClusterDependencies:
     async def _workloads(self, rollout: Rollout, record: Record | None) -> WorkloadsState:
         pods = self._pods[rollout.name, rollout.namespace]
         replica_sets = ReplicaSets(self._api, self._caches, rollout, drives=False, record=record)
-        return await replica_sets.observe_as_dependency(pods)
+        return await replica_sets.observe_replicas(pods)
 
 
 class _ObjectsForbidden(BackendError):
@@ -134,7 +134,7 @@ def _only_terminates(record: Record, workloads: WorkloadsState) -> bool:
     return is_released and all(state.id == record.stable or not state.replicas for state in workloads.revisions)
 
 
-def _declared(body: Object) -> Rollout:
+def outline_of(body: Object) -> Rollout:
     """Return a rollout with only the parts of a Rollout object that determine its declared revision."""
     metadata = body["metadata"]
     spec = body["spec"]

@@ -40,13 +40,15 @@ from bluegreen.backends.kubernetes.service_claims import check_claims
 from bluegreen.backends.kubernetes.services import is_missing, revision_selector, service_names
 from bluegreen.backends.kubernetes.waypoints import waypoint_warnings
 from bluegreen.backends.kubernetes.workloads.pod_logs import read_log, shown_containers
+from bluegreen.backends.kubernetes.workloads.replicasets import ReplicaSets
 from bluegreen.backends.kubernetes.workloads.workload_ref import KINDS
 from bluegreen.client.comparison.compare import compare
 from bluegreen.client.comparison.workload import released_template
 from bluegreen.client.stores.base import ManifestObject, NoSuchRollout, PrintedLine, RolloutHandle, RolloutStore
 from bluegreen.client.stores.cluster_calendars import ClusterCalendarStore
 from bluegreen.client.stores.secrets import check_secrets, secrets_in, warn_about_notify_secrets
-from bluegreen.core.snapshot import Key
+from bluegreen.core.record import Record
+from bluegreen.core.snapshot import Key, WorkloadsState
 from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.core.spec.identity import unverifiable_approvals
 from bluegreen.errors import BackendError, CommandError, PermanentBackendError, SpecError
@@ -405,6 +407,11 @@ class ControlledRollout(ClusterRollout):
     async def api(self) -> Api:
         """Return the client for the cluster, which has the user's own permissions."""
         return (await self._cluster.connection()).api
+
+    async def replicas(self, rollout: Rollout, record: Record) -> WorkloadsState:
+        """Return the replica counts of the revisions. This reads only ReplicaSets and the `workloadRef` workload."""
+        opened = await self._cluster.connection()
+        return await ReplicaSets(opened.api, opened.caches, rollout, drives=False, record=record).observe_replicas()
 
     async def revisions(self, rollout: Rollout, body: Object) -> Revisions:
         """Return the revisions of the Rollout object `body`. `rollout` needs only its names."""

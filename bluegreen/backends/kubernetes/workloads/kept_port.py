@@ -10,8 +10,8 @@ from contextlib import suppress
 from typing import Final
 
 from bluegreen.backends.kubernetes.client.api import Api
-from bluegreen.backends.kubernetes.client.kinds import REPLICA_SET, annotations_of
-from bluegreen.backends.kubernetes.workloads.pod_ports import TCP, Port, address_targets
+from bluegreen.backends.kubernetes.client.kinds import annotations_of
+from bluegreen.backends.kubernetes.workloads.pod_ports import TCP, Port
 from bluegreen.backends.kubernetes.workloads.revisions import ReplicaSetRevision
 from bluegreen.core.spec import Rollout
 from bluegreen.errors import BackendError
@@ -32,11 +32,11 @@ def kept_targets(rollout: Rollout, replica_sets: Sequence[ReplicaSetRevision]) -
 async def keep_target(
     api: Api, rollout: Rollout, replica_sets: Sequence[ReplicaSetRevision], targets: Sequence[Port]
 ) -> None:
-    """Store the port for `kept_targets` on every ReplicaSet, because any of them may be the last one left."""
-    for port, _ in address_targets(targets):
+    """Store the port for `kept_targets` on every revision, also a Deployment, because any may be the only one."""
+    for port, _ in targets:
         text = f"{rollout.strategy.active_service}:{port}"
         with suppress(BackendError):  # a rollback must not wait for this, and the next observation tries again
             for replica_set in reversed(replica_sets):
-                if not replica_set.referenced and annotations_of(replica_set.body).get(TARGET_PORT) != text:
+                if annotations_of(replica_set.body).get(TARGET_PORT) != text:
                     change = {"metadata": {"annotations": {TARGET_PORT: text}}}
-                    await api.patch(REPLICA_SET, rollout.namespace, replica_set.name, change)
+                    await api.patch(replica_set.kind, rollout.namespace, replica_set.name, change)

@@ -205,12 +205,14 @@ class ReplicaSets:
         running = {known.id: pods_of(known, pods) for known in listing.replica_sets}
         return await services.missing_ports(with_injected(ports, running))
 
-    async def observe_as_dependency(self, pods: TerminatingPods) -> WorkloadsState:
-        """Return what a rollout that waits for this one needs: the revisions, without addresses and reasons."""
+    async def observe_replicas(self, pods: TerminatingPods | None = None) -> WorkloadsState:
+        """Return the revisions without addresses, ports and reasons. Only with `pods` does this read any pod."""
         listing = await self._read()
         states = tuple(_state(replica_set, None, None, None) for replica_set in listing.replica_sets)
         is_alone = sum(bool(state.replicas) for state in states) <= 1  # otherwise the pods make no difference
-        terminating = await pods.read(self._api, self._rollout, listing.replica_sets) if is_alone else frozenset()
+        terminating = frozenset[RevisionId]()
+        if pods is not None and is_alone:
+            terminating = await pods.read(self._api, self._rollout, listing.replica_sets)
         return WorkloadsState(listing.declared, states, terminating=terminating, _hash=short_stored_hash)
 
     def is_up_to_date(self) -> bool:

@@ -3,10 +3,15 @@
 import pytest
 
 from bluegreen.backends.kubernetes.client.errors import NotFound
+from bluegreen.backends.kubernetes.client.kinds import DEPLOYMENT
+from bluegreen.backends.kubernetes.workloads.kept_port import keep_target, kept_targets
 from bluegreen.backends.kubernetes.workloads.live_services import LiveServices
 from bluegreen.backends.kubernetes.workloads.pod_ports import PodPorts, address_port
+from bluegreen.backends.kubernetes.workloads.revisions import ReplicaSetRevision
 from bluegreen.core.spec import RolloutPolicy, RouterSpec
 from tests.backends.kubernetes.replicasets import rollout_of
+from tests.controller.simulated.api import SimulatedApi
+from tests.controller.simulated.server import Server
 
 HTTP = {"name": "http", "containerPort": 8080}
 
@@ -93,3 +98,15 @@ async def test_a_revision_lacks_a_port_that_another_has(targets, old, new, revis
 )
 async def test_each_router_has_its_own_services(kind, options, services, revisions):
     assert await lacking(services, pod(8080), pod(9090), kind, options) == revisions
+
+
+async def test_a_deployment_that_is_the_only_revision_keeps_the_port() -> None:
+    api = SimulatedApi(Server())
+    rollout = rollout_of("default")
+    await api.create(DEPLOYMENT, "default", {"metadata": {"name": "shop"}, "spec": {}})
+
+    async def revisions():
+        return [ReplicaSetRevision("abc", 0, "{}", await api.get(DEPLOYMENT, "default", "shop"), DEPLOYMENT)]
+
+    await keep_target(api, rollout, await revisions(), [(8080, "TCP")])
+    assert kept_targets(rollout, await revisions()) == [(8080, "TCP")]
