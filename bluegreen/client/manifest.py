@@ -5,13 +5,17 @@ from __future__ import annotations
 import os
 from collections.abc import Sequence
 
+from attrs import evolve
+
 from bluegreen.client.output import ProgressOutput
 from bluegreen.client.stores.base import ManifestObject, RolloutStore
 from bluegreen.client.stores.selection import KUBERNETES
 from bluegreen.core import commands
 from bluegreen.core.spec import Rollout
+from bluegreen.core.spec.config_maps import config_maps_in
 from bluegreen.errors import CommandError
 from bluegreen.manifests import Loaded, read
+from bluegreen.manifests.dependency_check import dependencies_of, key_of
 from bluegreen.manifests.syntax.source import DEFAULT_NAMESPACE
 from bluegreen.manifests.warning_groups import grouped_warnings
 
@@ -48,7 +52,16 @@ def select_rollouts(files: Sequence[str], rollouts: Sequence[Rollout], name: str
             raise CommandError(f"{name} is a file, not a rollout name: put -f before each file")
         declared = ", ".join(rollout.name for rollout in rollouts)
         raise CommandError(f"no rollout named {name} in {', '.join(files)}; choose from: {declared}")
-    return selected
+    keys = {key_of(rollout) for rollout in selected}
+    later = [other for other in rollouts if key_of(other) not in keys or keys & dependencies_of(other).keys()]
+    return [_with_later_readers(rollout, later) for rollout in selected]
+
+
+def _with_later_readers(rollout: Rollout, later: Sequence[Rollout]) -> Rollout:
+    """Note the ConfigMaps whose change would release a `later` rollout before its own pod template arrives."""
+    others = (other for other in later if other.namespace == rollout.namespace and other is not rollout)
+    readers = {name: other.name for other in others for name in config_maps_in(other.template)}
+    return evolve(rollout, _later_readers=readers) if readers else rollout
 
 
 def objects_for(store: RolloutStore, rollout: Rollout, loaded: Loaded) -> list[ManifestObject]:

@@ -6,16 +6,19 @@ became stable before the one that it leaves.
 
 from __future__ import annotations
 
+from itertools import zip_longest
+
 from attrs import evolve, frozen
 
 from bluegreen.core.attempts import attempts
+from bluegreen.core.changes import change_note
 from bluegreen.core.record import EntryKind, Healthy, Record, has_ended, has_failed, is_undo_target, rejection_of
 from bluegreen.core.record.stable_order import is_earlier, stable_before
 from bluegreen.core.release_variables import container_images
 from bluegreen.core.retirement import unfit_reason
 from bluegreen.core.snapshot import RevisionState, WorkloadsState
 from bluegreen.core.spec import RevisionId, Rollout
-from bluegreen.core.spec.config_maps import config_maps_in, mark_in, with_mark
+from bluegreen.core.spec.config_maps import config_maps_in, mark_in, undo_mark, with_mark
 from bluegreen.errors import IllegalCommand, StaleCommand
 
 
@@ -169,18 +172,23 @@ def rolled_back(
         raise refusal(f"{problem}: {reason}. {remedy}", record, workloads)
     template = chosen.template
     if (chosen._config or workloads._config) and config_maps_in(template):
-        template = with_mark(template, _mark(rollout, chosen.id, record, workloads))
+        mark = undo_mark(template, chosen.id, f"{workloads.template}/{record.attempt}", workloads._originals)
+        template = with_mark(template, mark_in(rollout.template) if chosen.id == workloads.template else mark)
     return evolve(rollout.with_template(template), forced_revision=chosen.id if reason else None)
 
 
-def _mark(rollout: Rollout, target: RevisionId, record: Record, workloads: WorkloadsState) -> str:
-    """Return the annotation that names the target, because several revisions may have its pod template.
+def undone_config_maps(workloads: WorkloadsState) -> list[str]:
+    """Return the ConfigMaps that still have the values which an `undo` overrules."""
+    return [name for name, digest in workloads._config.items() if workloads._originals.get(name, digest) != digest]
 
-    The rest tells this undo from an earlier one to the same revision, whose mark may still be in the spec.
-    """
-    return (
-        mark_in(rollout.template) if target == workloads.template else f"{target}/{workloads.template}/{record.attempt}"
-    )
+
+def require_corrected(workloads: WorkloadsState) -> None:
+    """Raise `IllegalCommand` if a change of the image alone would also release values that were undone."""
+    if names := ", ".join(undone_config_maps(workloads)):
+        raise IllegalCommand(
+            f"cannot set the image: ConfigMap {names} still has the values that were undone, and the new revision "
+            "would get them. Correct them first, or apply your manifest with the new image"
+        )
 
 
 def config_warnings(undone: WorkloadsState, chosen: RevisionState, record: Record) -> list[str]:
@@ -193,7 +201,11 @@ def config_warnings(undone: WorkloadsState, chosen: RevisionState, record: Recor
     ]
     if lost and not chosen.available:
         raise refusal(f"cannot roll back to {described(chosen)}: {lost[0]}. Restore it if you can", record, undone)
-    return [*lost, *undone._undo_warnings]
+    kept = [
+        f"ConfigMap {name} keeps its newer values, and the next release will have them: correct it first"
+        for name in undone_config_maps(undone)
+    ]
+    return [*lost, *kept, *undone._undo_warnings]
 
 
 def with_undo(stored: Rollout, read: Rollout, undone: Rollout) -> Rollout:
@@ -216,9 +228,12 @@ def stale_undo(rollout: Rollout) -> StaleCommand:
 def refusal(problem: str, record: Record, workloads: WorkloadsState) -> IllegalCommand:
     """Return the error for an `undo` that is refused. It lists the revisions from which an operator can choose."""
     lines = [f"{problem}. To choose a revision, use undo --to-revision N. Known revisions:"]
-    for state in _newest_first(workloads):
+    states = _newest_first(workloads)
+    contents = [(state.template, state._config) if state.template else None for state in states]
+    for state, content, older in zip_longest(states, contents, contents[1:]):
         images = ", ".join(container_images(state.template).values()) or "image unknown"
-        lines.append(f"  {described(state)}  {images}  {outcome(record, state.id)}")
+        note = change_note(older, content)
+        lines.append(f"  {described(state)}  {images}{note and f' ({note})'}  {outcome(record, state.id)}")
     return IllegalCommand("\n".join(lines if workloads.revisions else [problem]))
 
 

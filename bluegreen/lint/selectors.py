@@ -36,14 +36,20 @@ def unswitched_service(context: Surroundings) -> Iterator[Hit]:
 
 
 def helm_selector(context: Surroundings) -> Iterator[Hit]:
-    """Find a selector that both a Helm chart and a router write. In a cluster's objects, it may be the router's."""
+    """Find a selector that both a Helm chart and a router write."""
     switched = switched_services(context.rollout)
     for service in context.beside("Service") if context.complete else ():
-        labels = service.at("metadata", "labels")
-        in_chart = labels.at("helm.sh/chart").text or labels.strings().items() >= HELM_LABEL.items()
         selector = service.at("spec", "selector")
-        if in_chart and selector.value and name_of(service) in switched and not service.at("metadata", "uid").value:
+        if selector.value and name_of(service) in switched and _is_rendered_by_helm(service):
             yield Hit(selector, {"name": name_of(service)})
+
+
+def _is_rendered_by_helm(obj: Part) -> bool:
+    """Return True for an object of a chart, unless it was read from a cluster, where a router may have changed it."""
+    if obj.at("metadata", "uid").value:
+        return False
+    labels = obj.at("metadata", "labels").strings()
+    return "helm.sh/chart" in labels or labels.items() >= HELM_LABEL.items()
 
 
 def min_available(context: Surroundings) -> Iterator[Hit]:

@@ -7,14 +7,15 @@ from typing import Any
 
 import pytest
 
-from bluegreen.backends.kubernetes.client.kinds import CONFIG_MAP, HASH_LABEL, REPLICA_SET, ROLLOUT
+from bluegreen.backends.kubernetes.client.kinds import CONFIG_MAP, DEPLOYMENT, HASH_LABEL, REPLICA_SET, ROLLOUT
+from bluegreen.controller.install.rbac import user_roles
 from bluegreen.core.exit_code import Exit
 from tests.contract.accounts import forbidden
 from tests.contract.edited import edited
 from tests.contract.manifest import ERROR_RATE, NAME, SETTINGS, VERSIONED
 from tests.contract.modes import scenario
 from tests.contract.shop import COLD, WARM, Shop
-from tests.contract.users import PROCESS
+from tests.contract.users import PROCESS, ControllerUser
 
 READS = {"container": {"envFrom": [{"configMapRef": {"name": SETTINGS}}]}}
 """With these fields, the pods read a ConfigMap that is not in the manifest."""
@@ -327,9 +328,66 @@ async def test_the_mark_of_an_undo_ends_with_the_next_release(shop: Shop) -> Non
         await shop.sync(build, mode=mode, config_map=VERSIONED, **WARM)
         await live(shop, build + mode)
     assert await shop.undo() == Exit.OK
-    for build in ("v3", "v1"):
-        assert await shop.user.set_image(f"shop:{build}", "--until", "healthy") == Exit.OK
+    await shop.sync("v3", mode="b")
+    await live(shop, "v3b")
+    assert await shop.user.set_image("shop:v1", "--until", "healthy") == Exit.OK
     assert shop.served == ["v1a", "v2b", "v1a", "v3b", "v1b"]
+
+
+@scenario(needs="a CI job on a cluster")
+async def test_set_image_is_refused_until_the_undone_values_are_corrected(shop: Shop) -> None:
+    for build, mode in (("v1", "good"), ("v2", "bad")):
+        await shop.sync(build, mode=mode, config_map=VERSIONED, **WARM)
+        await live(shop, build + mode)
+    assert await shop.undo() == Exit.OK
+    assert await shop.user.set_image("shop:v1", "--until", "healthy") == Exit.OK
+    assert await shop.user.set_image("shop:v3", "--until", "healthy") == Exit.BAD_INPUT
+    await shop.settle()
+    await shop.world.configure("good")
+    assert await shop.user.set_image("shop:v3", "--until", "healthy") == Exit.OK
+    assert shop.served == ["v1good", "v2bad", "v1good", "v3good"]
+
+
+@pytest.mark.parametrize("edit", ["before", "after"])
+@scenario(needs="a Rollout object")
+async def test_a_controller_that_has_missed_an_undo_releases_only_a_later_edit(shop: Shop, edit: str) -> None:
+    for build, mode in (("v1", "good"), ("v2", "bad")):
+        await shop.sync(build, mode=mode, config_map=VERSIONED, **WARM)
+        await live(shop, build + mode)
+    await shop.user.stop()
+    if edit == "before":
+        await shop.world.configure("edited")
+    await shop.undo(1, waits=False)
+    if edit == "after":
+        await shop.world.configure("edited")
+    await shop.user.start()
+    await live(shop, "v1edited" if edit == "after" else "v1good")
+    await shop.settle()
+    assert shop.served == ["v1good", "v2bad", "v1good", *(["v1edited"] if edit == "after" else [])]
+
+
+@scenario(needs=CONFIG)
+async def test_the_config_map_of_a_referenced_workload_is_released_and_undone(shop: Shop) -> None:
+    def refer(objects: dict) -> None:
+        spec = objects["Rollout"]["spec"]
+        workload.update(replicas=0, selector=spec["selector"], template=spec.pop("template"))
+        spec["workloadRef"] = {"apiVersion": "apps/v1", "kind": "Deployment", "name": "web"}
+
+    workload: dict[str, Any] = {}
+    manifest = edited(shop, "v1", refer, **READS, **COLD)
+    await shop.world.configure("good", **VERSIONED)
+    await shop.world.create(DEPLOYMENT, {"metadata": {"name": "web"}, "spec": workload})
+    await shop.user.sync(manifest)
+    await live(shop, "v1good")
+    await shop.world.configure("bad")
+    await live(shop, "v1bad")
+    await replace_pods(shop, "v1")
+    assert shop.served == ["v1good", "v1bad"]
+    if isinstance(shop.user, ControllerUser):  # only there does `undo` edit the workload
+        assert await shop.undo() == Exit.OK
+    else:
+        await shop.world.configure("good")
+    await live(shop, "v1good")
 
 
 @scenario(needs=CONFIG)
@@ -367,6 +425,9 @@ async def test_a_status_is_no_success_while_a_stopped_controller_has_not_seen_a_
     await shop.sync("v1", mode="a", config_map=VERSIONED)
     await live(shop, "v1a")
     await shop.user.stop()
-    assert await shop.user.cli("status", "--timeout", "5") == Exit.OK
-    await shop.world.configure("b")
-    assert await shop.user.cli("status", "--timeout", "5") == Exit.TIMED_OUT
+    (viewer,) = (role for role in user_roles(shop.namespace) if role["metadata"]["name"] == "rollout-viewer")
+    verbs = {verb for rule in viewer["rules"] if CONFIG_MAP.plural in rule["resources"] for verb in rule["verbs"]}
+    for mode, code in (("a", Exit.OK), ("b", Exit.TIMED_OUT)):
+        await shop.world.configure(mode)
+        with forbidden(shop, CONFIG_MAP, lambda ask: ask.verb not in verbs):
+            assert await shop.user.cli("status", "--timeout", "5") == code

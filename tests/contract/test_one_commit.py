@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import asyncio
+import json
 from itertools import permutations
+from pathlib import Path
 
 import pytest
 import yaml
@@ -11,9 +13,10 @@ import yaml
 from bluegreen.backends.kubernetes.client.kinds import ROLLOUT, ROLLOUT_POLICY, SERVICE
 from bluegreen.core.exit_code import Exit
 from tests.contract.edited import edited
-from tests.contract.manifest import NAME, VERSIONED
+from tests.contract.manifest import NAME, PREVIEW, VERSIONED
 from tests.contract.modes import scenario
-from tests.contract.shop import WARM, Shop
+from tests.contract.shop import COLD, WARM, Shop
+from tests.contract.users import ControllerUser
 
 ORDERS = {"-".join(order): order for order in permutations(("ConfigMap", "Rollout", "RolloutPolicy"))}
 
@@ -132,3 +135,34 @@ async def test_the_policy_of_an_existing_rollout_holds_no_other(shop: Shop) -> N
     await shop.world.create(SERVICE, service)
     await shop.user.sync(edited(shop, "w1", as_worker))
     await shop.has(2, "w1")
+
+
+def with_worker(shop: Shop, build: str, mode: str, *, is_after: bool) -> Path:
+    """Write a manifest that also has the rollout `worker`, which reads the same ConfigMap, with the image `wBUILD`."""
+    path = shop._write(build, {"mode": mode, "migration": True, **COLD})
+    bodies = list(yaml.safe_load_all(path.read_text()))
+    text = json.dumps([body for body in bodies if body["kind"] in ("Service", "RolloutPolicy", "Rollout")])
+    for old, new in ((f"{NAME}:", f"{NAME}:w"), (f'"{NAME}"', '"worker"'), (PREVIEW, "worker-preview")):
+        text = text.replace(old, new)
+    *services, policy, rollout = json.loads(text)
+    del rollout["spec"]["template"]["metadata"]["annotations"]  # the world makes only the pods of the shop ready
+    policy["spec"] |= {"after": [{"name": NAME}]} if is_after else {}
+    path.write_text(yaml.safe_dump_all([*bodies, *services, policy, rollout]))
+    return path
+
+
+@pytest.mark.parametrize("how", ["together", "only one", "in order"])
+@scenario(needs="a CI job on a cluster")
+async def test_a_job_gives_no_other_rollout_new_values_before_its_new_image(shop: Shop, how: str) -> None:
+    first = with_worker(shop, "v1", "a", is_after=False)
+    if isinstance(shop.user, ControllerUser):  # a job applies no policy there
+        await shop.user.sync(first)
+    assert await shop.user.run(first) == Exit.OK
+    manifest = with_worker(shop, "v2", "b", is_after=how == "in order")
+    if how == "in order" and isinstance(shop.user, ControllerUser):
+        after = {"spec": {"after": [{"name": NAME}]}}
+        await shop.world._api.patch(ROLLOUT_POLICY, shop.namespace, "worker", after)
+    code = await shop.user.run(manifest, *([NAME] if how == "only one" else []))
+    await shop.settle()
+    released = {"v2b", "wv2b"} if how == "together" else set()
+    assert (code, set(shop.world.migrations())) == (Exit.OK if released else Exit.BAD_INPUT, {"v1a", "wv1a", *released})

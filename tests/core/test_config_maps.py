@@ -8,8 +8,15 @@ from attrs import evolve
 from bluegreen.core.record import Rejection
 from bluegreen.core.rejections import declared_rejection, with_digests
 from bluegreen.core.snapshot import RevisionState, WorkloadsState
-from bluegreen.core.spec.config_maps import application_of, config_maps_in, mark_in, with_config_maps, with_mark
-from bluegreen.core.undo import config_warnings, rolled_back
+from bluegreen.core.spec.config_maps import (
+    application_of,
+    config_maps_in,
+    mark_in,
+    originals_at_undo,
+    with_config_maps,
+    with_mark,
+)
+from bluegreen.core.undo import config_warnings, refusal, require_corrected, rolled_back
 from bluegreen.errors import IllegalCommand
 from tests.support.worlds import V1, V2, V3, healthy, released
 
@@ -111,3 +118,25 @@ def test_an_undo_refuses_a_stopped_revision_that_has_lost_its_values_and_warns_o
         config_warnings(workloads, stopped, record)
     (warning,) = config_warnings(workloads, evolve(stopped, replicas=1, available=1), record)
     assert "settings.copy" in warning
+
+
+def test_an_undo_notes_the_values_that_it_overrules_and_they_hold_back_a_new_image():
+    play = released()
+    target = RevisionState(V1, 1, 0, 0, "", template=TEMPLATE, _config={"volume": "good"})
+    workloads = WorkloadsState(V2, (target,), _originals={"volume": "bad", "main-env": "x", "unread": "y"})
+    template = rolled_back(play.rollout, target, play.memory, workloads).template
+    assert (originals_at_undo(template), originals_at_undo(TEMPLATE)) == ({"volume": "bad", "main-env": "x"}, {})
+    undone = evolve(workloads, template=V1, _config=target._config)
+    with pytest.raises(IllegalCommand, match="ConfigMap volume "):
+        require_corrected(undone)
+    assert len(config_warnings(undone, target, play.memory)) == 1
+    require_corrected(evolve(undone, _originals={"volume": "good"}))
+
+
+def test_a_refused_undo_tells_revisions_with_the_same_image_apart():
+    states = tuple(
+        RevisionState(revision, number, 0, 0, "", template=TEMPLATE, _config={"volume": revision})
+        for number, revision in enumerate((V1, V2), 1)
+    )
+    _, newer, older = str(refusal("no", released().memory, WorkloadsState(V2, states))).splitlines()
+    assert ("ConfigMap volume" in newer, "ConfigMap" in older) == (True, False)

@@ -202,7 +202,7 @@ def test_a_live_revision_that_was_deleted_during_an_outage_gets_its_remedy() -> 
 @pytest.mark.parametrize(
     "advice",
     [
-        "Use retry to start a new attempt, or apply a different pod template",
+        "Use retry to start a new attempt, or release a fix",
         "Use abort to roll back, or promote --full to accept the new revision",
         "Use promote --full to send traffic to revision bbb",
         "Use promote to measure again, approve --gate check to continue, or abort to roll back",

@@ -17,6 +17,7 @@ from bluegreen.backends.kubernetes.workloads.config_maps import (
     digest_of,
     manifest_config_maps,
     read_existing,
+    versioned_choice,
 )
 from bluegreen.backends.kubernetes.workloads.replicasets import ReplicaSets
 from bluegreen.backends.kubernetes.workloads.template_match import as_applied
@@ -40,18 +41,25 @@ class ConfigMapChange:
 
     @staticmethod
     async def read(api: Api, rollout: Rollout) -> ConfigMapChange:
-        """Compare the manifest with the cluster. Raises `SpecError` for a change that the cluster would refuse."""
+        """Compare the manifest with the cluster. Raises `SpecError` for a change that cannot be made safely."""
         declared = manifest_config_maps(rollout, await _template_of(api, rollout)) if rollout._config_maps else {}
         live = await read_existing(api, rollout.namespace, declared)
         change = ConfigMapChange(api, rollout.namespace, as_written(declared, live), live)
         if problems := [problem for name, obj in change.declared.items() for problem in _problems(name, obj)]:
             raise SpecError(problems)
-        if immutable := [name for name in change.replaced if change.live[name].get("immutable")]:
-            remedy = "give it a new name, in the pod template too"
-            raise SpecError(
-                [Problem(("ConfigMap", name), "it is immutable in the cluster", remedy) for name in immutable]
-            )
+        if problems := list(change._conflicts(rollout)):
+            raise SpecError(problems)
         return change
+
+    def _conflicts(self, rollout: Rollout) -> Iterator[Problem]:
+        for name in self.replaced:
+            path = ("ConfigMap", name)
+            if self.live[name].get("immutable"):
+                yield Problem(path, "it is immutable in the cluster", "give it a new name, in the pod template too")
+            elif (other := rollout._later_readers.get(name)) and versioned_choice(self.declared[name]):
+                message = f"its change would also release {other}, which is not applied together with {rollout.name}"
+                remedy = "release them together and without after, or give it a new name, in the pod templates too"
+                yield Problem(path, message, remedy)
 
     @property
     def replaced(self) -> list[str]:
@@ -66,14 +74,14 @@ class ConfigMapChange:
         for name in sorted(self.declared.keys() - self.live.keys()):
             metadata = {"name": name, **self._metadata(name)}
             await self.api.create(CONFIG_MAP, self.namespace, {**self.declared[name], "metadata": metadata})
-        if versioned := [name for name in self.replaced if annotations_of(self.declared[name])[VERSIONED] == "true"]:
+        if versioned := [name for name in self.replaced if versioned_choice(self.declared[name])]:
             await self._keep_values(versioned, lacking_copies)
         for name, patch in patches.items():
             await self.api.patch(CONFIG_MAP, self.namespace, name, patch)
 
     async def _keep_values(self, names: list[str], lacking_copies: Callable[[], Awaitable[Collection[str]]]) -> None:
         """Make the ConfigMaps versioned with the values that they have, and wait until the revisions have copies."""
-        if shared := [name for name in names if annotations_of(self.live[name]).get(VERSIONED) != "true"]:
+        if shared := [name for name in names if not versioned_choice(self.live[name])]:
             await self._await_engine(names, lacking_copies)  # it must know the values that the pods read now
             for name in shared:
                 mark = {"metadata": {"annotations": {VERSIONED: "true"}}}
@@ -153,5 +161,5 @@ def _problems(name: str, config_map: Object) -> Iterator[Problem]:
         for entry, value in values.items():
             if not isinstance(value, str | None):
                 yield Problem(("ConfigMap", name, key, entry), "expected a string", "put the value in quotes")
-    if annotations_of(config_map)[VERSIONED] not in ("true", "false"):
+    if versioned_choice(config_map) is None:
         yield Problem(("ConfigMap", name, "metadata", "annotations", VERSIONED), 'expected "true" or "false" in quotes')

@@ -22,6 +22,7 @@ from bluegreen.core import commands
 from bluegreen.core.snapshot import WorkloadsState
 from bluegreen.core.spec import JSON, BlueGreen, RevisionId, Rollout, WorkloadRef
 from bluegreen.core.spec.config_maps import application_of, config_maps_in, mark_in, with_mark
+from bluegreen.core.undo import require_corrected
 from bluegreen.errors import BackendError, Conflict, IllegalCommand
 
 _ARGO_CD: Final = frozenset(
@@ -153,9 +154,12 @@ async def set_image(handle: RolloutHandle, image: str, container: str | None) ->
             evolve(edited.outline, template=edited.template, workload_ref=None), image, container
         )
         names = config_maps_in(edited.template)
-        if names and any(state._config for state in (await edited.workloads(handle)).revisions):
-            # They are part of the new revision's ID, so an account that may not read them is refused before the write.
-            await read_existing(edited.current.api, rollout.namespace, names)
+        if names and rollout.template != edited.template:
+            workloads = await edited.workloads(handle)
+            require_corrected(workloads)
+            if any(state._config for state in workloads.revisions):
+                # They are part of the new revision's ID, so an account that may not read them is refused now.
+                await read_existing(edited.current.api, rollout.namespace, names)
         with suppress(Conflict):
             return edited, await edited.patch(edited.template_field(rollout.template))
 

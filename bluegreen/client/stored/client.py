@@ -28,8 +28,10 @@ from bluegreen.core.python_gates import with_code_of
 from bluegreen.core.record import Record
 from bluegreen.core.snapshot import WorkloadsState
 from bluegreen.core.spec import RevisionId, Rollout
+from bluegreen.core.spec.config_maps import config_maps_in
 from bluegreen.core.spec.policy_version import POLICY_VERSION, policy_mismatch
 from bluegreen.core.spec.windows import Calendar
+from bluegreen.core.undo import require_corrected
 from bluegreen.core.verdict import Ending, Goal
 from bluegreen.engine.engine import Engine, declare_again
 from bluegreen.engine.validation import validate
@@ -152,6 +154,8 @@ class StoredClient(RecordWriter, Client):
             await self.handle.require_same_code(with_image(engine.rollout), engine.rollout)
             if with_image(engine.rollout).template == engine.rollout.template:
                 await self.handle.warn_of_changes(engine.rollout)
+            elif config_maps_in(engine.rollout.template):
+                require_corrected(await engine.backend.workloads.observe(engine.rollout))
             revision = await engine.change(with_image, by=user())
         self._rollout = None
         return revision, ()

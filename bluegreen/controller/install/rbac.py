@@ -113,13 +113,11 @@ def lease_rules(lease_name: str) -> Sequence[Object]:
     ]
 
 
-_VIEW: Final[Rights] = dict.fromkeys(
-    (
-        *(*_ROLLOUTS, ROLLOUT_POLICY, ANALYSIS_TEMPLATE, CLUSTER_ANALYSIS_TEMPLATE, ANALYSIS_RUN, EXPERIMENT),
-        *(REPLICA_SET, POD, DEPLOYMENT, RELEASE_CALENDAR, SERVICE, ENDPOINT_SLICE),
-    ),
-    READ,
-)
+_VIEW: Final[Rights] = {
+    **dict.fromkeys((*_ROLLOUTS, ROLLOUT_POLICY, ANALYSIS_TEMPLATE, CLUSTER_ANALYSIS_TEMPLATE, ANALYSIS_RUN), READ),
+    **dict.fromkeys((EXPERIMENT, REPLICA_SET, POD, DEPLOYMENT, RELEASE_CALENDAR, SERVICE, ENDPOINT_SLICE), READ),
+    CONFIG_MAP: "get",  # to find the declared revision, which a dead controller's status does not show
+}
 _PROMOTE: Final[Rights] = {_subresource(kind, "status"): "get patch" for kind in _ROLLOUTS}
 """`kubectl patch --subresource status` reads the subresource before it writes."""
 _EDIT: Final[Rights] = {
@@ -127,7 +125,7 @@ _EDIT: Final[Rights] = {
     **{_subresource(kind, "scale"): "get update patch" for kind in _ROLLOUTS},
     DEPLOYMENT: "update patch",  # to set or roll back the image when the template comes from `workloadRef`
     POD_TEMPLATE: "get list watch update patch",
-    CONFIG_MAP: "get create patch",  # to find the declared revision, and to apply the ConfigMaps in the files of `run`
+    CONFIG_MAP: "create patch",  # to apply the ConfigMaps in the files of `run`
 }
 USER_ROLES: Final[Mapping[str, tuple[Rights, ...]]] = {
     "rollout-viewer": (_VIEW,),

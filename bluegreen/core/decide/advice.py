@@ -28,7 +28,7 @@ from bluegreen.core.undo import fallback_of, has_stable_died
 
 FAILING_S = 2
 """Seconds for which an action must have been failing before the status message names it."""
-_RETRY = "Use retry to start a new attempt, or apply a different pod template"
+_RETRY = "Use retry to start a new attempt, or release a fix"
 
 
 def frozen_message(phase: Degraded) -> str:
@@ -55,7 +55,7 @@ def _way_forward(plan: Plan) -> str:
     if plan.record.waived() or not unserved_routers(plan.rollout, plan.snapshot):
         return f". {_RETRY}"
     return (
-        ", so live traffic reaches no replica. Restore the stable revision, apply a different pod template, "
+        ", so live traffic reaches no replica. Restore the stable revision, release a fix, "
         f"or use promote --full to send traffic to revision {plan.record.current}"
     )
 
@@ -86,7 +86,7 @@ def _whereabouts(plan: Plan, stable: RevisionId) -> tuple[Rollback, bool, str]:
     if plan.undo_target:
         return Rollback.SWITCHING, False, f"traffic returns to revision {plan.undo_target} once that has started"
     if not is_down and rejection_of(plan.record, stable):
-        text = f"traffic does not return to the undone revision {stable}. Use undo, or apply a different pod template"
+        text = f"traffic does not return to the undone revision {stable}. Use undo, or release a fix"
         return Rollback.BLOCKED, False, text
     if not is_down:
         return Rollback.SWITCHING, False, f"rolling traffic back to revision {stable} (waiting for {routers})"

@@ -66,6 +66,23 @@ def with_mark(template: Mapping[str, JSON], mark: str) -> Mapping[str, JSON]:
     return {**template, "metadata": {**metadata, "annotations": annotations} if annotations else metadata}
 
 
+def undo_mark(template: Mapping[str, JSON], target: str, occasion: str, originals: Mapping[str, str]) -> str:
+    """Return the mark of an `undo` to the revision `target`, because several revisions may have its pod template.
+
+    `occasion` tells this undo from an earlier one, whose mark may still be in the spec. The digests of the `originals`
+    tell a later edit from the undone values, even if no engine runs in between.
+    """
+    digests = ",".join(originals.get(name, "") for name in sorted(config_maps_in(template)))
+    return f"{target}/{occasion}={digests}"
+
+
+def originals_at_undo(template: Mapping[str, JSON]) -> dict[str, str]:
+    """Return the digests in the template's `undo_mark`, by name. The account of that `undo` may have read none."""
+    _, _, digests = mark_in(template).partition("=")
+    pairs = zip(sorted(config_maps_in(template)), digests.split(","), strict=False)
+    return {name: digest for name, digest in pairs if digest}
+
+
 def _metadata(obj: Mapping[str, JSON], kind: str) -> Mapping[str, str]:
     return next(mappings_at(obj, ("metadata", kind)), {})
 

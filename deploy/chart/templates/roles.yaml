@@ -45,6 +45,9 @@ rules:
 - apiGroups: [discovery.k8s.io]
   resources: [endpointslices]
   verbs: [get, list, watch]
+- apiGroups: ['']
+  resources: [configmaps]
+  verbs: [get]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -91,6 +94,9 @@ rules:
 - apiGroups: [discovery.k8s.io]
   resources: [endpointslices]
   verbs: [get, list, watch]
+- apiGroups: ['']
+  resources: [configmaps]
+  verbs: [get]
 - apiGroups: [argoproj.io]
   resources: [rollouts/status]
   verbs: [get, patch]
@@ -144,6 +150,9 @@ rules:
 - apiGroups: [discovery.k8s.io]
   resources: [endpointslices]
   verbs: [get, list, watch]
+- apiGroups: ['']
+  resources: [configmaps]
+  verbs: [get, create, patch]
 - apiGroups: [argoproj.io]
   resources: [rollouts/status]
   verbs: [get, patch]
@@ -159,7 +168,4 @@ rules:
 - apiGroups: ['']
   resources: [podtemplates]
   verbs: [get, list, watch, update, patch]
-- apiGroups: ['']
-  resources: [configmaps]
-  verbs: [get, create, patch]
 {{- end }}

@@ -16,7 +16,7 @@ from tests.views.test_rollout_view import NEW, NOW, OLD, PAUSED, ROLLOUT, look, 
 
 UNKNOWN = RevisionId("ccc")
 UNSUPERVISED = "revision ccc serves live traffic unsupervised, because the stored state does not know its replicas"
-RETRY = "Use retry to start a new attempt, or apply a different pod template"
+RETRY = "Use retry to start a new attempt, or release a fix"
 ABORTED = evolve(PAUSED, phase=Degraded(NEW, NOW, Reason.ABORTED, "aborted", ""))
 NO_ROLLBACK = f"aborted; revision aaa has nothing available, so traffic is not rolled back to it. {RETRY}"
 

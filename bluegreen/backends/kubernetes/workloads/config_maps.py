@@ -53,11 +53,16 @@ EMPTY: Final = digest_of({})
 """The digest that a missing optional ConfigMap has too, because pods cannot tell it from an empty one."""
 
 
+def versioned_choice(config_map: Object) -> bool | None:
+    """Return what a ConfigMap's annotation `VERSIONED` says, or None. Templates in Python write `True` and `False`."""
+    value = annotations_of(config_map).get(VERSIONED)
+    return {"true": True, "false": False}.get(value.lower()) if isinstance(value, str) else None
+
+
 def is_versioned(config_map: Object, rollout: Rollout, template: Mapping[str, JSON]) -> bool:
     """Return True if the user has shown that a ConfigMap, which `template` names, belongs to the release."""
-    choice = annotations_of(config_map).get(VERSIONED)
-    if choice in ("true", "false"):
-        return choice == "true"
+    if (choice := versioned_choice(config_map)) is not None:
+        return choice
     name = config_map["metadata"]["name"]
     if name in _ROOT_CERTIFICATES:
         return False
@@ -108,7 +113,7 @@ def as_written(declared: Mapping[str, Object], live: Mapping[str, Object]) -> di
     """Return the ConfigMaps of a manifest with their annotation: versioned, unless the file or the cluster opts out."""
     written = dict[str, Object]()
     for name, obj in declared.items():
-        has_opted_out = name in live and annotations_of(live[name]).get(VERSIONED) == "false"
+        has_opted_out = name in live and versioned_choice(live[name]) is False
         annotations = {VERSIONED: "false" if has_opted_out else "true", **annotations_of(obj)}
         written[name] = {**obj, "metadata": {**obj["metadata"], "annotations": annotations}}
     return written

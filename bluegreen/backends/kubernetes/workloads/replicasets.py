@@ -201,6 +201,7 @@ class ReplicaSets:
             state,
             _missing_ports=missing_ports,
             _config=listing.match.config(listing.declared).versioned,
+            _originals=listing.match.originals.digests,
             _undo_warnings=tuple(listing.match.undo_warnings(listing.declared)),
             _lost_copies=await self._config.lost(rollout, listing.match, listing.declared),
             _hold=self._config.awaited(listing.match, listing.declared),

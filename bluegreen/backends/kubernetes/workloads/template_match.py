@@ -28,7 +28,7 @@ from bluegreen.backends.kubernetes.workloads.revision_config import RevisionConf
 from bluegreen.backends.kubernetes.workloads.revisions import ReplicaSetRevision
 from bluegreen.core.record import Record
 from bluegreen.core.spec import JSON, RevisionId, Rollout
-from bluegreen.core.spec.config_maps import checksums_in, config_maps_in, mark_in, with_mark
+from bluegreen.core.spec.config_maps import checksums_in, config_maps_in, mark_in, originals_at_undo, with_mark
 
 _BY_PLUGIN: Final = "plugin"
 """Identifies an undo by Argo's plugin, which copies the ReplicaSet's template and adds nothing."""
@@ -153,15 +153,13 @@ class TemplateMatch:
         return evolve(own, copied=own.copied | copied)
 
     def undo_warnings(self, revision: RevisionId) -> Iterator[str]:
-        """Say which ConfigMaps an undo to `revision`, which is declared, does not restore or does not change."""
+        """Say which ConfigMaps an undo to `revision`, which is declared, does not restore."""
         config = next((other.config for other in self.known if other.id == revision), RevisionConfig())
         current = self.originals.digests_for(self.template)
         for name in self.names:
             is_same = name in current and current[name] == config.digests.get(name)
-            is_restored = name in config.copied and name not in config.edited
-            if is_restored and name in self.originals.digests and not is_same:
-                yield f"ConfigMap {name} keeps its newer values, and the next release will have them: correct it first"
-            elif not is_restored and (name in config.copied or not is_same):
+            is_restored = name not in config.edited if name in config.copied else is_same
+            if not is_restored:
                 verb = "has changed" if name in config.digests and not self.originals.unreadable else "may have changed"
                 yield f"ConfigMap {name} {verb} since revision {revision} was released, and is not rolled back"
 
@@ -173,9 +171,8 @@ class TemplateMatch:
             has_ended = config.undo == self._undo or _BY_PLUGIN in config.undo
             return evolve(config, overruled=None) if has_ended else config
         if config.undo != self._undo and not self.originals.unreadable:
-            return evolve(
-                config, undo=self._undo, overruled={**config.current, **self.originals.digests_for(self.template)}
-            )
+            at_undo = {**self.originals.digests_for(self.template), **originals_at_undo(self.declared)}
+            config = evolve(config, undo=self._undo, overruled={**config.current, **at_undo})
         return config if config.fits(self.originals, config.overruled or {}) else evolve(config, overruled=None)
 
     @cached_property
@@ -222,10 +219,15 @@ class TemplateMatch:
     def _is_exact(self, revision: ReplicaSetRevision) -> bool:
         return revision.digest == template_hash(self._text) or revision.is_template_of(self.template)
 
+    def _is_in_force(self, target: ReplicaSetRevision) -> bool:
+        """Return True unless an original is known to have changed since the undo to `target`."""
+        config = self._with_undo(target)
+        return config.undo != self._undo or config.overruled is not None
+
     @cached_property
     def _exact(self) -> RevisionId | None:
         target = self._target
-        if target and (target.config.undo != self._undo or self._with_undo(target).overruled is not None):
+        if target and self._is_in_force(target):
             return target.id
         digest = template_hash(self._text)
         same = (revision.id for revision in self._candidates if revision.digest == digest)

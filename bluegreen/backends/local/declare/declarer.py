@@ -105,18 +105,18 @@ class Declarer:
         """
         row = self.store.revision(revision_name(rollout.template))
         pod = _pod_of(rollout)
-        if pod is None or row is None or not row.was_ready or (fixed := read_settings(self.store, row.id)) is None:
+        if pod is None or row is None:
+            return
+        fixed = read_settings(self.store, row.id) if row.was_ready else None
+        if fixed is None:
             return
         folder = rollout.policy.local.folder
         working_dir = _real_path(folder, pod.working_dir)
         image_path = _real_path(working_dir, pod.image)
-        links = [("image", fixed.image_path, image_path)] if fixed.image_path else []
-        if row.id == before:  # a revert may come from a new checkout, and returns to the revision's own directory
-            links.append(("workingDir", fixed.working_dir, working_dir))
-        for name, old, new in links if folder and folder == fixed.declared_folder else ():
-            if old != new:
-                message = f"a link now leads to {new}, but revision {row.id} keeps running {old}"
-                raise SpecError([Problem((*POD, "containers", 0, name), message, f"to release it, set {name}: {new}")])
+        if folder and folder == fixed.declared_folder:
+            _require_same_target("image", row.id, fixed.image_path, image_path)
+            if row.id == before:  # a revert may come from a new checkout, and returns to the revision's own directory
+                _require_same_target("workingDir", row.id, fixed.working_dir, working_dir)
         if not os.path.exists(as_bytes(image_path)):  # the manifest has moved without the image
             return
         place = self.sources.copies.place
@@ -340,6 +340,13 @@ def _current_settings(rollout: Rollout, pod: LocalPod) -> RevisionSettings:
         image=_link_target(working_dir, pod.image),
         image_path=image_path if os.path.exists(as_bytes(image_path)) else "",
     )
+
+
+def _require_same_target(field: str, revision: RevisionId, old: str, new: str) -> None:
+    """Raise `SpecError` if the path in a container's field now has another real path. `old` is "" for no path."""
+    if old and old != new:
+        message = f"a link now leads to {new}, but revision {revision} always runs {old}"
+        raise SpecError([Problem((*POD, "containers", 0, field), message, f"to release it, set {field}: {new}")])
 
 
 def _warn_of_fixed_settings(rollout: Rollout, pod: LocalPod, row: RevisionRow, fixed: RevisionSettings) -> None:

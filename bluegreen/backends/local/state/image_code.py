@@ -36,7 +36,7 @@ def list_code(settings: RevisionSettings, place: Place) -> dict[str, str]:
     for name in _names(root, place):
         path = root + as_bytes(name)
         with suppress(OSError):  # the file has been deleted, or is another user's
-            if not name or _PAGE.search(path) or os.path.islink(path) or _is_program(path):
+            if path == root or _is_code(path):  # an image that is a file is code, whatever its type
                 code[name] = f"{os.lstat(path).st_ctime_ns} {_digest(path)}"
     return code
 
@@ -78,6 +78,10 @@ def _names(root: bytes, place: Place) -> Iterator[str]:
         folders[:] = (name for name, path in paths.items() if path not in ignored)
         for name in (*files, *(name for name in folders if os.path.islink(paths[name]))):
             yield os.path.join(folder, name)[len(root) :].decode("utf-8", "surrogateescape")
+
+
+def _is_code(path: bytes) -> bool:
+    return bool(_PAGE.search(path)) or os.path.islink(path) or _is_program(path)
 
 
 def _is_program(path: bytes) -> bool:

@@ -40,6 +40,7 @@ def test_a_name_that_ends_in_a_word_is_shared(suffix):
         ({}, False, "", CHART, True),
         ({}, True, "", {}, True),
         ({"annotations": {VERSIONED: "false"}}, True, "", CHART, False),
+        ({"annotations": {VERSIONED: "False"}}, True, "", CHART, False),
         ({"annotations": {VERSIONED: "true"}}, False, "shop/shop", {}, True),
     ],
 )
