@@ -50,7 +50,10 @@ class MachineWorld(World):
     def replicas(self, build: str) -> int:
         # A replica that waits for its restart has no process, so only the supervisor's table shows it.
         revisions = {path.name.partition(".")[0] for path in self._folder.glob(f"*.{build}.revision")}
-        with closing(sqlite3.connect(local.place(self.state_dir, NAME).database)) as database:
+        path = local.place(self.state_dir, NAME).database
+        if not path.exists():  # nothing was applied
+            return 0
+        with closing(sqlite3.connect(path)) as database:
             rows = database.execute("SELECT revision FROM replicas WHERE NOT leaving").fetchall()
         return sum(revision in revisions for (revision,) in rows)
 

@@ -48,8 +48,8 @@ def test_two_thousand_rollouts_in_one_file_pass_lint_with_every_warning() -> Non
     assert len(text) > 6 * 2**20
     result = CliRunner().invoke(program, ["lint", "-f", "-"], input=text)
     assert result.exit_code == 0, result.output[-1000:]
-    assert result.stdout.endswith("shop-19 and 1980 more: no errors, 6000 warnings\n")
-    assert (result.stderr.count("warning: "), result.stderr.count("<stdin>:")) == (3, 6000)
+    assert result.stdout.endswith("shop-19 and 1980 more: no errors, 10000 warnings\n")
+    assert (result.stderr.count("warning: "), result.stderr.count("<stdin>:")) == (4, 10000)
 
 
 def lines_run(work: Callable[[], object]) -> int:
