@@ -38,6 +38,7 @@ ALWAYS_THE_SAME = {
     "Rollout.paused_by_hand",
     "Rollout._application",
     "Rollout._config_maps",
+    "Rollout._later_readers",
     "Rollout.forced_revision",
     "Rollout.workload_ref",
     "Rollout.restart_at",
