@@ -110,7 +110,12 @@ spec:
     settleSeconds: 0.1
     drain: {minSeconds: 0}
 ---
-# Istio leads to it by subsets, and a step comes before each of its releases.
+# Istio leads to it by subsets, a step comes before each of its releases, and its settings are versioned.
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: desk, annotations: {bluegreen.dev/versioned: "true"}}
+data: {mode: quick}
+---
 apiVersion: v1
 kind: Service
 metadata: {name: desk}
@@ -130,10 +135,13 @@ apiVersion: bluegreen.dev/v1alpha1
 kind: Rollout
 metadata: {name: desk}
 spec:
+  revisionHistoryLimit: 0
   selector: {matchLabels: {app: desk}}
   template:
     metadata: {labels: {app: desk}}
-    spec: {containers: [{name: app, image: "app:v1"}], terminationGracePeriodSeconds: 0}
+    spec:
+      containers: [{name: app, image: "app:v1", envFrom: [{configMapRef: {name: desk}}]}]
+      terminationGracePeriodSeconds: 0
   strategy: {blueGreen: {activeService: desk, scaleDownDelaySeconds: 1}}
   policy:
     routers: [{istio: {virtualService: {name: desk}, destinationRule: {name: desk}}}]

@@ -110,6 +110,10 @@ def test_releases_take_every_right_and_no_other(kubectl: Kubectl, tmp_path: Path
     await_release(kubectl, "app:v1")
     kubectl("apply", "-f-", given=ROLLOUTS.replace("app:v1", "app:v2"))
     await_release(kubectl, "app:v2")
+    (pod,) = kubectl.there("v1", "pods", "app=desk")
+    copy = pod["spec"]["containers"][0]["envFrom"][0]["configMapRef"]["name"]
+    kubectl("patch", "configmap", copy, "--type=merge", "-p", json.dumps({"metadata": {"ownerReferences": None}}))
+    until_blocking(lambda: "ownerReferences" in kubectl.json("configmap", copy)["metadata"], "the copy is adopted")
     pods = names(kubectl)
     restart = json.dumps({"spec": {"restartAt": datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")}})
     kubectl("patch", "rollout.argoproj.io/shop", "--type=merge", "-p", restart)

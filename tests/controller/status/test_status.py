@@ -15,7 +15,7 @@ from bluegreen.controller.status.conditions import RECORD
 from bluegreen.controller.status.parser import format_time
 from bluegreen.core import commands
 from bluegreen.core.gate_names import UNFIT_GATE
-from bluegreen.core.record import Healthy, has_ended, is_rollback
+from bluegreen.core.record import has_ended, is_rollback
 from bluegreen.core.snapshot import EVERYTHING, Observed, RevisionState, Snapshot, Unobserved, WorkloadsState
 from bluegreen.core.spec import RevisionId
 from tests.controller.lives import Life, State, lives
@@ -359,7 +359,7 @@ def test_argos_own_reckoning_comes_to_the_same_phase(life: Life) -> None:
         if is_rollback(one.record) and not has_ended(one.record):
             body["spec"].pop("paused", None)  # under Argo, a pause also holds a rollback
         phase, message = reckoned(body)
-        if phase == "Healthy" and not isinstance(one.record.phase, Healthy) and _blind(one):
+        if phase == "Healthy" and _blind(one):
             phase = "Progressing"  # Argo believes what it wrote last; we wait until we have seen where traffic goes
         if condition(status, "Progressing")[1] == "RolloutFrozen":
             phase = "Degraded"  # which is a state that Argo has not
