@@ -88,7 +88,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     """Where processes share the tests, those of a file stay together, since what they share is started once; and the
     files whose tests may take longest come first, so that nobody waits for them at the end.
 
-    With more examples than usual a property may take its time, and so may the whole session.
+    With more examples than usual a property may take its time, and so may the whole session. So may a nightly one.
     """
     for item in items:
         if not item.get_closest_marker("xdist_group"):
@@ -97,7 +97,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
             item.add_marker(pytest.mark.timeout(0))
     if hasattr(config, "workerinput"):
         items.sort(key=_may_take_s, reverse=True)
-    if MANY:
+    if MANY or NIGHTLY:
         config.option.session_timeout = 0
 
 

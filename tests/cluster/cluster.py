@@ -77,17 +77,19 @@ class Cluster:
         """Count this user's requests in these namespaces so far, by verb and resource."""
         return Counter(
             (event["verb"], event["objectRef"]["resource"])
-            for event in self.audited()
+            for event in self.audited(*namespaces)
             if event["user"]["username"] == user and event.get("objectRef", {}).get("namespace") in namespaces
         )
 
-    def audited(self) -> Iterator[Any]:
+    def audited(self, *words: str) -> Iterator[Any]:
         """Each request of the audit log, but one that is just being written. It gets there after its answer.
 
-        Requests that failed authentication have no user, and are left out.
+        Requests that failed authentication have no user, and are left out. With `words`, so are the lines that have
+        none of them: after a long run, parsing every line would stall the caller's event loop for a minute.
         """
         with (self.folder / "audit.log").open() as log:
-            events = map(json.loads, takewhile(lambda line: line.endswith("\n"), log))
+            lines = takewhile(lambda line: line.endswith("\n"), log)
+            events = (json.loads(line) for line in lines if not words or any(word in line for word in words))
             yield from (event for event in events if "username" in event["user"])
 
     def has(self, path: str) -> bool:

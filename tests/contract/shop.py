@@ -9,6 +9,7 @@ from itertools import count
 from pathlib import Path
 from typing import Any, Final
 
+from bluegreen.backends.kubernetes.workloads.release_hold import QUIET_S
 from tests.contract.manifest import documents
 from tests.contract.users import User
 from tests.contract.world import World
@@ -131,4 +132,4 @@ class Shop:
 
     async def settle(self) -> None:
         """Wait long enough to see a release or a rollback that should not start. Virtual time allows a longer wait."""
-        await asyncio.sleep(45 if self.is_virtual else 5)
+        await asyncio.sleep(45 if self.is_virtual else QUIET_S + 5)
