@@ -15,11 +15,12 @@ from bluegreen.backends.kubernetes.client.kinds import HASH_LABEL, REPLICA_SET, 
 from bluegreen.backends.kubernetes.configmap_records import ConfigMapRecords, record_name
 from bluegreen.backends.kubernetes.owners import controller_of
 from bluegreen.backends.kubernetes.rollout_client import RolloutStatus, is_written_by_argo, record_in, template_digest
+from bluegreen.backends.kubernetes.workloads.adoption import active_selector
 from bluegreen.backends.kubernetes.workloads.revisions import ORDINAL, ReplicaSetRevision, read_revisions
 from bluegreen.backends.kubernetes.workloads.template_match import TemplateMatch, as_applied
 from bluegreen.core.record import Record
 from bluegreen.core.snapshot import RevisionState, WorkloadsState
-from bluegreen.core.spec import Rollout
+from bluegreen.core.spec import RevisionId, Rollout
 from bluegreen.core.undo import is_exempt, is_return
 from bluegreen.ports import Stored
 
@@ -124,10 +125,24 @@ class Revisions:
             return bool(await self._once_stable_under_argo(RolloutStatus.of(self.body), template))
         return await self._stable_with(template) is not None
 
+    async def stable_under_argo(self) -> dict[RevisionId, Object]:
+        """Return the stable pod template. Until Argo first switches the active Service, a Deployment may serve it."""
+        assert self.body is not None
+        status = RolloutStatus.of(self.body)
+        if status.active:  # a first revision is already stable before that
+            return {one.id: one.template for one in await self._own_under_argo(status) if one.id == status.stable}
+        selector, _ = await active_selector(self.api, self.rollout)
+        labels = ",".join((*(f"{key}={value}" for key, value in selector.items()), f"!{HASH_LABEL}"))
+        running = (body for body in await self._replica_sets(labels) if selector and body["spec"]["replicas"])
+        return {RevisionId(body["metadata"]["name"]): body["spec"]["template"] for body in running}
+
+    async def _own_under_argo(self, status: RolloutStatus) -> list[ReplicaSetRevision]:
+        listed = await self._replica_sets(HASH_LABEL)
+        return read_revisions(obj for obj in listed if (controller_of(obj) or {}).get("uid") == status.uid)
+
     async def _once_stable_under_argo(self, status: RolloutStatus, template: Object) -> set[str]:
         """Return this template's revisions up to the stable one. Argo does not record which of them were stable."""
-        listed = await self._replica_sets(HASH_LABEL)
-        own = read_revisions(obj for obj in listed if (controller_of(obj) or {}).get("uid") == status.uid)
+        own = await self._own_under_argo(status)
         stable = next((_first_number(revision) for revision in own if revision.id == status.stable), 0)
         earlier = (revision for revision in own if _first_number(revision) <= stable)
         return {revision.id for revision in earlier if template_digest(revision.template) == template_digest(template)}

@@ -7,8 +7,10 @@ from collections.abc import Callable, Sequence
 from bluegreen.backends.kubernetes.client.api import Api
 from bluegreen.backends.kubernetes.client.kinds import Object
 from bluegreen.backends.kubernetes.known_revisions import Revisions
+from bluegreen.backends.kubernetes.rollout_client import is_written_by_argo
 from bluegreen.backends.kubernetes.without_controller import needs_controller
 from bluegreen.backends.kubernetes.workloads.config_maps import manifest_config_maps
+from bluegreen.client.comparison.argo_ports import lost_ports
 from bluegreen.client.comparison.services import warn_of_services
 from bluegreen.client.comparison.workload import released_template
 from bluegreen.core.spec import Rollout
@@ -29,12 +31,14 @@ async def compare(
         report(f"warning: {text}")
 
     objects = _with_namespaces(objects, rollout)
-    has_object = revisions.body is not None
     template = await released_template(api, rollout, objects, revisions, warn)
-    if has_object:
+    if revisions.body is not None:
         from bluegreen.client.comparison.spec import compare_spec  # slow to import
 
-        refusals = await revisions.unless_return(template, await compare_spec(api, rollout, objects, warn), report)
+        problems = await compare_spec(api, rollout, objects, warn)
+        if template and is_written_by_argo(revisions.body):
+            problems += await lost_ports(revisions, template, warn)
+        refusals = await revisions.unless_return(template, problems, report)
     else:  # the backend checks this too, but only after the job has created Services and started other rollouts
         refusals = await revisions.record_problems() or await needs_controller(revisions, objects, report)
     if refusals:
@@ -42,7 +46,7 @@ async def compare(
     await warn_of_services(api, rollout, objects, warn)
     applied = manifest_config_maps(rollout, template or {})
     others = [obj for obj in objects if obj["kind"] != "ConfigMap" or obj["metadata"]["name"] not in applied]
-    if names := _not_applied(others, has_object=has_object):
+    if names := _not_applied(others, has_object=revisions.body is not None):
         report(f"note: bluegreen does not apply these objects, so use kubectl apply for them: {', '.join(names)}")
 
 

@@ -4,7 +4,7 @@ from uuid import uuid4
 
 import pytest
 
-from bluegreen.backends.kubernetes.client.kinds import ANALYSIS_RUN, ANALYSIS_TEMPLATE, INSTANCE
+from bluegreen.backends.kubernetes.client.kinds import ANALYSIS_RUN, ANALYSIS_TEMPLATE, DEPLOYMENT, INSTANCE, SERVICE
 from bluegreen.client.stores.calendars import freeze_object
 from tests.cluster.node.pod import PREFIX
 from tests.cluster.process import Processes
@@ -12,7 +12,7 @@ from tests.cluster.skipping import skipping
 from tests.controller import handed_over
 from tests.controller.argo.program import argo
 from tests.controller.pipeline import Pipeline, pods
-from tests.controller.shop import template
+from tests.controller.shop import ACTIVE, template
 from tests.controller.world import World
 
 pytestmark = [pytest.mark.alone, pytest.mark.real, pytest.mark.cluster, pytest.mark.timeout(300)]
@@ -33,6 +33,13 @@ def instance(cluster, access, tmp_path_factory):
 def world(api, namespace, instance, cluster, monkeypatch):
     monkeypatch.setenv("KUBECONFIG", str(cluster.kubeconfig))
     return World(api, namespace, instance)
+
+
+@pytest.fixture
+def job(world, cluster, tmp_path):
+    pipeline = Pipeline(world, cluster, tmp_path)
+    pipeline.strategy["scaleDownDelaySeconds"] = 1  # with 0, Argo never scales down, and each job would wait for that
+    return pipeline
 
 
 async def test_a_template_that_argo_rewrites_is_still_the_jobs_own(world, tmp_path):
@@ -67,13 +74,38 @@ async def test_a_failed_analysis_is_reported_when_the_traffic_is_back(world, tmp
     assert len((await world.api.list(ANALYSIS_RUN, world.namespace))[0]) == 2
 
 
-@pytest.mark.nightly
-async def test_a_lost_port_is_refused_and_a_return_is_not(world, cluster, tmp_path):
-    job = Pipeline(world, cluster, tmp_path)
+async def test_a_lost_port_is_refused_and_a_return_is_not(world, job, caplog):
     await job.apply()
     await job.releases("v1")
+    before = (await job.shop.get())["spec"]
     job.spec["template"] = pods("v2", {"containerPort": 9000})
-    assert "8000" in await job.refusal()
+    job.service["ports"][0]["targetPort"] = 9000  # only in the file
+    assert "port 8000" in await job.refusal()
+    assert ((await job.shop.get())["spec"], await job.shop.live()) == (before, "v1")
+    await world.api.patch(SERVICE, world.namespace, ACTIVE, {"spec": {"ports": job.service["ports"]}})
+    await job.releases("v2")
+    job.spec["template"] = pods("v1")
+    await job.releases("v1")
+    assert "port 9000" in caplog.text
+
+
+@pytest.mark.nightly
+async def test_a_first_release_may_not_lose_the_port_of_a_deployment(job):
+    job.add(DEPLOYMENT, "old", selector=job.spec["selector"], template=pods("v0"))
+    job.spec["template"] = template("v1", fate="never-ready")
+    await job.apply()
+    await job.shop.becomes("Progressing")
+    await job.shop.until(DEPLOYMENT, lambda found: found["old"]["status"].get("readyReplicas"), "it has a pod")
+    job.spec["template"] = pods("v2", {"containerPort": 9000})
+    assert "port 8000" in await job.refusal()
+    job.spec["template"] = pods("v2")
+    await job.releases("v2")
+
+
+@pytest.mark.nightly
+async def test_a_policy_or_a_freeze_in_the_files_refuses_a_release_but_no_return(world, job):
+    await job.apply()
+    await job.releases("v1")
     job.spec["template"] = pods("v2")
     await job.releases("v2")
     job.policy["after"] = [{"name": "api"}]
@@ -89,8 +121,7 @@ async def test_a_lost_port_is_refused_and_a_return_is_not(world, cluster, tmp_pa
 
 
 @pytest.mark.nightly
-async def test_a_freeze_in_the_files_is_not_misled_by_argos_renumbering(world, cluster, tmp_path):
-    job = Pipeline(world, cluster, tmp_path)
+async def test_a_freeze_in_the_files_is_not_misled_by_argos_renumbering(world, job):
     await job.apply()
     await job.releases("v1")
     job.spec["template"] = pods("v2")
@@ -109,8 +140,7 @@ async def test_a_freeze_in_the_files_is_not_misled_by_argos_renumbering(world, c
 
 
 @pytest.mark.nightly
-async def test_a_sidecar_that_argo_wrote_back_can_be_removed(world, cluster, tmp_path):
-    job = Pipeline(world, cluster, tmp_path)
+async def test_a_sidecar_that_argo_wrote_back_can_be_removed(job):
     job.spec["template"]["spec"]["containers"].append({"name": "proxy", "image": "proxy"})
     await job.apply()
     await job.shop.becomes("Healthy")

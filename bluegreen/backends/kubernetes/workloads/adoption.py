@@ -62,7 +62,7 @@ async def adopt_replicasets(
     live pods. Those pods cannot be adopted, because the Deployment would undo the changes. Going on without them is
     unsafe: the Service would also send live traffic to the first revision's pods, before any gate has passed.
     """
-    selector, pinned = await _active_selector(api, rollout)
+    selector, pinned = await active_selector(api, rollout)
     if not selector:
         return False
     unowned = await _find_unowned(api, rollout.namespace, selector)
@@ -160,7 +160,7 @@ async def _find_unowned(api: Api, namespace: str, selector: Mapping[str, str]) -
     return [body for body in by_uid.values() if selector.items() <= labels_of(body["spec"]["template"]).items()]
 
 
-async def _active_selector(api: Api, rollout: Rollout) -> tuple[Mapping[str, str], bool]:
+async def active_selector(api: Api, rollout: Rollout) -> tuple[Mapping[str, str], bool]:
     """Return the active Service's selector minus the revision label, and whether the selector included that label."""
     with suppress(NotFound):
         service = await api.get(SERVICE, rollout.namespace, rollout.strategy.active_service)

@@ -20,6 +20,8 @@ from bluegreen.core.spec import RevisionId, Rollout, RouterSpec
 
 LABEL_ROUTERS: Final = frozenset({"service", "istio", "gatewayApi", "ingressWeights"})
 """The routers that find pods by label. All other routers are given pod addresses."""
+UNNAMED: Final = RevisionId("")
+"""Stands for a pod template whose revision ID is not known, because Argo's controller will choose it."""
 
 
 @define
@@ -100,7 +102,8 @@ def _missing_ports(
 
 def _text(service: str, target: Port, revision: RevisionId) -> str:
     port = target[0] if target[1] == TCP else f"{target[0]}/{target[1]}"
-    return f"Service {service} targets port {port}, which revision {revision} does not declare"
+    subject = "this pod template" if revision == UNNAMED else f"revision {revision}"
+    return f"Service {service} targets port {port}, which {subject} does not declare"
 
 
 def service_of(host: str, namespace: str) -> str:
