@@ -83,12 +83,18 @@ async def check_calendars(
         if await store.is_exempt(handle, rollout):
             return ()  # first, because a rollback must not depend on reading the calendars
         installed, _ = await calendars.all(namespace)
-        in_force = [entry.calendar for entry in installed]
-        opens = search_opening(in_force, now, _CHANGES_MAX)[0] or now  # the files may extend an installed freeze
+        needs_labels = any(entry.needs_labels(namespace) for entry in (*declared, *installed))
+        labels = await calendars.labels(namespace) if needs_labels else {}
         for entry in declared:
-            labels = await calendars.labels(namespace) if entry.needs_labels(namespace) else {}
-            is_installed = any(other.calendar.windows == entry.calendar.windows for other in installed)
-            may_apply = labels is None or entry.selects(namespace, labels)
+            # Without the labels, a calendar with another selector may be the freeze of another namespace.
+            in_force = [
+                other.calendar
+                for other in installed
+                if labels is not None or not other.needs_labels(namespace) or other.selector == entry.selector
+            ]
+            opens = search_opening(in_force, now, _CHANGES_MAX)[0] or now  # the files may extend an installed freeze
+            is_installed = any(other.windows == entry.calendar.windows for other in in_force)
+            may_apply = (labels is None and entry.needs_labels(namespace)) or entry.selects(namespace, labels or {})
             if is_installed or not may_apply:
                 continue
             uninstalled.append(entry.calendar)

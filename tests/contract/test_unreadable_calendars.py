@@ -81,3 +81,20 @@ async def test_a_freeze_in_the_files_applies_unless_its_selector_is_known_not_to
     with with_crd(is_installed=True), forbidden(shop, kind):
         assert await shop.user.run(manifest) == (Exit.BAD_INPUT if kind is NAMESPACE else Exit.PAUSED)
     assert shop.served == ["v1"]
+
+
+@scenario(needs="a job on a cluster")
+async def test_a_freeze_of_other_namespaces_does_not_stand_in_for_the_one_in_the_files(shop: Shop) -> None:
+    api = shop.world._api
+    await shop.release("v1")
+    await shop.user.stop()
+    own = freeze_by_label(shop)
+    own["spec"]["namespaceSelector"]["matchLabels"] = {"team": "shop"}
+    manifest = edited(shop, "v2", lambda objects: objects.update(ReleaseCalendar=own))
+    await api.create(RELEASE_CALENDAR, "", freeze_by_label(shop))
+    try:
+        with with_crd(is_installed=True), forbidden(shop, NAMESPACE):
+            assert await shop.user.run(manifest) == Exit.BAD_INPUT
+    finally:
+        await api.delete(RELEASE_CALENDAR, "", shop.namespace)
+    assert shop.served == ["v1"]
