@@ -69,14 +69,19 @@ def with_router_warnings(message: str, snapshot: Snapshot) -> str:
 
 
 def missing_ports(snapshot: Snapshot, revision: Shown, stable: RevisionId | None = None) -> dict[str, str]:
+    """Return `lacked_ports`, or nothing if the workloads cannot be observed."""
+    seen = snapshot.workloads
+    return lacked_ports(seen.value, revision, stable) if isinstance(seen, Observed) else {}
+
+
+def lacked_ports(workloads: WorkloadsState, revision: Shown, stable: RevisionId | None) -> dict[str, str]:
     """Describe, by router name, a port that gets live traffic and that the revision lacks.
 
     A port counts if the stable or the declared revision has it. So it does if a newer revision has it, because a
     rollback does not move a Service's port back. Without `stable`, the backend's mark says which revision that is.
     """
-    if not isinstance(snapshot.workloads, Observed) or not snapshot.workloads.value._missing_ports:
+    if not workloads._missing_ports:
         return {}
-    workloads = snapshot.workloads.value
     own = next((state.ordinal for state in workloads.revisions if state.id == revision), math.inf)
     newer = (state.id for state in workloads.revisions if state.ordinal > own)
     stable = stable or next((state.id for state in workloads.revisions if state.marked_stable), None)
@@ -89,7 +94,7 @@ def missing_ports(snapshot: Snapshot, revision: Shown, stable: RevisionId | None
 
 
 def missing_live_ports(snapshot: Snapshot, stable: RevisionId | None = None) -> dict[str, str]:
-    """Describe, by name, each router whose active revision lacks a port. See `missing_ports`."""
+    """Describe, by name, each router whose active revision lacks a port. See `lacked_ports`."""
     routes = _active_routes(snapshot).items()
     return {name: text for name, target in routes if (text := missing_ports(snapshot, target, stable).get(name))}
 

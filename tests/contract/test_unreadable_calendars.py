@@ -83,7 +83,7 @@ async def test_a_freeze_in_the_files_applies_unless_its_selector_is_known_not_to
     assert shop.served == ["v1"]
 
 
-@scenario(needs="a job on a cluster")
+@scenario(needs="a CI job on a cluster")
 async def test_a_freeze_of_other_namespaces_does_not_stand_in_for_the_one_in_the_files(shop: Shop) -> None:
     api = shop.world._api
     await shop.release("v1")

@@ -130,19 +130,21 @@ class Revisions:
         assert self.body is not None
         status = RolloutStatus.of(self.body)
         if status.active:  # a first revision is already stable before that
-            return {one.id: one.template for one in await self._own_under_argo(status) if one.id == status.stable}
+            return {one.id: one.template for one in await self.own_under_argo(status) if one.id == status.stable}
         selector, _ = await active_selector(self.api, self.rollout)
         labels = ",".join((*(f"{key}={value}" for key, value in selector.items()), f"!{HASH_LABEL}"))
         running = (body for body in await self._replica_sets(labels) if selector and body["spec"]["replicas"])
         return {RevisionId(body["metadata"]["name"]): body["spec"]["template"] for body in running}
 
-    async def _own_under_argo(self, status: RolloutStatus) -> list[ReplicaSetRevision]:
+    async def own_under_argo(self, status: RolloutStatus) -> list[ReplicaSetRevision]:
+        """Return the revisions that Argo's controller runs, oldest first."""
         listed = await self._replica_sets(HASH_LABEL)
-        return read_revisions(obj for obj in listed if (controller_of(obj) or {}).get("uid") == status.uid)
+        own = read_revisions(obj for obj in listed if (controller_of(obj) or {}).get("uid") == status.uid)
+        return sorted(own, key=_first_number)
 
     async def _once_stable_under_argo(self, status: RolloutStatus, template: Object) -> set[str]:
         """Return this template's revisions up to the stable one. Argo does not record which of them were stable."""
-        own = await self._own_under_argo(status)
+        own = await self.own_under_argo(status)
         stable = next((_first_number(revision) for revision in own if revision.id == status.stable), 0)
         earlier = (revision for revision in own if _first_number(revision) <= stable)
         return {revision.id for revision in earlier if template_digest(revision.template) == template_digest(template)}

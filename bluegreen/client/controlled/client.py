@@ -20,7 +20,7 @@ from bluegreen.client.controlled.argo import request_fields
 from bluegreen.client.controlled.receipt import Receipt
 from bluegreen.client.controlled.rollout_object import NotManaged, RolloutObject, no_release_yet
 from bluegreen.client.controlled.send import send_to_controller
-from bluegreen.client.controlled.status_check import is_contradicted
+from bluegreen.client.controlled.status_check import is_contradicted, with_port_outage
 from bluegreen.client.controlled.status_text import progress_lines
 from bluegreen.client.controlled.withdrawal import TemplateChange
 from bluegreen.client.output import ProgressOutput, show_retry
@@ -98,12 +98,16 @@ class ObjectClient(Client):
         return current
 
     async def _checked(self, current: RolloutObject) -> RolloutObject:
-        """Mark a status as outdated if the cluster contradicts it."""
+        """Mark a status as outdated if the cluster contradicts it. To Argo's, add an outage that it never reports."""
         published = current.progress
-        if published is None or current.is_argos or current.record != self._first:
+        if published is None:
             return current
-        self.published = evolve(current, is_outdated=await is_contradicted(self.handle, current, published))
-        return self.published
+        if current.is_argos:
+            current = evolve(current, argo_progress=await with_port_outage(self.handle, current, published))
+        elif current.record == self._first:
+            current = evolve(current, is_outdated=await is_contradicted(self.handle, current, published))
+        self.published = current
+        return current
 
     async def rollout(self, code: Rollout | None = None) -> Rollout:
         return Rollout(self.handle.plain, BlueGreen("unknown"), {}, namespace=self.handle.namespace)

@@ -209,6 +209,8 @@ class JobEvidence:
                 return rollback_incomplete(why, self.stopped)
             message = f": {message}" if message else ""
             status = f"the rollout is {type(record.phase).__name__}{message}; {traffic}"
+            if progress.shortfall not in status:
+                status += f"; {progress.shortfall}"
             if not self.applied:
                 status = f"{_UNCONFIRMED}; {status}"
             elif record.current != self.revision or record.request:

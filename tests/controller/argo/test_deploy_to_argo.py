@@ -4,7 +4,15 @@ from uuid import uuid4
 
 import pytest
 
-from bluegreen.backends.kubernetes.client.kinds import ANALYSIS_RUN, ANALYSIS_TEMPLATE, DEPLOYMENT, INSTANCE, SERVICE
+from bluegreen.backends.kubernetes.client.api import Api
+from bluegreen.backends.kubernetes.client.kinds import (
+    ANALYSIS_RUN,
+    ANALYSIS_TEMPLATE,
+    DEPLOYMENT,
+    INSTANCE,
+    POD,
+    SERVICE,
+)
 from bluegreen.client.stores.calendars import freeze_object
 from tests.cluster.node.pod import PREFIX
 from tests.cluster.process import Processes
@@ -42,6 +50,12 @@ def job(world, cluster, tmp_path):
     return pipeline
 
 
+async def target(job, *numbers):
+    """Give the active Service in the cluster these target ports."""
+    ports = [{"name": f"p{number}", "port": number, "targetPort": number} for number in numbers]
+    await job.world.api.patch(SERVICE, job.world.namespace, ACTIVE, {"spec": {"ports": ports}})
+
+
 async def test_a_template_that_argo_rewrites_is_still_the_jobs_own(world, tmp_path):
     assert await handed_over.a_rewritten_template_is_still_the_jobs_own(world, tmp_path), "Argo did not rewrite it"
 
@@ -74,7 +88,7 @@ async def test_a_failed_analysis_is_reported_when_the_traffic_is_back(world, tmp
     assert len((await world.api.list(ANALYSIS_RUN, world.namespace))[0]) == 2
 
 
-async def test_a_lost_port_is_refused_and_a_return_is_not(world, job, caplog):
+async def test_a_lost_port_is_refused_and_a_return_is_not(job, caplog):
     await job.apply()
     await job.releases("v1")
     before = (await job.shop.get())["spec"]
@@ -82,11 +96,51 @@ async def test_a_lost_port_is_refused_and_a_return_is_not(world, job, caplog):
     job.service["ports"][0]["targetPort"] = 9000  # only in the file
     assert "port 8000" in await job.refusal()
     assert ((await job.shop.get())["spec"], await job.shop.live()) == (before, "v1")
-    await world.api.patch(SERVICE, world.namespace, ACTIVE, {"spec": {"ports": job.service["ports"]}})
+    await target(job, 9000)
+    await job.releases("v2")
+    job.spec["template"] = pods("v1")
+    report = await job.deploy(timeout_s=10)
+    assert (report.ok, await job.shop.live()) == (False, "v1")
+    assert "port 9000" in caplog.text
+    assert "port 9000" in str(report)
+    await target(job, 8000)
+    await job.releases("v1")
+
+
+@pytest.mark.nightly
+async def test_a_port_that_argo_has_already_lost_is_no_success(job, monkeypatch):
+    await job.apply()
+    await job.releases("v1")
+    job.spec["template"] = pods("v2", {"containerPort": 9000})
+    await job.apply()
+    await job.shop.shows("v2")
+    await job.shop.becomes("Healthy")
+    report = await job.deploy(timeout_s=5)
+    assert (report.ok, "port 8000" in str(report)) == (False, True)
+    list_objects = Api.list
+
+    async def with_sidecar(api, kind, *arguments, **options):
+        found, version = await list_objects(api, kind, *arguments, **options)
+        for pod in found if kind is POD else ():
+            pod["spec"]["containers"].append({"name": "injected", "ports": [{"containerPort": 8000}]})
+        return found, version
+
+    with monkeypatch.context() as patched:
+        patched.setattr(Api, "list", with_sidecar)
+        await job.releases("v2")
+    await target(job, 9000)
+    await job.releases("v2")
+
+
+@pytest.mark.nightly
+async def test_a_return_from_a_revision_that_only_adds_a_port_succeeds(job):
+    await job.apply()
+    await job.releases("v1")
+    await target(job, 8000, 9100)
+    job.spec["template"] = pods("v2", {"containerPort": 8000}, {"containerPort": 9100})
     await job.releases("v2")
     job.spec["template"] = pods("v1")
     await job.releases("v1")
-    assert "port 9000" in caplog.text
 
 
 @pytest.mark.nightly
